@@ -14,8 +14,8 @@ use crate::context::Context;
 use crate::gateway::Gateway;
 use crate::router::{Router, back_off};
 use crate::store::{Listed, LogId, READ_ROWS_MAX, StoreError};
-use line::{Line, Next};
-use proto::ts::Micros;
+use cluster::host::Host;
+use line::{Lines, Next, When};
 use proto::v1::DueRow;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -40,47 +40,43 @@ const LATE_READS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5
 pub struct Timers(Arc<Shared>);
 
 struct Shared {
-    line: Mutex<Line>,
+    lines: Mutex<Lines>,
     /// There is an earlier first one.
     changed: Notify,
 }
 
 impl Default for Timers {
     fn default() -> Self {
-        Self(Arc::new(Shared { line: Mutex::new(Line::new(LOGS_MAX)), changed: Notify::new() }))
+        Self(Arc::new(Shared { lines: Mutex::new(Lines::new(LOGS_MAX)), changed: Notify::new() }))
     }
 }
 
 impl Timers {
     /// The agenda of a log is about to be this. Only an earlier time counts: the log says itself, when it is rung, that
     /// there is nothing to do.
-    pub fn expect(&self, log: &LogId, row: &DueRow, now: Micros) {
+    pub fn expect(&self, log: &LogId, row: &DueRow, host: &Host) {
         // A program that was just made is told what happens from then on, not from the next look on.
-        let soon = agenda::has_program(row).then_some(now + micros(PAUSE));
-        if let Some(at_us) = soon.or_else(|| next_ring(row, now)) {
-            self.ring_at(log, at_us);
+        let soon = agenda::has_program(row).then_some(When::After(PAUSE));
+        self.plan(log, rings(row).chain(soon), host);
+    }
+
+    fn plan(&self, log: &LogId, rings: impl IntoIterator<Item = When>, host: &Host) {
+        for when in rings {
+            if self.lines().put(log, when, host.monotonic()) {
+                self.0.changed.notify_one();
+            }
         }
     }
 
-    fn ring_at(&self, log: &LogId, at_us: Micros) {
-        if self.line().put(log, at_us) {
-            self.0.changed.notify_one();
-        }
-    }
-
-    fn line(&self) -> MutexGuard<'_, Line> {
-        self.0.line.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lines(&self) -> MutexGuard<'_, Lines> {
+        self.0.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// When a log with this agenda is rung next. One that has to be awake all the time is, at this moment.
-fn next_ring(row: &DueRow, now: Micros) -> Option<Micros> {
-    let at = |at_us| if at_us == agenda::ALWAYS { now + micros(AWAKE_LOOK) } else { at_us };
-    row.dues.iter().map(|due| at(due.at_us)).min()
-}
-
-fn micros(time: Duration) -> Micros {
-    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+/// When a log with this agenda is rung. One that has to be awake all the time is, at this moment.
+fn rings(row: &DueRow) -> impl Iterator<Item = When> {
+    let when = |at_us| if at_us == agenda::ALWAYS { When::After(AWAKE_LOOK) } else { When::At(at_us) };
+    row.dues.iter().map(move |due| when(due.at_us))
 }
 
 /// Rings logs at their time, for as long as the node lives.
@@ -91,7 +87,7 @@ pub async fn run(gateway: Gateway) {
     loop {
         let Ok(place) = places.clone().acquire_owned().await else { return };
         let now = host.now_us();
-        let next = timers.line().next(now);
+        let next = timers.lines().next(now, host.monotonic());
         match next {
             Next::Ring(log) => host.spawn("ring", ring(gateway.clone(), log, place)),
             Next::Read => read(&context).await,
@@ -119,21 +115,20 @@ async fn ring(gateway: Gateway, log: LogId, _place: OwnedSemaphorePermit) {
     let next = match (rung, row) {
         (_, Err(error @ StoreError::Damaged(_))) => {
             tracing::error!(?log, %error, "what is due in a log cannot be read");
-            Some(now + micros(AWAKE_LOOK))
+            vec![When::After(AWAKE_LOOK)]
         }
-        (Ok(_), Ok(_)) if !is_told => Some(now + micros(PAUSE)),
-        (Ok(done), Ok(row)) => {
-            let soonest = if done.seq > 0 { 0 } else { now + micros(PAUSE) };
-            next_ring(&row, now).map(|at_us| at_us.max(soonest))
+        (Ok(done), Ok(row)) if is_told => {
+            // What is due, and was not done, would be rung for without a rest.
+            let is_stuck = |when| done.seq == 0 && matches!(when, When::At(at_us) if at_us <= now);
+            rings(&row).map(|when| if is_stuck(when) { When::After(PAUSE) } else { when }).collect()
         }
+        (Ok(_), _) => vec![When::After(PAUSE)],
         (Err(refusal), _) => {
             tracing::debug!(?log, %refusal, "log could not do what is due");
-            let pause = if refusal.retry_after_ms() > 0 { PAUSE } else { AWAKE_LOOK };
-            Some(now + micros(pause))
+            vec![When::After(if refusal.retry_after_ms() > 0 { PAUSE } else { AWAKE_LOOK })]
         }
-        (Ok(_), Err(_)) => Some(now + micros(PAUSE)),
     };
-    next.into_iter().for_each(|at_us| context.router.timers().ring_at(&log, at_us));
+    context.router.timers().plan(&log, next, &context.host);
 }
 
 /// Slots are this node's: reads what is due in their logs. Where another node may have owned them they are read again
@@ -156,7 +151,7 @@ async fn read(context: &Context) {
                 failures = 0;
                 for (log, at_us) in &rows {
                     if context.router.is_here(Router::slot(log)) {
-                        context.router.timers().ring_at(log, *at_us);
+                        context.router.timers().plan(log, [When::At(*at_us)], &context.host);
                     }
                 }
                 after = rows.into_iter().next_back().map(|(log, _)| log);

@@ -173,7 +173,7 @@ impl ChannelState {
         // Before it is durable: a ring too many does no harm, one too few does.
         for view in &staged.views {
             if let ViewWrite::Due(row) = view {
-                self.args.router.timers().expect(&self.args.id, row, now);
+                self.args.router.timers().expect(&self.args.id, row, &self.args.pilot.host);
             }
         }
         if cluster::planted!(AckBeforeCommit) {

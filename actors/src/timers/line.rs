@@ -3,6 +3,16 @@
 use crate::store::LogId;
 use proto::ts::Micros;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// When a log is rung.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum When {
+    /// When the wall clock says so.
+    At(Micros),
+    /// After so long, whatever is done to that clock meanwhile.
+    After(Duration),
+}
 
 /// What is to be done next.
 #[derive(Debug, PartialEq, Eq)]
@@ -17,9 +27,49 @@ pub(super) enum Next {
     Never,
 }
 
+/// A line for each clock: a pause that ended by the wall clock would be longer by as much as that is put back.
+#[derive(Debug)]
+pub(super) struct Lines {
+    wall: Line,
+    monotonic: Line,
+}
+
+impl Lines {
+    pub(super) fn new(logs_max: usize) -> Self {
+        Self { wall: Line::new(logs_max), monotonic: Line::new(logs_max) }
+    }
+
+    /// The log is rung then at the latest. True when who waits for another has to look.
+    pub(super) fn put(&mut self, log: &LogId, when: When, monotonic: Duration) -> bool {
+        match when {
+            When::At(at_us) => self.wall.put(log, at_us),
+            When::After(pause) => self.monotonic.put(log, micros(monotonic + pause)),
+        }
+    }
+
+    /// The first thing to do; a time is one of the wall clock as it stands.
+    pub(super) fn next(&mut self, now: Micros, monotonic: Duration) -> Next {
+        let due = match self.wall.next(now) {
+            Next::At(at_us) => Some(at_us),
+            Next::Never => None,
+            at_once => return at_once,
+        };
+        let rested = match self.monotonic.next(micros(monotonic)) {
+            Next::At(at_us) => Some(now + (at_us - micros(monotonic))),
+            Next::Never => None,
+            at_once => return at_once,
+        };
+        due.into_iter().chain(rested).min().map_or(Next::Never, Next::At)
+    }
+}
+
+fn micros(time: Duration) -> Micros {
+    u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+}
+
 /// The times of so many logs, the earliest ones.
 #[derive(Debug)]
-pub(super) struct Line {
+struct Line {
     logs_max: usize,
     times: BTreeMap<LogId, Micros>,
     order: BTreeSet<(Micros, LogId)>,
@@ -28,12 +78,12 @@ pub(super) struct Line {
 }
 
 impl Line {
-    pub(super) fn new(logs_max: usize) -> Self {
+    fn new(logs_max: usize) -> Self {
         Self { logs_max, times: BTreeMap::new(), order: BTreeSet::new(), beyond: None }
     }
 
     /// The log is rung then at the latest. True when that is the first thing to do: who waits for another has to look.
-    pub(super) fn put(&mut self, log: &LogId, at_us: Micros) -> bool {
+    fn put(&mut self, log: &LogId, at_us: Micros) -> bool {
         if self.times.get(log).is_some_and(|known| *known <= at_us) {
             return false;
         }
@@ -51,7 +101,7 @@ impl Line {
     }
 
     /// The first thing to do.
-    pub(super) fn next(&mut self, now: Micros) -> Next {
+    fn next(&mut self, now: Micros) -> Next {
         let first = self.order.first().map(|(at_us, _)| *at_us);
         let beyond = self.beyond.filter(|beyond| first.is_none_or(|first| *beyond < first));
         match (beyond, first) {
@@ -78,6 +128,16 @@ mod tests {
     fn log(number: usize) -> LogId {
         let workspace = WorkspaceId::parse("T1").unwrap();
         Context::user(&workspace, &UserId::parse(&format!("U{number}")).unwrap())
+    }
+
+    #[test]
+    fn a_clock_that_is_put_back_delays_what_is_due_and_makes_no_pause_longer() {
+        let (mut lines, us) = (Lines::new(10), Duration::from_micros);
+        lines.put(&log(1), When::At(9_020), us(0));
+        lines.put(&log(2), When::After(us(30)), us(0));
+        assert_eq!(lines.next(9_000, us(0)), Next::At(9_020));
+        let put_back = [(10, 10), (30, 30), (30, 30)].map(|(now, monotonic)| lines.next(now, us(monotonic)));
+        assert_eq!(put_back, [Next::At(30), Next::Ring(log(2)), Next::At(9_020)]);
     }
 
     #[test]
