@@ -8,6 +8,7 @@ use super::shape::{self, Object, conversation::GENERAL};
 use super::{Answer, Call, args, users};
 use crate::command::{Command, Verb};
 use crate::context::Context;
+use crate::opening;
 use proto::v1::ConversationKind;
 use serde_json::json;
 
@@ -29,12 +30,16 @@ pub async fn unarchive(call: &Call) -> Answer {
 /// `conversations.rename`: the workspace decides that the name is free, and the conversation follows.
 pub async fn rename(call: &Call) -> Answer {
     let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
-    let mut seen = channel(call, "not_authorized").await?;
+    let seen = channel(call, "not_authorized").await?;
     if !seen.member {
         return Err(Failure::named("not_in_channel"));
     }
     let verb = Verb::RenameConversation { channel: seen.id.clone(), name: name.clone() };
-    call.execute(Context::workspace(call.workspace()), Command::by(call.user(), verb)).await?;
+    let log = Context::workspace(call.workspace());
+    let done = call.execute(log.clone(), Command::by(call.user(), verb)).await?;
+    opening::follow_up(&call.context, log, done).await?;
+    let mut seen = call.visible(seen.id).await?.ok_or_else(Failure::channel_not_found)?;
+    // A call that comes again has no event to follow up, and the first one's may still be on its way.
     seen.row.name = name;
     Ok(shape::object(json!({ "channel": shaped(call, &seen).await? })))
 }

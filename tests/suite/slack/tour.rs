@@ -35,12 +35,11 @@ enum Shape {
     Twice,
 }
 
-/// Methods that answer a second call otherwise: that it is so already, as it is now, or with a new ticket.
+/// Methods that answer a second call otherwise: that it is so already, or with a new ticket.
 /// `files.upload` alone brings the file a second time: who repeats calls for others leaves files to their senders.
 const OTHERWISE: &[&str] = &[
     "apps.connections.open",
     "conversations.open",
-    "conversations.rename",
     "files.delete",
     "files.getUploadURLExternal",
     "files.sharedPublicURL",
