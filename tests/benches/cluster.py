@@ -139,6 +139,39 @@ def growth_of_channels(_repeats, scale):
     return samples
 
 
+def among_a_million(repeats, scale):
+    """P20: server CPU of a post to 1,000 channels that lie among 10,000 to a million, in turn with a node that has those
+    1,000 alone; the first post of each, which wakes it, and the next ones. Channels fall asleep after 5 s here."""
+    samples, users, used = Samples("P20-million"), 100, 1000
+    settings, members = {**PLAIN, "actors.channel_idle_ms": 5000}, [[c % users] for c in range(used)]
+
+    def cost(town, channels):
+        lines = write_lines("channels.txt", [" ".join(channels[u::users]) for u in range(users)])
+        manual = town.hellos(manual=True)
+        for posts in (used, 40 * used):
+            meter = Meter(town.node)
+            sent = post(town.node.port, users, manual, lines, 4, 0, posts)
+            if sent["acked"] != posts:
+                raise RuntimeError(f"not all of {posts} were taken: {sent}")
+            yield 1e6 * meter.stop()["server_cpu_s"] / posts
+
+    with Node(0, settings) as node:
+        large = Town(node, users, [])
+        for count in [int(scale * 10 ** power) for power in (4, 5, 6)]:
+            large.grow(count)
+            chosen = large.channels[-used:]  # ids are drawn by chance: they lie all over the store
+            large.join(chosen, members)
+            with Node(0, settings) as other:
+                small = Town(other, users, members)
+                for _ in range(repeats):
+                    time.sleep(12)
+                    few, many = list(cost(small, small.channels)), list(cost(large, chosen))
+                    for name, us, base in zip(("first", "next"), many, few):
+                        samples.add(**{f"{name}_us_{count}": round(us, 1), f"{name}_x_{count}": round(us / base, 2)})
+            samples.add(**{f"rss_mib_{count}": machine.rss_kib(node.pid) // 1024})
+    return samples
+
+
 def kills(repeats, _scale):
     """R1: how long the slowest of some 700 posts waited at a node that was well while another one was killed."""
     samples, users, channels = Samples("R1"), 100, 300
@@ -175,4 +208,5 @@ def at_rest(_repeats, _scale):
     return samples
 
 
-ROWS = {"P5": relayed, "P6": last_push, "P7": everybody, "P20": growth, "P20-channels": growth_of_channels, "R1": kills, "idle-cluster": at_rest}
+ROWS = {"P5": relayed, "P6": last_push, "P7": everybody, "P20": growth, "P20-channels": growth_of_channels,
+        "P20-million": among_a_million, "R1": kills, "idle-cluster": at_rest}

@@ -182,14 +182,22 @@ class Town:
         self.users = [answer["id"] for answer in node.ask_all(asks)]
         asks = [("token.create", {"workspace": workspace, "user": user}) for user in self.users]
         self.tokens = [answer["token"] for answer in node.ask_all(asks)]
-        asks = [("channel.create", {"workspace": workspace, "name": f"channel{i}"}) for i in range(len(members))]
-        self.channels = [answer["id"] for answer in node.ask_all(asks)]
-        # Neighbours in this list are of different channels, so that their commits are shared.
-        deepest = max(len(who) for who in members)
-        asks = [("channel.join", {"workspace": workspace, "channel": self.channels[c], "user": self.users[who[m]]})
-                for m in range(deepest) for c, who in enumerate(members) if m < len(who)]
-        node.ask_all(asks)
+        self.workspace, self.channels = workspace, []
+        self.grow(len(members))
+        self.join(self.channels, members)
         self.made_s = time.time() - began
+
+    def grow(self, channels):
+        """Makes channels without members until there are so many."""
+        names = (f"channel{i}" for i in range(len(self.channels), channels))
+        asks = [("channel.create", {"workspace": self.workspace, "name": name}) for name in names]
+        self.channels += [answer["id"] for answer in self.node.ask_all(asks)]
+
+    def join(self, channels, members):
+        # Neighbours in this list are of different channels, so that their commits are shared.
+        deepest = max(map(len, members), default=0)
+        self.node.ask_all([("channel.join", {"workspace": self.workspace, "channel": channel, "user": self.users[who[m]]})
+                           for m in range(deepest) for channel, who in zip(channels, members) if m < len(who)])
 
     def hellos(self, manual=False, users=None):
         """A file of first frames, one a user (or of these users)."""
