@@ -17,6 +17,9 @@ pub struct Command {
     pub sender: Option<UserId>,
     /// Idempotency key; empty: the router gives it one, so that inner retries cannot double.
     pub key: String,
+    /// Key of a command of the same sender that has to have its place in the log before this one is looked at, or it is
+    /// refused as [`Command::OUT_OF_TURN`]; empty: none.
+    pub after: String,
     /// 0 for the first try; every resend and reroute adds one.
     pub attempt: u32,
     /// Where the sender may speak without being a member.
@@ -26,13 +29,29 @@ pub struct Command {
 }
 
 impl Command {
+    /// It came before the one that it is to follow, and nothing was done. For its session: no client is told.
+    pub const OUT_OF_TURN: Refusal = Refusal::Named("out_of_turn");
+    /// The same of a later try: an earlier one may still be on its way.
+    pub const RESENT_OUT_OF_TURN: Refusal = Refusal::Named("resent_out_of_turn");
+
+    /// Whether an answer is one of these two.
+    pub fn is_turned_back(answer: &Result<Done, Refusal>) -> bool {
+        answer.as_ref().is_err_and(|refusal| [Self::OUT_OF_TURN, Self::RESENT_OUT_OF_TURN].contains(refusal))
+    }
     /// A first attempt by a user, without a key.
     pub fn by(sender: &UserId, verb: Verb) -> Self {
         Self { sender: Some(sender.clone()), ..Self::system("", verb) }
     }
     /// A first attempt by the system under a key.
     pub fn system(key: impl Into<String>, verb: Verb) -> Self {
-        Self { sender: None, key: key.into(), attempt: 0, reach: Reach::Unknown, verb: Arc::new(verb) }
+        Self {
+            sender: None,
+            key: key.into(),
+            after: String::new(),
+            attempt: 0,
+            reach: Reach::Unknown,
+            verb: Arc::new(verb),
+        }
     }
     /// The same under this key.
     pub fn keyed(mut self, key: impl Into<String>) -> Self {

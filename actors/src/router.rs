@@ -255,7 +255,8 @@ impl Router {
         for tries in 0..RESENDS_MAX {
             let (reply, answer) = oneshot::channel();
             self.submit(&log, command.clone(), Box::new(reply));
-            if let Ok(result) = answer.await {
+            // It shares the answer of a session's command that is under way with the same key.
+            if let Some(result) = answer.await.ok().filter(|result| !Command::is_turned_back(result)) {
                 result.iter().for_each(|done| self.note_asked(&log, done, asked_us));
                 return result.map_err(|refusal| command.refused(refusal));
             }

@@ -18,8 +18,9 @@ pub(crate) mod pings;
 mod presence;
 mod remembered;
 mod returning;
+mod unanswered;
 
-use crate::command::{Command, Done};
+use crate::command::Done;
 use crate::context::Context;
 use crate::delivery::Delivery;
 use crate::gateway::Seat;
@@ -37,15 +38,15 @@ use proto::close::{Close, CloseCode};
 use proto::frame::WireForm;
 use proto::id::{ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
-use proto::ts::Micros;
 use smallvec::SmallVec;
 pub use socket::{FrameSocket, Incoming, SocketError};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context as Turn, Poll};
 use std::time::Duration;
+use unanswered::{Pending, Unanswered};
 
 /// Events of one read while catching up.
 const READ_EVENTS: usize = 200;
@@ -54,6 +55,8 @@ const READ_EVENTS: usize = 200;
 const TYPING_EVERY: Duration = Duration::from_secs(3);
 /// RTM clients are told a fresh address each time that the clock has ticked so often: every five minutes, usually.
 const RECONNECT_URL_TICKS: u32 = 30;
+/// What an RTM client has said is seen to for this long after it has gone: a failover's time.
+const LINGER: Duration = Duration::from_secs(2);
 /// Own RTM posts whose echo is still to be left out.
 const ECHOES_MAX: usize = 64;
 
@@ -83,17 +86,6 @@ pub enum ToSession {
     Leave,
 }
 
-/// A command on its way.
-struct Pending {
-    re: u64,
-    log: LogId,
-    command: Command,
-    /// RTM: the text, for the answer.
-    text: String,
-    /// When it was asked.
-    at_us: Micros,
-}
-
 /// Why a session ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Ending {
@@ -109,8 +101,7 @@ struct Session {
     form: WireForm,
     login: Login,
     cursors: Cursors,
-    pending: BTreeMap<u32, Pending>,
-    asked: u32,
+    pending: Unanswered,
     mailbox: Mailbox,
     out: SmallVec<[Bytes; 2]>,
     own: Vec<Arc<Delivery>>,
@@ -305,7 +296,7 @@ impl Session {
     }
 
     /// Out of the shard's index, and the reason to the client.
-    async fn leave<S: FrameSocket>(self: Box<Self>, mut socket: S, ending: Ending) {
+    async fn leave<S: FrameSocket>(mut self: Box<Self>, mut socket: S, ending: Ending) {
         self.be_remembered(&ending);
         if !cluster::planted!(EndNotTold) {
             self.leave_shard().await;
@@ -314,6 +305,22 @@ impl Session {
             count_close(code);
             let close = Close { code, delay_ms: None, address: None };
             socket.close(code.number(), &close.reason()).await;
+        } else if self.form == WireForm::Rtm && self.pending.len() > 0 {
+            drop(socket);
+            let host = self.context().host.clone();
+            let _ = host.timeout(LINGER, self.linger()).await; // nobody is left to be told
+        }
+    }
+
+    /// Scripts say something and hang up, and RTM sends nothing again: what waits for its turn still gets it.
+    async fn linger(&mut self) {
+        let mut mail = Mail::new();
+        while self.pending.len() > 0 {
+            poll_fn(|cx| self.mailbox.poll_take(cx, &mut mail)).await;
+            mail.retain(|told| {
+                matches!(told, ToSession::Answered(..) | ToSession::Lost(_) | ToSession::Again(_))
+            });
+            mail.drain(..).for_each(|told| self.mail(told));
         }
     }
 

@@ -23,6 +23,7 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Event, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow,
     MessageRow, TokenRow, UserRow, WorkspaceRow,
 };
+use std::collections::BTreeSet;
 use std::fmt;
 pub use waking::{About, Arrival, Stay, Waking};
 
@@ -36,7 +37,7 @@ pub const APPEND_BYTES_MAX: usize = 256 * 1024;
 pub const INLINE_BODY_MAX: usize = 4 * 1024;
 /// Most rows that one read returns, whatever was asked.
 pub const READ_ROWS_MAX: usize = 1000;
-/// Most channels of one page of those that were active last: a node that starts, or takes slots over, reads them all.
+/// Most channels of one page of those that were active last: who takes slots over reads all of theirs.
 pub const ACTIVE_ROWS_MAX: usize = 20_000;
 /// Users named per reaction in a page; the count is always exact.
 pub const REACTION_USERS_MAX: usize = 50;
@@ -458,12 +459,21 @@ pub trait Store: Send + Sync + 'static {
     /// Channels of a slot that were appended to in a minute (us / 60,000,000). A slot's minutes never go back: while
     /// the clock says an earlier one than the newest that is recorded, channels are recorded under that.
     fn active(&self, slot: Slot, minute: u64) -> Answer<Vec<LogId>>;
-    /// Channels appended to in the newest [`fence::LAST_ACTIVE_MINUTES`] recorded minutes of each slot, each with its
-    /// head: what a node that starts again has to look at, however long it was down. At most [`ACTIVE_ROWS_MAX`].
-    fn last_active(&self, after: Option<LogId>, limit: usize) -> Answer<Listed<LogId, Head>>;
+    /// Channels appended to in the newest [`fence::LAST_ACTIVE_MINUTES`] recorded minutes of each of these slots, each
+    /// with its head: what their next owner has to look at, however late it comes. At most [`ACTIVE_ROWS_MAX`].
+    fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> Answer<Listed<LogId, Head>>;
     /// Drops the log rows of closed buckets whose last row is older than `before_us`; heads stay. Answers how many
     /// buckets were dropped. `keep` newest buckets are never dropped (at least the open one).
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> Answer<usize>;
     /// Drops messages, replies and reactions older than `before_us` from the views. Answers how many messages.
     fn retain_views(&self, log: &LogId, before_us: Micros) -> Answer<usize>;
+    /// Whether it is kept on a disk of this node on which its last write found no room.
+    fn is_disk_full(&self) -> bool {
+        false
+    }
 }

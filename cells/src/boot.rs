@@ -167,8 +167,8 @@ impl Running {
             ready.operated_at(&operator);
             host.spawn("name", give_way(name_lost.clone(), started.clone()));
             node = Some(started);
-        } else if let Some(company) = &company {
-            actors::node::offer_facts(&company.board, &host, &company.gossip);
+        } else if let (Some(company), Some(store)) = (&company, &store) {
+            actors::node::offer_facts(&company.board, &host, &company.gossip, Arc::new(store.clone()));
         }
         let gateway_id = me.id.to_string();
         metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => gateway_id).increment(0.0);

@@ -215,6 +215,9 @@ fn count(operation: &'static str) {
 }
 
 impl Store for RedbStore {
+    fn is_disk_full(&self) -> bool {
+        self.writer.is_full()
+    }
     fn append(&self, append: Append) -> Answer<Appended> {
         fence::assert_whole(&append);
         let done = self.submit("append", Work::Append(Box::new(append)));
@@ -389,8 +392,14 @@ impl Store for RedbStore {
     fn active(&self, slot: Slot, minute: u64) -> Answer<Vec<LogId>> {
         self.read("active", move |snapshot| reads::active(snapshot, slot, minute))
     }
-    fn last_active(&self, after: Option<LogId>, limit: usize) -> Answer<Listed<LogId, Head>> {
-        self.read("last_active", move |snapshot| reads::last_active(snapshot, after.as_ref(), limit))
+    fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> Answer<Listed<LogId, Head>> {
+        let slots = slots.clone();
+        self.read("last_active", move |snapshot| reads::last_active(snapshot, &slots, after.as_ref(), limit))
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> Answer<usize> {
         let log = log.clone();

@@ -191,6 +191,8 @@ bugs! {
     ActiveNotLookedAt: "active-not-looked-at" breaks "follow-ups",
     /// A command that may have been done at another node is sent again under a fresh key.
     ForwardedAnew: "forwarded-anew" breaks "F5, I6",
+    /// Commands of one connection are done as they arrive, also where one has overtaken another.
+    TurnNotKept: "turn-not-kept" breaks "order",
     /// A command whose answer from another node got lost is answered as not done.
     LostIsRefused: "lost-is-refused" breaks "F5",
     /// A write that could not be sent to another node's store is taken for written.
@@ -228,7 +230,7 @@ impl Bug {
 
     /// Whether it shows only where several nodes share the slots.
     pub fn is_of_cells(self) -> bool {
-        const OF_CELLS: [Bug; 12] = [
+        const OF_CELLS: [Bug; 13] = [
             Bug::ActiveNotLookedAt,
             Bug::ClaimUnconditional,
             Bug::ForwardedAnew,
@@ -240,6 +242,7 @@ impl Bug {
             Bug::OlderNewsWins,
             Bug::PeerReplaySkipsFirst,
             Bug::SlotsNeverRest,
+            Bug::TurnNotKept,
             Bug::UnsentIsApplied,
         ];
         OF_CELLS.contains(&self)

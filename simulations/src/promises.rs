@@ -5,6 +5,7 @@
 
 pub mod alive;
 pub mod answered;
+pub mod as_sent;
 pub mod at_its_time;
 pub mod bounds;
 pub mod copies;
@@ -61,6 +62,7 @@ impl Promise {
 pub const ALL: &[&Promise] = &[
     &alive::PROMISE,
     &answered::PROMISE,
+    &as_sent::PROMISE,
     &at_its_time::PROMISE,
     &bounds::PROMISE,
     &copies::PROMISE,

@@ -20,8 +20,9 @@ const SELDOM_PASSED: [FaultPoint; 1] = [FaultPoint::VerifyClaim];
 /// [`Refusal::CODES`], simulated days reach every one; one that they could not would be exempt here, as points are.
 const NAMED: &str = "not_in_channel";
 /// Limits and detours of the product, by the metrics that count them.
-const METRICS: [&str; 13] = [
+const METRICS: [&str; 14] = [
     "waggle_channel_busy_total",
+    "waggle_commands_out_of_turn_total",
     "waggle_sessions_lagging_total",
     "waggle_session_window_full_total",
     "waggle_relay_gaps_total",

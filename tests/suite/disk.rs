@@ -4,6 +4,7 @@ mod damage;
 
 use crate::native::raw::Raw;
 use crate::native::stage::{Person, Stage, plain};
+use crate::up::{cluster, well};
 use anyhow::{Context, Result, bail, ensure};
 use proto::v1::event::Body;
 use serde_json::{Value, json};
@@ -11,7 +12,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 use tests::client::{Keys, Options};
-use tests::harness::{Node, Scratch, Serve, step};
+use tests::harness::{Node, Program, Scratch, Serve, step};
 
 /// Posts of [`TEXT_BYTES`] each that have to be more than fits.
 const POSTS_MAX: usize = 500;
@@ -23,10 +24,10 @@ fn store(data: &Scratch) -> PathBuf {
 
 /// Limits the size to which files of a process may grow; `None`: no limit. By the soft limit, which can be raised
 /// again. The process is told by an error of its write, as by a full disk (`EFBIG` for `ENOSPC`).
-fn limit_files(node: &Node, bytes: Option<u64>) -> Result<()> {
+fn limit_files(pid: u32, bytes: Option<u64>) -> Result<()> {
     let soft = bytes.map_or("unlimited".to_owned(), |bytes| bytes.to_string());
     let status = Command::new("prlimit")
-        .args(["--pid", &node.pid.to_string(), &format!("--fsize={soft}:unlimited")])
+        .args(["--pid", &pid.to_string(), &format!("--fsize={soft}:unlimited")])
         .status()
         .context("prlimit, of util-linux, sets the limit")?;
     ensure!(status.success(), "prlimit ended with {status}");
@@ -68,7 +69,7 @@ async fn while_the_disk_is_full_posts_are_refused_and_reads_go_on_until_there_is
     let (patient, mut keys) = (stage.client(&ada).await?, Keys::default());
     let (mut raw, _) = Raw::welcomed(&stage.url(), &bob.token, json!([])).await?;
     let mut kept = Vec::new();
-    limit_files(&stage.node, Some(fs::metadata(store(&stage.node.data))?.len()))?;
+    limit_files(stage.node.pid, Some(fs::metadata(store(&stage.node.data))?.len()))?;
     let (text, key, refused) = loop {
         ensure!(kept.len() < POSTS_MAX, "the disk did not become full");
         let (text, key) = (format!("{} {}", kept.len(), "x".repeat(TEXT_BYTES)), keys.make());
@@ -92,7 +93,7 @@ async fn while_the_disk_is_full_posts_are_refused_and_reads_go_on_until_there_is
             let slack = stage.node.api("chat.postMessage", &bob.token, slack).await?;
             ensure!(slack["error"] == "service_unavailable", "{slack}");
             ensure!(stage.node.get("healthz").await?.status == 200, "it lives");
-            limit_files(&stage.node, None)
+            limit_files(stage.node.pid, None)
         }
     );
     waiting.1?;
@@ -103,6 +104,25 @@ async fn while_the_disk_is_full_posts_are_refused_and_reads_go_on_until_there_is
     let stage = stage.restart().await?;
     assert_eq!(texts(&stage, &ada, &channel).await?, kept);
     Ok(())
+}
+
+#[tokio::test]
+async fn the_health_of_a_cluster_names_the_full_disk_of_its_store_until_there_is_room() -> Result<()> {
+    let stage = Stage::open(Serve { program: Program::Up(2), ..plain(&[]) }).await?;
+    let (ada, keeper) = (stage.person("ada").await?, stage.node.pid_of("store")?);
+    let (channel, mut keys) = (stage.channel("general", &[&ada]).await?, Keys::default());
+    let (mut raw, _) = Raw::welcomed(&stage.url(), &ada.token, json!([])).await?;
+    well(&stage.node).await?;
+    limit_files(keeper, Some(fs::metadata(stage.node.data.path().join("store/store.redb"))?.len()))?;
+    let (text, mut posts) = ("x".repeat(TEXT_BYTES), 0..POSTS_MAX);
+    while post(&mut raw, &channel, &text, &keys.make()).await?["refused"]["code"] != "service_unavailable" {
+        posts.next().context("the disk did not become full")?;
+    }
+    let (code, said) = cluster(&stage.node, &["health"]).await?;
+    assert!(code == Some(1) && said.contains("the disk of store was full"), "{code:?}: {said}");
+    limit_files(keeper, None)?;
+    step("an ack", stage.client(&ada).await?.post(&channel, "room again", &keys.make())).await??;
+    well(&stage.node).await
 }
 
 #[tokio::test]

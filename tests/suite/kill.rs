@@ -104,7 +104,7 @@ impl Victim {
 
 /// What `work` comes to if it does so within this time.
 #[allow(clippy::disallowed_methods, reason = "a real process is killed at a moment of real time")]
-async fn within<T>(time: Duration, work: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn within<T>(time: Duration, work: impl Future<Output = T>) -> Option<T> {
     tokio::time::timeout(time, work).await.ok()
 }
 

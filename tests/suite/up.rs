@@ -7,6 +7,7 @@ mod half;
 mod homes;
 mod joining;
 mod later;
+mod order;
 mod presence;
 mod renewal;
 mod storeless;

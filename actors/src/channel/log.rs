@@ -119,6 +119,14 @@ impl Log {
         }
         self.window.look_up(command.sender_str(), &command.key, fingerprint, now)
     }
+    /// Refuses a command unless the one that it is to follow has its place.
+    pub fn in_turn(&self, command: &Command) -> Result<(), Refusal> {
+        let is_next = command.after.is_empty() || self.window.has(command.sender_str(), &command.after);
+        if is_next || cluster::planted!(TurnNotKept) {
+            return Ok(());
+        }
+        Err(if command.attempt == 0 { Command::OUT_OF_TURN } else { Command::RESENT_OUT_OF_TURN })
+    }
     /// Takes the keys of a closed bucket.
     pub fn learn(&mut self, bucket: u32, keys: Vec<KeySeen>) {
         self.window.learn(bucket, keys);

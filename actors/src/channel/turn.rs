@@ -105,8 +105,8 @@ impl ChannelState {
                 return Ok(());
             }
         }
-        if let Some(stalled) = &self.stalled {
-            reply.answer(Err(command.refused(stalled.clone())));
+        if let Some(refusal) = self.stalled.clone().or_else(|| hot.log.in_turn(&command).err()) {
+            reply.answer(Err(command.refused(refusal)));
             return Ok(());
         }
         match hot.subject.decide(&command, now) {

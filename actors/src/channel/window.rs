@@ -96,6 +96,11 @@ impl Window {
         }
         Seen::New
     }
+    /// Whether a key has made a seq in the current bucket or the previous one.
+    pub fn has(&self, sender: &str, key: &str) -> bool {
+        let hash = key_hash(sender, key);
+        self.current.contains_key(&hash) || self.previous.contains_key(&hash)
+    }
     /// Takes the keys of a closed bucket.
     pub fn learn(&mut self, bucket: u32, keys: Vec<KeySeen>) {
         if let Some(closed) = self.closed.get_mut(&bucket) {

@@ -1,7 +1,7 @@
 //! A node among others: it serves their gateways, and takes over from owners that are gone.
 
 use super::inspect::Others;
-use super::take_over;
+use super::takeover::take_over;
 use crate::channel::flight::Pilot;
 use crate::context::Context;
 use crate::gateway::Gateway;
@@ -197,7 +197,7 @@ async fn follow(context: Context, relay: mpsc::Sender<RelayMessage>) {
         if !here.is_empty() && !cluster::planted!(ActiveNotLookedAt) {
             metrics::counter!("waggle_takeovers_total").increment(1);
             metrics::counter!("waggle_slots_taken_total").increment(here.len() as u64);
-            take_over(&context, false);
+            take_over(&context, here.into_iter().collect(), false);
         }
     }
 }

@@ -4,8 +4,8 @@ use super::Node;
 use super::clock::{Asked, Clock};
 use crate::admin::{self, AdminError};
 use crate::gateway::Gateway;
-use crate::hops::Hops;
 use crate::router::Router;
+use crate::store::Store;
 use bytes::Bytes;
 use cluster::charm::Shown;
 use cluster::claimant::CellView;
@@ -79,23 +79,31 @@ pub(super) struct Facts {
     host: Host,
     started: Duration,
     gossip: Option<Gossip>,
+    store: Arc<dyn Store>,
     /// Sessions and messages; nothing on a node that only keeps the store.
-    work: Option<(Gateway, Hops)>,
+    work: Option<Gateway>,
 }
 
 /// From now on a node that only keeps the store tells others what operators ask of it.
-pub fn offer_facts(board: &Switchboard, host: &Host, gossip: &Gossip) {
-    board.offer(FACTS, Roles::ALL, Arc::new(Facts::new(host, Some(gossip.clone()), None)));
+pub fn offer_facts(board: &Switchboard, host: &Host, gossip: &Gossip, store: Arc<dyn Store>) {
+    board.offer(FACTS, Roles::ALL, Arc::new(Facts::new(host, Some(gossip.clone()), store, None)));
 }
 
 impl Facts {
-    pub(super) fn new(host: &Host, gossip: Option<Gossip>, work: Option<(Gateway, Hops)>) -> Self {
-        Self { started: host.monotonic(), host: host.clone(), gossip, work }
+    pub(super) fn new(
+        host: &Host,
+        gossip: Option<Gossip>,
+        store: Arc<dyn Store>,
+        work: Option<Gateway>,
+    ) -> Self {
+        Self { started: host.monotonic(), host: host.clone(), gossip, store, work }
     }
     fn now(&self) -> FactsAnswer {
         let uptime = self.host.monotonic().saturating_sub(self.started);
-        let counts =
-            |(gateway, hops): &(Gateway, Hops)| (gateway.sessions() as u64, hops.ordered(), hops.handed());
+        let counts = |gateway: &Gateway| {
+            let hops = gateway.context().router.hops();
+            (gateway.sessions() as u64, hops.ordered(), hops.handed())
+        };
         let (sessions, ordered, handed) = self.work.as_ref().map(counts).unwrap_or_default();
         FactsAnswer {
             version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -105,6 +113,7 @@ impl Facts {
             ordered,
             handed,
             now_us: self.host.now_us(),
+            disk_full: self.store.is_disk_full(),
         }
     }
 }
@@ -189,7 +198,10 @@ impl Node {
     async fn troubles(&self) -> Vec<String> {
         let (facts, me) = (self.all_facts().await, self.me.id.as_str());
         let clocks = facts.iter().filter_map(|(node, (_, clock))| clock.trouble(node.as_str(), me));
-        self.overview().troubles().into_iter().chain(clocks).collect()
+        let disks = facts.iter().filter(|(_, (facts, _))| facts.disk_full).map(|(node, _)| {
+            format!("the disk of {node} was full at its last write: posts are refused until there is room, reads go on")
+        });
+        self.overview().troubles().into_iter().chain(disks).chain(clocks).collect()
     }
 
     /// The nodes, and what each says of itself.

@@ -75,6 +75,7 @@ impl From<&PeerCall> for v1::PeerCall {
                 hops: *hops,
                 sender: command.sender_str().to_owned(),
                 key: command.key.clone(),
+                after: command.after.clone(),
                 attempt: command.attempt,
                 reach: command.reach.into(),
                 verb: Some((&*command.verb).into()),
@@ -115,10 +116,10 @@ impl TryFrom<v1::PeerCall> for PeerCall {
         Ok(match present(call.what, "call")? {
             peer_call::What::Do(call) => {
                 let reach = call.reach();
-                let PeerDo { log, epoch, hops, sender, key, attempt, verb, reach: _ } = call;
+                let PeerDo { log, epoch, hops, sender, key, after, attempt, verb, reach: _ } = call;
                 let sender = if sender.is_empty() { None } else { Some(user(&sender)?) };
                 let verb = Arc::new(present(verb, "verb")?.try_into()?);
-                let command = Command { sender, key, attempt, reach, verb };
+                let command = Command { sender, key, after, attempt, reach, verb };
                 Self::Do { log: named(log)?, epoch, hops, command }
             }
             peer_call::What::Read(PeerRead { log, epoch, after, limit }) => {

@@ -129,7 +129,6 @@ impl Session {
             return self.refuse_pending(re, &log, text, Refusal::Busy { retry_after_ms: 500 });
         };
         let command = self.context().router.keyed(command);
-        self.asked = self.asked.wrapping_add(1);
         if self.form == WireForm::Rtm {
             if self.echoes.len() == ECHOES_MAX {
                 self.echoes.pop_front();
@@ -137,8 +136,9 @@ impl Session {
             self.echoes.push_back(command.key.clone());
         }
         let at_us = self.context().host.now_us();
-        self.submit(place, self.asked, &log, command.clone());
-        self.pending.insert(self.asked, Pending { re, log, command, text, at_us });
+        if let Some(number) = self.pending.push(Pending { re, log, command, text, at_us }) {
+            self.submit(place, number);
+        }
         self.context().router.peaks().session.seen(self.pending.len());
     }
 
@@ -151,7 +151,8 @@ impl Session {
         self.refuse(re, &refusal);
     }
 
-    pub(super) fn submit(&self, place: Place, number: u32, log: &LogId, command: Command) {
+    pub(super) fn submit(&self, place: Place, number: u32) {
+        let Some((log, command)) = self.pending.to_send(number) else { return };
         let reply = SessionReply { place: Some(place), number };
         self.context().router.submit(log, command, Box::new(reply));
     }

@@ -2,9 +2,9 @@
 
 use super::cursors::Step;
 use super::opening::Start;
-use super::{Ending, RECONNECT_URL_TICKS, Read, Session, ToSession, pings::Beat, wire};
+use super::{Ending, Pending, RECONNECT_URL_TICKS, Read, Session, ToSession, pings::Beat, wire};
 use crate::auth;
-use crate::command::Done;
+use crate::command::{Command, Done};
 use crate::delivery::Delivery;
 use crate::router::{RESENDS_MAX, back_off};
 use crate::shard::ShardMessage;
@@ -159,7 +159,22 @@ impl Session {
     }
 
     fn answered(&mut self, number: u32, result: Result<Done, Refusal>) {
-        let Some(pending) = self.pending.remove(&number) else { return };
+        let log = if Command::is_turned_back(&result) {
+            let Some(Pending { log, command, .. }) = self.pending.hold(number) else { return };
+            metrics::counter!("waggle_commands_out_of_turn_total").increment(1);
+            let was_resent = result.err() == Some(Command::RESENT_OUT_OF_TURN);
+            command.attempt = command.attempt.max(was_resent.into());
+            log.clone()
+        } else {
+            let Some(pending) = self.pending.remove(number) else { return };
+            let log = pending.log.clone();
+            self.tell_answer(pending, result);
+            log
+        };
+        self.pending.release(&log).into_iter().for_each(|next| self.again(next));
+    }
+
+    fn tell_answer(&mut self, pending: Pending, result: Result<Done, Refusal>) {
         let result = result.map_err(|refusal| pending.command.refused(refusal));
         if let Ok(done) = &result {
             self.context().router.note_asked(&pending.log, done, pending.at_us);
@@ -175,7 +190,7 @@ impl Session {
 
     /// Lost inside: the same command goes again under the same key.
     fn lost(&mut self, number: u32) {
-        let Some(pending) = self.pending.get_mut(&number) else { return };
+        let Some(pending) = self.pending.get_mut(number) else { return };
         if pending.command.attempt >= RESENDS_MAX {
             return self.answered(number, Err(Refusal::Unknown));
         }
@@ -193,11 +208,9 @@ impl Session {
     }
 
     fn again(&mut self, number: u32) {
-        let Some(place) = self.mailbox.reserve() else {
-            return self.answered(number, Err(Refusal::Unknown));
-        };
-        if let Some(pending) = self.pending.get(&number) {
-            self.submit(place, number, &pending.log, pending.command.clone());
+        match self.mailbox.reserve() {
+            Some(place) => self.submit(place, number),
+            None => self.answered(number, Err(Refusal::Busy { retry_after_ms: 500 })),
         }
     }
 

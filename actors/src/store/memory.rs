@@ -229,8 +229,13 @@ impl Store for MemoryStore {
     fn all_due(&self, after: Option<LogId>, limit: usize) -> Answer<Listed<LogId, Micros>> {
         self.answer(|state| state.views.all_due(after, limit))
     }
-    fn last_active(&self, after: Option<LogId>, limit: usize) -> Answer<Listed<LogId, Head>> {
-        self.answer(|state| state.logs.last_active(after, limit))
+    fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> Answer<Listed<LogId, Head>> {
+        self.answer(|state| state.logs.last_active(slots, after, limit))
     }
     fn active(&self, slot: Slot, minute: u64) -> Answer<Vec<LogId>> {
         self.answer(|state| state.logs.active(slot, minute))

@@ -298,9 +298,19 @@ impl Store for RemoteStore {
     fn active(&self, slot: Slot, minute: u64) -> Answer<Vec<LogId>> {
         self.get(Call::Active(StoreGetActive { slot: slot.number().into(), minute }))
     }
-    fn last_active(&self, after: Option<LogId>, limit: usize) -> Answer<Listed<LogId, Head>> {
+    fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> Answer<Listed<LogId, Head>> {
         let after = after.as_ref().map(Into::into);
-        self.get(Call::LastActive(StoreGetLastActive { after, limit: wide(limit) }))
+        if slots.is_empty() {
+            // On the wire that would be all of them.
+            return Box::pin(std::future::ready(Ok(Listed::default())));
+        }
+        let slots = slots.iter().map(|slot| slot.number().into()).collect();
+        self.get(Call::LastActive(StoreGetLastActive { slots, after, limit: wide(limit) }))
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> Answer<usize> {
         self.put(Call::RetainLog(StoreRetainLog { log: Some(log.into()), before_us, keep: wide(keep) }))

@@ -9,6 +9,7 @@ use super::wire::{
 use super::{ACTIVE_ROWS_MAX, Answer, Listed, LogId, Store, StoreError};
 use bytes::Bytes;
 use cluster::claims::{Claims, ClaimsError};
+use cluster::slots::Slot;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use prost::Message;
@@ -115,9 +116,13 @@ impl StoreService {
 
 fn last_active(store: &dyn Store, of: StoreGetLastActive) -> Result<Answer<Listed<LogId, Head>>, Malformed> {
     let after = of.after.map(TryInto::try_into).transpose()?;
-    // An older build asks for all of them.
+    // An older build asks for all of them, in all slots.
     let limit = if of.limit == 0 { ACTIVE_ROWS_MAX } else { narrow(of.limit) };
-    Ok(store.last_active(after, limit))
+    let slots = match of.slots.is_empty() {
+        true => Slot::all().collect(),
+        false => of.slots.into_iter().map(slot).collect::<Result<_, _>>()?,
+    };
+    Ok(store.last_active(&slots, after, limit))
 }
 
 /// Whether a call changes anything.

@@ -185,9 +185,10 @@ pub fn active(snapshot: &ReadTransaction, slot: Slot, minute: u64) -> Result<Vec
     Ok(logs)
 }
 
-/// Channels of the newest recorded minutes of every slot, each with its head.
+/// Channels of the newest recorded minutes of some slots, each with its head.
 pub fn last_active(
     snapshot: &ReadTransaction,
+    slots: &BTreeSet<Slot>,
     after: Option<&LogId>,
     limit: usize,
 ) -> Result<Listed<LogId, Head>, Trouble> {
@@ -198,7 +199,8 @@ pub fn last_active(
         let unparsed = |key: &[u8]| damaged("active", key, "its key does not parse");
         let key = row?.0;
         let slot = Parts::of(key.value()).u16().and_then(Slot::new).ok_or_else(|| unparsed(key.value()))?;
-        let at = Key::slot(slot);
+        let Some(&wanted) = slots.range(slot..).next() else { break };
+        let at = Key::slot(wanted);
         let end = at.end();
         let mut minutes = BTreeSet::new();
         for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())?.rev() {

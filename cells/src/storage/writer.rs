@@ -18,7 +18,7 @@ use proto::ts::Micros;
 use redb::ReadTransaction;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -87,6 +87,7 @@ pub struct Writer {
     queue: mpsc::Sender<Job>,
     room: Arc<Semaphore>,
     counts: Arc<Counts>,
+    is_full: Arc<AtomicBool>,
 }
 
 impl Work {
@@ -157,7 +158,7 @@ impl Writer {
     pub fn start(host: &Host, engine: Arc<Engine>, config: &StorageConfig) -> Self {
         let (queue, jobs) = mpsc::channel(config.queue_jobs_max);
         let room = Arc::new(Semaphore::new(config.queue_bytes_max.min(Semaphore::MAX_PERMITS)));
-        let writer = Self { queue, room, counts: Arc::default() };
+        let writer = Self { queue, room, counts: Arc::default(), is_full: Arc::default() };
         let group = Group {
             host: host.clone(),
             engine,
@@ -165,10 +166,15 @@ impl Writer {
             rows_max: config.commit_rows_max,
             bytes_max: config.commit_bytes_max,
             full: None,
-            is_full: false,
+            is_full: writer.is_full.clone(),
         };
         host.spawn("store.writer", group.run(jobs));
         writer
+    }
+
+    /// Whether the last commit found no room on the disk.
+    pub fn is_full(&self) -> bool {
+        self.is_full.load(Relaxed)
     }
 
     /// What has been done so far.
@@ -226,7 +232,7 @@ struct Group {
     /// Until when, and why, writes are refused without a try.
     full: Option<(Duration, StoreError)>,
     /// Whether it was said that the disk is full.
-    is_full: bool,
+    is_full: Arc<AtomicBool>,
 }
 
 type Answers = Vec<Result<Done, StoreError>>;
@@ -272,7 +278,7 @@ impl Group {
         }
         let (works, waiting): (Vec<Work>, Vec<_>) =
             batch.into_iter().map(|job| (job.work, job.answer)).unzip();
-        let started = self.host.monotonic();
+        let (started, commits) = (self.host.monotonic(), self.counts.commits.load(Relaxed));
         let refusal = self.full.take_if(|(until, _)| started < *until);
         self.host.fault(FaultPoint::StoreCommit);
         let answers = match &refusal {
@@ -290,7 +296,8 @@ impl Group {
             Err(full @ StoreError::Full(_)) => Some((now + FULL_RETRY, full.clone())),
             _ => None,
         });
-        if refusal.is_none() {
+        // What has written nothing says nothing of room.
+        if full.is_some() || self.counts.commits.load(Relaxed) > commits {
             self.tell_whether_full(full.as_ref().map(|(_, why)| why));
         }
         self.full = refusal.or(full);
@@ -300,12 +307,11 @@ impl Group {
     }
 
     /// Says when the disk is full, and when it has room again.
-    fn tell_whether_full(&mut self, full: Option<&StoreError>) {
-        if full.is_some() == self.is_full {
+    fn tell_whether_full(&self, full: Option<&StoreError>) {
+        if full.is_some() == self.is_full.swap(full.is_some(), Relaxed) {
             return;
         }
-        self.is_full = full.is_some();
-        metrics::gauge!("waggle_store_full").set(f64::from(u8::from(self.is_full)));
+        metrics::gauge!("waggle_store_full").set(f64::from(u8::from(full.is_some())));
         match full {
             Some(why) => tracing::error!(%why, "writes are refused until the store's disk has room"),
             None => tracing::info!("the store's disk has room again: writes are taken"),

@@ -10,7 +10,7 @@ use crate::{
         knows::Knows,
     },
     plan::Do,
-    promises::{deleted_is_gone, in_order, one_place, revoked, sense},
+    promises::{as_sent::Sent, deleted_is_gone, in_order, one_place, revoked, sense},
 };
 use futures::SinkExt;
 use proto::{
@@ -60,6 +60,8 @@ pub struct Native {
     asked: u64,
     /// The last acknowledged commands, newest first.
     acked: VecDeque<Acked>,
+    /// Over this connection.
+    sent: Sent,
     /// The token of this connection.
     token: String,
     /// World time at which this connection said hello.
@@ -83,6 +85,7 @@ impl Native {
             open: BTreeMap::new(),
             asked: 0,
             acked: VecDeque::new(),
+            sent: Sent::default(),
             token: String::new(),
             opened: Duration::ZERO,
             hang_up: false,
@@ -155,6 +158,7 @@ impl Native {
         let (token, client) = (self.token.clone(), format!("device {}", self.person.number));
         let hello = Hello { token, cursors, client, manual: false };
         (self.welcome, self.hang_up, self.opened) = (false, false, self.person.world.now());
+        self.sent = Sent::default();
         self.paused.clear();
         self.resumes.clear();
         if self.say(&mut socket, 0, Ask::Hello(hello)).await.is_none() {
@@ -216,6 +220,9 @@ impl Native {
             (open.due, open.asked) = (None, self.person.world.now());
             self.person.busy.fetch_max(1, Relaxed);
             open.tries += 1;
+            if let Some(command) = self.person.oracle.book().commands.get(&open.key) {
+                self.sent.sends(&open.channel, id, open.tries == 1 && command.acked.is_none());
+            }
             let ask = open.ask.clone();
             self.person.world.count("commands", 1);
             self.say(socket, id, ask).await?;
@@ -423,6 +430,7 @@ impl Native {
             _ => {}
         }
         self.person.acked(&open.key, ack.us, (ack.seq > 0).then_some(ack.seq));
+        self.person.judge(self.sent.acked(&open.channel, re, ack.seq));
         self.acked.truncate(AGAIN_BACK_MAX - 1);
         self.acked.push_front((open.ask, open.key, open.kind, open.channel));
     }

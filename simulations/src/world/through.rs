@@ -192,7 +192,7 @@ store_behind_a_hook! {
     due(log: &LogId) -> DueRow;
     all_due(after: Option<LogId>, limit: usize) -> Listed<LogId, Micros>;
     active(slot: Slot, minute: u64) -> Vec<LogId>;
-    last_active(after: Option<LogId>, limit: usize) -> Listed<LogId, Head>;
+    last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> Listed<LogId, Head>;
     retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;
     retain_views(log: &LogId, before_us: Micros) -> usize;
 }

@@ -26,7 +26,8 @@ const GROUPS: &str = "usergroups.disable usergroups.enable usergroups.users.upda
 
 /// How far each log of a workspace has come: everything that the store has follows from its logs.
 async fn digest(stage: &Stage, workspace: &str) -> BTreeMap<String, Head> {
-    let all = stage.context.store.last_active(None, usize::MAX).await.unwrap().rows;
+    let slots = cluster::slots::Slot::all().collect();
+    let all = stage.context.store.last_active(&slots, None, usize::MAX).await.unwrap().rows;
     let workspace = WorkspaceId::parse(workspace).unwrap();
     let own = all.into_iter().filter(|(log, _)| log.workspace == workspace);
     own.map(|(log, head)| (log.channel.to_string(), head)).collect()

@@ -201,3 +201,26 @@ fn what_a_connection_says_is_heard_by_the_other_devices_of_its_user_and_not_ther
         }
     });
 }
+
+#[test]
+fn what_waits_for_its_turn_is_posted_though_its_sender_has_hung_up() {
+    let held = Held::new(|log| log.channel.conversation().is_some());
+    Stage::over(Through::new(MemoryStore::new(), held.clone()), async |stage| {
+        stage.admin("workspace.create", json!({ "name": "acme" })).await;
+        let ann = stage.person("ann").await;
+        let channel = stage.channel(&ann, "tea").await;
+        let (mut script, mut ears) = (stage.rtm(&ann).await, stage.rtm(&ann).await);
+        held.order(Order::Wait);
+        // The second is too long, which is said when the first is durable: until then the third is out of turn.
+        for text in ["first", &"x".repeat(1001), "third"] {
+            script.ask(json!({ "type": "message", "channel": channel, "text": text })).await;
+        }
+        script.ask(json!({ "type": "ping" })).await;
+        script.until("pong").await;
+        drop(script);
+        held.order(Order::Pass);
+        for text in ["first", "third"] {
+            assert_eq!(ears.until("message").await["text"], text);
+        }
+    });
+}

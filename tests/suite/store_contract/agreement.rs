@@ -175,7 +175,11 @@ impl History {
         }
         let first = memory.all_due(None, 1).await.expect("a page").rows.pop().map(|(log, _)| log);
         for after in [None, first] {
-            assert_eq!(redb.last_active(after.clone(), 2).await, memory.last_active(after.clone(), 2).await);
+            let slots = cluster::slots::Slot::all().collect();
+            assert_eq!(
+                redb.last_active(&slots, after.clone(), 2).await,
+                memory.last_active(&slots, after.clone(), 2).await
+            );
             assert_eq!(redb.all_due(after.clone(), 2).await, memory.all_due(after, 2).await);
         }
         assert_eq!(redb.token("a\0b").await, memory.token("a\0b").await);

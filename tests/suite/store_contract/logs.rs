@@ -8,6 +8,7 @@ use actors::channel::load;
 use actors::store::fence::ACTIVE_MINUTES_MAX;
 use actors::store::page::LOG_PAGE_BYTES;
 use actors::store::{Append, Listed, LogId, READ_ROWS_MAX, Store, ViewWrite, key_hash};
+use cluster::slots::Slot;
 use prost::Message;
 use proto::v1::{MemberRow, UserRow};
 
@@ -114,10 +115,10 @@ pub async fn active_channels_are_found_by_slot_and_minute(store: impl Engine) {
 }
 
 /// The last active channels, each of which comes with its head.
-async fn last_active(store: &impl Engine) -> Vec<LogId> {
-    let mut found = Vec::new();
-    let pages = load::all(|after| store.last_active(after, 2)).await.expect("channels");
-    let whole = store.last_active(None, usize::MAX).await.expect("channels");
+async fn last_active(store: &impl Engine, slots: impl IntoIterator<Item = Slot>) -> Vec<LogId> {
+    let (mut found, slots) = (Vec::new(), slots.into_iter().collect());
+    let pages = load::all(|after| store.last_active(&slots, after, 2)).await.expect("channels");
+    let whole = store.last_active(&slots, None, usize::MAX).await.expect("channels");
     assert_eq!((&whole.rows, whole.more), (&pages, false));
     for (log, head) in pages {
         assert_eq!(store.head(&log).await, Ok(Some((0, head))));
@@ -128,7 +129,7 @@ async fn last_active(store: &impl Engine) -> Vec<LogId> {
 }
 
 pub async fn the_last_active_channels_of_every_slot_are_found(store: impl Engine) {
-    assert_eq!(store.last_active(None, 9).await, Ok(Listed::default()));
+    assert_eq!(store.last_active(&Slot::all().collect(), None, 9).await, Ok(Listed::default()));
     let minute_us = 60_000_000;
     // (slot, channel, minute): the newest three minutes of each slot count, however far apart they are.
     let appends = [
@@ -145,10 +146,13 @@ pub async fn the_last_active_channels_of_every_slot_are_found(store: impl Engine
         let append = Append { slot: slot(number), ..log.posts(&["x"]) };
         log.apply(&store, append).await;
     }
-    let found = last_active(&store).await;
+    let found = last_active(&store, Slot::all()).await;
     let mut expected = ["C1", "C2", "C3", "C4", "C5", "user:U1"].map(|channel| log_id("T1", channel));
     expected.sort();
     assert_eq!(found, expected);
+    let of_some = last_active(&store, [0, 8, 9, 4094].map(slot)).await;
+    assert_eq!(of_some, ["C4", "C5"].map(|channel| log_id("T1", channel)));
+    assert_eq!(last_active(&store, []).await, []);
 }
 
 pub async fn what_is_appended_after_the_clock_went_back_is_among_the_last_active(store: impl Engine) {
@@ -165,7 +169,7 @@ pub async fn what_is_appended_after_the_clock_went_back_is_among_the_last_active
         let append = Append { slot: slot(7), ..log.posts(&["x"]) };
         log.apply(&store, append).await;
     }
-    let found = last_active(&store).await;
+    let found = last_active(&store, Slot::all()).await;
     assert_eq!(found, ["C1", "C2", "C3"].map(|channel| log_id("T1", channel)));
     assert_eq!(store.active(slot(7), newest).await.expect("channels").len(), 3);
 }

@@ -2,7 +2,7 @@
 //! as the program.
 
 /// All of them, sorted. One that is no longer answered stays: an owner of an earlier build may answer it.
-pub const CODES: [&str; 40] = [
+pub const CODES: [&str; 42] = [
     "already_archived",
     "already_reacted",
     "cant_delete_message",
@@ -33,9 +33,11 @@ pub const CODES: [&str; 40] = [
     "not_admin",
     "not_archived",
     "not_in_channel",
+    "out_of_turn",
     "profile_status_set_failed_not_emoji_syntax",
     "profile_status_set_failed_too_long",
     "profile_too_long",
+    "resent_out_of_turn",
     "reserved_name",
     "team_not_found",
     "thread_not_found",
@@ -58,8 +60,8 @@ mod tests {
     use std::{fs, io};
 
     /// Modules whose refusals an owner answers; what lies below them counts too.
-    const ANSWERING: [&str; 8] =
-        ["channel", "conversation", "inbox", "roster", "router", "shelf", "slot", "subject"];
+    const ANSWERING: [&str; 9] =
+        ["channel", "command", "conversation", "inbox", "roster", "router", "shelf", "slot", "subject"];
     /// How they name a refusal: by itself, as a decision, and as the reason why a name is not free.
     const FORMS: [&str; 3] = ["Named(\"", "refuse(\"", "Err(\""];
 

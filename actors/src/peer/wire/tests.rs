@@ -49,7 +49,8 @@ fn events(channel: &str) -> Vec<Arc<Delivery>> {
 fn call(call: Option<&PeerCall>) -> Option<PeerCall> {
     let (log, epoch, hops) = (log("C0EAQDV4Z"), 1 << 40, 3);
     let (attempt, reach, verb) = (2, v1::Reach::Anywhere, Arc::new(Verb::Leave));
-    let command = Command { sender: Some(ann()), key: "key".into(), attempt, reach, verb };
+    let command =
+        Command { sender: Some(ann()), key: "key".into(), after: "before".into(), attempt, reach, verb };
     match call {
         None => Some(PeerCall::Do { log, epoch, hops, command }),
         Some(PeerCall::Do { .. }) => Some(PeerCall::Read { log, epoch, after: u64::MAX, limit: 1000 }),

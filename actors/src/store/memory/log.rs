@@ -123,8 +123,14 @@ impl Logs {
         of_minute.into_iter().flatten().cloned().collect()
     }
 
-    pub fn last_active(&self, after: Option<LogId>, limit: usize) -> Listed<LogId, Head> {
-        let last = self.active.values().flat_map(|minutes| minutes.values().rev().take(LAST_ACTIVE_MINUTES));
+    pub fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> Listed<LogId, Head> {
+        let active = slots.iter().filter_map(|slot| self.active.get(slot));
+        let last = active.flat_map(|minutes| minutes.values().rev().take(LAST_ACTIVE_MINUTES));
         let logs: BTreeSet<&LogId> = last.flatten().filter(|log| Some(*log) > after.as_ref()).collect();
         let page = limit.min(ACTIVE_ROWS_MAX);
         let more = logs.len() > page;

@@ -205,7 +205,7 @@ pub fn read(store: &(impl Store + Claims)) -> Vec<Said> {
         said("keys", store.keys(&log, 1)),
         said("directory", store.directory(&log, 1)),
         said("active", store.active(Slot::new(4095).expect("a slot"), MINUTE)),
-        said("last_active", store.last_active(Some(log.clone()), 1)),
+        said("last_active", store.last_active(&Slot::all().skip(4094).collect(), Some(log.clone()), 1)),
         said("claims", Claims::read(store, 63)),
         said("cell", store.enrol(Enrolment::default())),
         said("messages", store.messages(&log, range)),

@@ -5,7 +5,7 @@ use super::{
     day::{C1, C2, content, say},
 };
 use crate::{
-    promises::{bounds, copies, everyone_level, no_panic, nothing_left, one_owner, rot_is_named},
+    promises::{as_sent, bounds, copies, everyone_level, no_panic, nothing_left, one_owner, rot_is_named},
     world::gauges::Gauges,
 };
 use actors::config::Config;
@@ -34,7 +34,18 @@ fn late(day: &super::Day, client: usize, log: &str, tail: u64) -> Result<(), sup
     everyone_level::PROMISE.holds(behind.is_empty(), || behind.join(", "))
 }
 
+/// Two commands are sent, and acknowledged so: id and seq.
+fn answered(acks: [(u64, u64); 2]) -> Result<(), super::Violation> {
+    let mut sent = as_sent::Sent::default();
+    (1..=2).for_each(|id| sent.sends(C1, id, true));
+    acks.into_iter().try_for_each(|(id, seq)| sent.acked(C1, id, seq))
+}
+
 pub const CASES: &[Case] = &[
+    case(&as_sent::PROMISE, "a post overtakes another", |_| answered([(2, 7), (1, 8)])),
+    case(&as_sent::PROMISE, "a post overtakes another, and its answer does not", |_| {
+        answered([(1, 8), (2, 7)])
+    }),
     case(&everyone_level::PROMISE, "somebody lacks the last event", |day| late(day, 0, C1, 14)),
     case(&everyone_level::PROMISE, "somebody has nothing of a channel", |day| late(day, 2, C2, 1)),
     case(&bounds::PROMISE, "a day costs one read too many", |_| {

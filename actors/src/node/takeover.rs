@@ -1,0 +1,160 @@
+//! Slots that have come to this node, or whose actor has failed: what was left undone in their channels is done, and
+//! what was written there without anybody hearing of it is told. It costs by those slots, not by the cell.
+
+use crate::channel::load;
+use crate::channel::replay::NO_EVENTS;
+use crate::context::Context;
+use crate::peers::Peers;
+use crate::relay::RelayMessage;
+use crate::router::Router;
+use crate::store::{ACTIVE_ROWS_MAX, LogId, StoreError};
+use crate::timers;
+use cluster::slots::Slot;
+use cluster::slots::told::ToldSlots;
+use futures::future::ready;
+use futures::stream::{self, StreamExt};
+use proto::v1::Head;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// When the tails of channels that an earlier owner wrote to last are looked at again: a request to the store has
+/// its end within seconds.
+const LATE_LOOKS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5), Duration::from_secs(10)];
+
+/// Channels that are woken, or looked at, at a time: a node that takes over for a busy one has thousands before it.
+const WAKES_AT_ONCE: usize = 32;
+/// First and longest pause between attempts to wake channels.
+const WAKE_PAUSE_FIRST: Duration = Duration::from_millis(200);
+const WAKE_PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Attempts, some five minutes; after them a channel is woken when somebody needs it.
+const WAKE_ATTEMPTS_MAX: usize = 64;
+
+/// Slots are this node's: sees to what their owners before may have left undone, and to what is due there.
+pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
+    context.host.spawn("wake", wake(context.clone(), slots, exclusive));
+    context.host.spawn("due", timers::take_over(context.clone(), exclusive));
+}
+
+/// Sees to the channels that earlier owners wrote to last: what follows from their events in other logs may not have
+/// been done.
+///
+/// Where another node may have owned them, their tails are looked at again after a while: a batch that was on its
+/// way to the store, or that a frozen owner sent when it thawed, lands after they were read. Not into a log that this
+/// owner has written to.
+async fn wake(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
+    let active = last_active(&context, &slots).await;
+    let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
+    wake_all(&context, unsettled(&context, active).await).await;
+    let looks = if exclusive { &[] } else { &LATE_LOOKS[..] };
+    for wait in looks {
+        context.host.sleep(*wait).await;
+        let mut moved = last_active(&context, &slots).await;
+        moved.retain(|(log, head)| tails.insert(log.clone(), head.tail) != Some(head.tail));
+        moved.iter().for_each(|(log, head)| context.router.tail_seen(log, head.tail));
+        // Nobody may be listening: what follows from the event is to be done.
+        wake_all(&context, unsettled(&context, moved).await).await;
+    }
+}
+
+/// Those of some channels that need an actor. The slots of the others are told where these stand: a crowd that comes to
+/// them reads none of it.
+async fn unsettled(context: &Context, active: Vec<(LogId, Head)>) -> Vec<LogId> {
+    let looks = stream::iter(active).map(async |(log, head)| {
+        // What cannot be read now is tried again by who wakes it.
+        let is_settled = load::is_settled(&*context.store, &log, &head).await.unwrap_or(false);
+        if is_settled {
+            context.router.stands(&log, head.tail);
+        }
+        (!is_settled).then_some(log)
+    });
+    looks.buffered(WAKES_AT_ONCE).filter_map(ready).collect().await
+}
+
+/// Wakes channels, those that cannot be woken now again and again.
+async fn wake_all(context: &Context, mut asleep: Vec<LogId>) {
+    for pause in pauses() {
+        if asleep.is_empty() {
+            return;
+        }
+        asleep = wake_each(context, asleep).await;
+        if !asleep.is_empty() {
+            context.host.sleep(pause).await;
+        }
+    }
+}
+
+/// Wakes channels; answers which of them may be woken later.
+async fn wake_each(context: &Context, logs: Vec<LogId>) -> Vec<LogId> {
+    let wakes = stream::iter(logs).map(async |log| {
+        let error = context.router.read(&log, NO_EVENTS, 1).await.err()?;
+        tracing::warn!(?log, %error, "channel could not be woken");
+        // What is damaged stays so, and is told to whoever needs it.
+        (!matches!(error, StoreError::Damaged(_))).then_some(log)
+    });
+    wakes.buffered(WAKES_AT_ONCE).filter_map(ready).collect().await
+}
+
+/// The channels that were written to last in those of some slots that are this node's, before and after the read.
+async fn active_logs(context: &Context, slots: &BTreeSet<Slot>) -> Result<Vec<(LogId, Head)>, StoreError> {
+    let slots: BTreeSet<Slot> = slots.iter().copied().filter(|slot| context.router.is_here(*slot)).collect();
+    if slots.is_empty() {
+        return Ok(Vec::new());
+    }
+    let mut logs = load::all(|after| context.store.last_active(&slots, after, ACTIVE_ROWS_MAX)).await?;
+    // The store of an older build answers for all slots.
+    let is_ours = |slot| slots.contains(&slot) && context.router.is_here(slot);
+    logs.retain(|(log, _)| is_ours(Router::slot(log)));
+    Ok(logs)
+}
+
+/// Those of them that this node has not written to, as soon as the store tells.
+async fn last_active(context: &Context, slots: &BTreeSet<Slot>) -> Vec<(LogId, Head)> {
+    for pause in pauses() {
+        match active_logs(context, slots).await {
+            Ok(mut logs) => {
+                let table = context.router.table().now().clone();
+                let epoch = |slot| table.owner(slot).map_or(0, |owner| owner.epoch);
+                logs.retain(|(log, head)| head.epoch < epoch(Router::slot(log)));
+                return logs;
+            }
+            Err(error) => {
+                tracing::warn!(%error, "channels that were active could not be read");
+                if matches!(error, StoreError::Damaged(_)) {
+                    break;
+                }
+            }
+        }
+        context.host.sleep(pause).await;
+    }
+    Vec::new()
+}
+
+/// A pause after each attempt to wake channels: longer and longer.
+fn pauses() -> impl Iterator<Item = Duration> {
+    let longer = |pause: &Duration| Some((*pause * 2).min(WAKE_PAUSE_MAX));
+    std::iter::successors(Some(WAKE_PAUSE_FIRST), longer).take(WAKE_ATTEMPTS_MAX)
+}
+
+/// A slot's actor that has ended is forgotten by nobody: the relays listen again at the next one, this node's and those
+/// of peers, and channels with something to do are woken there.
+pub(super) async fn replace_lost(
+    context: Context,
+    lost: ToldSlots,
+    (relay, peers): (mpsc::Sender<RelayMessage>, Option<Peers>),
+) {
+    loop {
+        let slots = lost.next().await;
+        peers.iter().for_each(|peers| peers.slots_anew(&slots));
+        if relay.send(RelayMessage::Renew(slots.clone())).await.is_err() {
+            return;
+        }
+        match active_logs(&context, &slots).await {
+            Ok(logs) => {
+                // Once: what fails here again is woken when somebody needs it.
+                wake_each(&context, logs.into_iter().map(|(log, _)| log).collect()).await;
+            }
+            Err(error) => tracing::warn!(%error, "channels of a slot that failed could not be read"),
+        }
+    }
+}
