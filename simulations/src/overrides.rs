@@ -9,6 +9,8 @@
 use libc::{c_int, c_long, c_uint, c_void, clockid_t, size_t, ssize_t, timespec};
 use simulations::world::clock::{WALL_START_US, shown};
 use std::{
+    alloc::{GlobalAlloc, Layout},
+    cell::Cell,
     sync::atomic::{AtomicBool, AtomicU64, Ordering},
     time::Duration,
 };
@@ -55,9 +57,45 @@ pub fn limit_memory(bytes: u64) {
     unsafe { libc::setrlimit(libc::RLIMIT_DATA, &raw const limit) };
 }
 
-/// The most memory that this process has had in use at once, in bytes.
+/// The most memory that this thread, and so its world, has had in use at once, in bytes. What the system says of the
+/// process will not do: it counts what the allocator keeps for later, which differs between a run and its replay.
 pub fn peak_memory() -> u64 {
-    usage(libc::RUSAGE_SELF).ru_maxrss.unsigned_abs() * 1024
+    PEAK.get()
+}
+
+thread_local! {
+    static IN_USE: Cell<u64> = const { Cell::new(0) };
+    static PEAK: Cell<u64> = const { Cell::new(0) };
+}
+
+/// An allocator that counts for [`peak_memory`].
+pub struct Counting<A>(pub A);
+
+fn count(freed: usize, taken: usize) {
+    // What another thread took may be freed here.
+    let in_use = IN_USE.get().saturating_sub(freed as u64) + taken as u64;
+    IN_USE.set(in_use);
+    PEAK.set(PEAK.get().max(in_use));
+}
+
+// SAFETY: every call is passed on as it came, and counting allocates nothing.
+unsafe impl<A: GlobalAlloc> GlobalAlloc for Counting<A> {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        count(0, layout.size());
+        unsafe { self.0.alloc(layout) }
+    }
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        count(0, layout.size());
+        unsafe { self.0.alloc_zeroed(layout) }
+    }
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        count(layout.size(), size);
+        unsafe { self.0.realloc(block, layout, size) }
+    }
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        count(layout.size(), 0);
+        unsafe { self.0.dealloc(block, layout) }
+    }
 }
 
 /// Processor time of the processes that this one started and waited for to their end.

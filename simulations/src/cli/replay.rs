@@ -65,10 +65,11 @@ impl Replay {
         println!("{}", if self.json { line.to_string() } else { text(&line) });
         let rate = report.events as f64 / took.as_secs_f64();
         eprintln!(
-            "seed {}: {} events in {:.2} s, {rate:.0} events/s",
+            "seed {}: {} events in {:.2} s, {rate:.0} events/s, {} MiB in use at most",
             self.seed,
             report.events,
-            took.as_secs_f64()
+            took.as_secs_f64(),
+            overrides::peak_memory() >> 20
         );
         let Some(violation) = &report.violation else {
             return Ok(ExitCode::SUCCESS);

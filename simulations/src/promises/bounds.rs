@@ -21,8 +21,8 @@ const READS_PER_TAKEOVER: u64 = 400;
 /// Reads of a node among others in ten seconds: all partitions of the slot table.
 const READS_PER_TEN_SECONDS: u64 = 64;
 
-/// Memory of a whole world, all nodes, disks and clients in it: thirty to fifty MiB, and 300 with a crowd of 10,000 and
-/// their logs (measured).
+/// Memory of a whole world, all nodes, disks and clients in it: some ten MiB, 60 with twelve nodes, and 280 to 330 with
+/// a crowd of 10,000 and their logs (measured).
 const MEMORY_BYTES_MAX: u64 = 512 << 20;
 
 /// What a world did that costs reads, and the reads.
