@@ -14,7 +14,7 @@ use crate::{
     blobs::FolderBlobs,
     config::{self, Config, OWN_URL},
     courier::HttpCourier,
-    gateway::{Gateway, Phase},
+    gateway::{Gateway, Phase, listener},
     operator::{self, Operated},
     storage::{self, RedbStore, SharedClaims},
     telemetry::Telemetry,
@@ -410,7 +410,7 @@ async fn seed(
 
 async fn listen(address: &str) -> Result<(TcpListener, SocketAddr), BootError> {
     let failed = |e| BootError::Listen(address.to_owned(), e);
-    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let listener = listener::bind(address).await.map_err(failed)?;
     let address = listener.local_addr().map_err(failed)?;
     Ok((listener, address))
 }

@@ -8,6 +8,7 @@
 pub mod admission;
 pub mod config;
 pub mod linger;
+pub mod listener;
 pub mod parcel;
 pub mod socket;
 

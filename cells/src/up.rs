@@ -11,6 +11,7 @@ mod plan;
 
 use crate::{
     boot::{Directory, DirectoryError, NodeReady, Ready},
+    gateway::listener,
     operator,
     telemetry::Telemetry,
 };
@@ -25,7 +26,6 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 pub use plan::{NODES_MAX, Wish};
@@ -91,7 +91,7 @@ impl Up {
     pub async fn start(host: Host, wish: Wish, telemetry: &Telemetry) -> Result<Self, UpError> {
         let directory = Directory::lock(&wish.data)?;
         let failed = |error| UpError::Listen(wish.listen.clone(), error);
-        let listener = TcpListener::bind(&wish.listen).await.map_err(failed)?;
+        let listener = listener::bind(&wish.listen).await.map_err(failed)?;
         let public = crate::boot::url(listener.local_addr().map_err(failed)?);
         let plan = Plan::make(directory.path(), &wish, &public, host.now_us())?;
 

@@ -23,6 +23,7 @@ pub(super) struct Book {
     answered: Mutex<Vec<usize>>,
     retried: AtomicU64,
     longest_us: AtomicU64,
+    longest_connected_us: AtomicU64,
     failed: Mutex<Option<String>>,
     over: AtomicBool,
     moved: Notify,
@@ -48,6 +49,7 @@ impl Book {
             answered: Mutex::default(),
             retried: AtomicU64::default(),
             longest_us: AtomicU64::default(),
+            longest_connected_us: AtomicU64::default(),
             failed: Mutex::default(),
             over: AtomicBool::default(),
             moved: Notify::default(),
@@ -64,18 +66,25 @@ impl Book {
 
     /// Has something asked for, and notes when, and where it is said to stand.
     pub(super) async fn ask(&self, client: &Client, channel: &str, what: &What, key: &str) -> Result<Ack> {
-        let sent = self.now();
+        let (sent, welcomes) = (self.now(), client.stats().welcomes);
         self.oracle.sent(key, what.noted(self.name_of(channel), client.user(), sent));
         let ack = what.ask(client, channel, key).await.with_context(|| format!("{what:?} under {key}"))?;
         let heard = self.now();
         self.oracle.acked(key, Place { us: ack.us, seq: Some(ack.seq) }, heard)?;
         let waited_us = u64::try_from((heard - sent).as_micros()).unwrap_or(u64::MAX);
         self.longest_us.fetch_max(waited_us, Relaxed);
+        if client.stats().welcomes == welcomes {
+            self.longest_connected_us.fetch_max(waited_us, Relaxed);
+        }
         Ok(ack)
     }
     /// The longest wait for an answer that has come since this was asked last.
     pub(super) fn longest_wait(&self) -> Duration {
         Duration::from_micros(self.longest_us.swap(0, Relaxed))
+    }
+    /// The same of those who kept their connection meanwhile: they waited for an owner, and for nothing else.
+    pub(super) fn longest_connected_wait(&self) -> Duration {
+        Duration::from_micros(self.longest_connected_us.swap(0, Relaxed))
     }
     /// A lane of the crowd has its answer.
     pub(super) fn answered(&self, lane: usize, ack: &Ack) {

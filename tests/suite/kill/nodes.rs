@@ -184,15 +184,15 @@ impl<'a> Cluster<'a> {
     }
 }
 
-/// How long the slowest command waited after blows of a kind.
-fn print_waits(waits: &BTreeMap<&str, Vec<Duration>>) {
-    for (kind, waits) in waits {
+/// How long the slowest command waited after blows of a kind, by whose it was.
+fn print_waits(waits: &BTreeMap<(&str, &str), Vec<Duration>>) {
+    for ((kind, whom), waits) in waits {
         let mut sorted = waits.clone();
         sorted.sort();
         let at = |percent: usize| sorted[(sorted.len() - 1) * percent / 100];
         let (count, half, most) = (sorted.len(), at(50), at(100));
         println!(
-            "{kind}, {count} times: the longest wait was {half:?} (median), {:?} (p99), {most:?} at most",
+            "{kind}, {count} times: the longest wait of {whom} was {half:?} (median), {:?} (p99), {most:?} at most",
             at(99)
         );
     }
@@ -211,22 +211,24 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
     let square = Square::gather(&stage, &book, sockets).await?;
     let crowd = Crowd::gather(&stage, book.clone(), &chance).await?;
     let mut cluster = Cluster::of(&stage, env).await?;
-    let (mut in_flight, mut waits) = (0, BTreeMap::<&str, Vec<Duration>>::new());
+    let (mut in_flight, mut waits) = (0, BTreeMap::<_, Vec<Duration>>::new());
     let mut refused = BTreeMap::<&str, u64>::new();
     let blows = Blow::all(kills);
     for blow in &blows {
         in_flight += usize::from(at_work(&crowd, &book, ACKS_BETWEEN_MIN, &chance).await?);
         book.longest_wait();
+        book.longest_connected_wait();
         let before = crowd.refused();
         let frozen = Duration::from_millis(1000 + chance.below(frozen_max_ms - 1000));
         cluster.strike(blow, (&book, &crowd), frozen).await?;
         let everyone = book.everyone(SENDERS * LANES, book.acks());
         step(&format!("an answer for everybody after {}", blow.kind()), everyone).await??;
-        let waited = book.longest_wait();
+        let (waited, connected) = (book.longest_wait(), book.longest_connected_wait());
         let refusals = crowd.refused() - before;
-        println!("{blow:?}: {waited:?}, {refusals} refusals");
+        println!("{blow:?}: {waited:?}, {connected:?} of those who stayed connected, {refusals} refusals");
         *refused.entry(blow.kind()).or_default() += refusals;
-        waits.entry(blow.kind()).or_default().push(waited);
+        waits.entry((blow.kind(), "anybody")).or_default().push(waited);
+        waits.entry((blow.kind(), "those who stayed connected")).or_default().push(connected);
     }
     let said = square.judge().await?;
     let readers = judge::hear(&stage.node, crowd, &book).await?;
