@@ -3,9 +3,13 @@
 use super::promise::Promise;
 use super::ups::Begun;
 use super::{ChannelMessage, ChannelState};
+use crate::command::Command;
 use crate::follow;
+use crate::router::{Router, back_off};
 use crate::store::LogId;
-use cluster::host::FaultPoint;
+use cluster::host::{FaultPoint, Host};
+use proto::refusal::Refusal;
+use ractor::{ActorRef, ActorStatus};
 
 /// The task of a follow-up.
 pub const FOLLOW_UP: &str = "channel follow-up";
@@ -15,11 +19,11 @@ impl ChannelState {
     pub(crate) fn run_follow_ups(&mut self) {
         while let Some(Begun { seq, log, command, failures }) = self.follow.next() {
             let (router, host) = (self.args.router.clone(), self.args.pilot.host.clone());
-            let own = self.args.id.clone();
+            let (own, channel) = (self.args.id.clone(), self.myself.clone());
             let promise = Promise::new(&self.myself, ChannelMessage::Followed(log.clone(), None));
             self.args.pilot.host.spawn(FOLLOW_UP, async move {
                 if let Some(tries) = failures.checked_sub(1) {
-                    host.sleep(crate::router::back_off(tries)).await;
+                    host.sleep(back_off(tries)).await;
                 }
                 host.fault(FaultPoint::BeforeFollowUp);
                 let refusal = router.execute(log.clone(), command.clone()).await.err();
@@ -33,7 +37,7 @@ impl ChannelState {
                 }
                 host.fault(FaultPoint::AfterFollowUp);
                 if let Some(settled) = follow::settled(&own, seq, (&log, &command), refusal.as_ref())
-                    && let Err(refusal) = router.execute(own, settled).await
+                    && let Err(refusal) = note(&router, &host, (&channel, own), settled).await
                 {
                     // All of it is done again, under the same keys.
                     return tracing::debug!(?log, %refusal, "follow-up not noted");
@@ -51,5 +55,25 @@ impl ChannelState {
             hot.log.set_followed(followed);
         }
         self.run_follow_ups();
+    }
+}
+
+/// Has a channel's own log say what came of a follow-up, for as long as the channel lives and trying again may help.
+/// The follow-up itself is not tried again: a note that it was refused may have been written though nobody was told so,
+/// and a second try may be taken.
+async fn note(
+    router: &Router,
+    host: &Host,
+    (channel, own): (&ActorRef<ChannelMessage>, LogId),
+    settled: Command,
+) -> Result<(), Refusal> {
+    let mut tries = 0;
+    loop {
+        let Err(refusal) = router.execute(own.clone(), settled.clone()).await else { return Ok(()) };
+        host.sleep(back_off(tries)).await;
+        if refusal.retry_after_ms() == 0 || channel.get_status() != ActorStatus::Running {
+            return Err(refusal);
+        }
+        tries += 1;
     }
 }
