@@ -2,6 +2,7 @@
 //! way.
 
 mod forward;
+mod patience;
 mod presence;
 mod resends;
 mod unheard;

@@ -4,6 +4,7 @@
 //! so that the next owner looks the key up before it does it (F4b). Who answers that it is not the owner has done
 //! nothing.
 
+use super::patience::Patience;
 use super::{Router, back_off};
 use crate::channel::audience::GatewaySink;
 use crate::channel::recall::Recalled;
@@ -22,8 +23,6 @@ use proto::refusal::Refusal;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
-/// A command waits this long for an owner that takes it; a failover takes a second or two.
-const PARKED_FOR: Duration = Duration::from_secs(15);
 /// Nodes that are asked in a row before the slot's row is read: when none of them owns it, their tables disagree.
 const HOPS_MAX: u32 = 3;
 
@@ -131,7 +130,7 @@ impl Router {
         mut command: Command,
         (first, reply): (BoxFuture<'static, Tried>, ReplyTo),
     ) {
-        let (mut next, until) = (first, self.host().monotonic() + PARKED_FOR);
+        let (mut next, mut patience) = (first, Patience::new(self.host().monotonic()));
         for tries in 0.. {
             match next.await {
                 Tried::Ended(result) => {
@@ -153,8 +152,8 @@ impl Router {
                     }
                 }
             }
-            // Where this node was frozen its time is over before anybody was asked.
-            if tries >= HOPS_MAX && self.host().monotonic() >= until {
+            // However long attempts take, nobody is refused before the slot's row has been asked.
+            if patience.is_over(self.host().monotonic()) && tries >= HOPS_MAX {
                 break;
             }
             self.settle(Self::slot(&log), tries).await;
@@ -316,7 +315,7 @@ impl Router {
         take: impl Fn(PeerAnswer) -> Option<T>,
         here: impl Fn() -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        let (slot, until) = (Self::slot(log), self.host().monotonic() + PARKED_FOR);
+        let (slot, mut patience) = (Self::slot(log), Patience::new(self.host().monotonic()));
         for tries in 0.. {
             match self.0.pilot.routes.route(slot) {
                 Route::Local { .. } => match here().await {
@@ -338,7 +337,7 @@ impl Router {
                 },
                 Route::Unowned => {}
             }
-            if self.host().monotonic() >= until || self.is_unheard(log) {
+            if patience.is_over(self.host().monotonic()) || self.is_unheard(log) {
                 break;
             }
             self.settle(slot, tries).await;

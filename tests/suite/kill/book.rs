@@ -82,7 +82,7 @@ impl Book {
     pub(super) fn longest_wait(&self) -> Duration {
         Duration::from_micros(self.longest_us.swap(0, Relaxed))
     }
-    /// The same of those who kept their connection meanwhile: they waited for an owner, and for nothing else.
+    /// The same of those who kept their connection meanwhile: they did not have to find another gateway.
     pub(super) fn longest_connected_wait(&self) -> Duration {
         Duration::from_micros(self.longest_connected_us.swap(0, Relaxed))
     }

@@ -14,15 +14,28 @@ use tests::harness::{Program, Serve, http, send};
 /// Fewer than a connection may have under way, over as long as a failover takes.
 const POSTS: u64 = 30;
 const APART: Duration = Duration::from_millis(30);
+/// Longer than a post waits for an owner, and shorter than a client for its gateway.
+const FROZEN: Duration = Duration::from_secs(16);
+/// By this post the first ones have been tried several times, and the owner is not replaced yet.
+const FROZEN_AT: u64 = 7;
 
 #[tokio::test]
 async fn posts_that_wait_for_the_next_owner_stand_in_the_order_in_which_they_were_sent() -> Result<()> {
-    let stage = Stage::open(Serve { program: Program::Up(3), ..stage::plain(&[]) }).await?;
+    write_through_a_failover(3, None).await
+}
+
+#[tokio::test]
+async fn posts_that_wait_at_a_gateway_while_it_is_frozen_are_taken_when_it_goes_on() -> Result<()> {
+    write_through_a_failover(5, Some(FROZEN_AT)).await
+}
+
+async fn write_through_a_failover(nodes: usize, frozen_at: Option<u64>) -> Result<()> {
+    let stage = Stage::open(Serve { program: Program::Up(nodes), ..stage::plain(&[]) }).await?;
     let ann = stage.person("ann").await?;
     let (channel, mut keys) = (stage.channel("tea", &[&ann]).await?, Keys::default());
     well(&stage.node).await?;
     let (owner, all) = (owner(&stage.node, &channel).await?, processes(&stage.node)?);
-    let (.., url) =
+    let (_, gateway, url) =
         all.iter().find(|(name, ..)| *name != owner && name != "store").context("another node")?;
     let (mut raw, _) = Raw::welcomed(&http::socket_url(url, "connect"), &ann.token, json!([])).await?;
 
@@ -31,6 +44,11 @@ async fn posts_that_wait_for_the_next_owner_stand_in_the_order_in_which_they_wer
         let post = json!({ "channel": channel, "key": keys.make(), "content": { "text": id.to_string() } });
         raw.say(&json!({ "id": id.to_string(), "post": post })).await?;
         let _ = within(APART, std::future::pending::<()>()).await;
+        if frozen_at == Some(id) {
+            send(*gateway, libc::SIGSTOP)?;
+            let _ = within(FROZEN, std::future::pending::<()>()).await;
+            send(*gateway, libc::SIGCONT)?;
+        }
     }
 
     let mut by_seq = BTreeMap::new();
