@@ -36,8 +36,8 @@ mod planted {
     use simulations::sometimes::Watch;
     use std::{ops::ControlFlow, process::ExitCode};
 
-    /// Processor seconds after which a seed is said to spin.
-    const CPU_SECONDS: u64 = 30;
+    /// Processor seconds after which a seed is said to spin: four times what a sound day of `company` takes.
+    const CPU_SECONDS: u64 = 120;
     /// Nodes of the cells in which bugs of cells are looked for.
     const NODES: usize = 3;
     /// Plans that are tried to shrink one finding.

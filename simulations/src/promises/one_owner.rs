@@ -27,3 +27,8 @@ pub fn claimed(channel: &str, written: u64, claimed: u64) -> Result<(), Violatio
         format!("{channel} was written to in epoch {written}, and nobody has claimed more than {claimed}")
     })
 }
+
+/// The epochs in which a node knew a slot, at one look and at the next.
+pub fn known(node: &str, slot: u16, [before, now]: [u64; 2]) -> Result<(), Violation> {
+    PROMISE.holds(before <= now, || format!("{node} knew slot {slot} in epoch {before}, and then in {now}"))
+}

@@ -118,6 +118,8 @@ async fn live(stage: &Arc<Stage>) -> Result<(), Violation> {
             Ok(())
         }));
     }
+    let watched = stage.clone();
+    under_way.push(Box::pin(async move { settled::watch(&watched).await }));
     let until = begun + stage.plan.clears_at();
     loop {
         let left = until.saturating_sub(world.now());

@@ -12,6 +12,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// How often it is looked.
 const LOOK: Duration = Duration::from_millis(500);
+/// How often it is looked while slots move: a wrong owner is put right by the next command that is sent there.
+const WATCH: Duration = Duration::from_millis(100);
 /// Nothing moves for this long: longer than slots are held before they go back to where they belong.
 const STAYS: Duration = HOLD_MIN.saturating_add(Duration::from_secs(2));
 /// Time in which they come to rest: slots of the dead are claimed, those of nodes that are back return in turns.
@@ -62,6 +64,25 @@ async fn at_rest(world: &World, site: &Site) -> Result<Owners, Violation> {
         }
         world.sleep(LOOK).await;
     }
+}
+
+/// Watches what each life of a node knows of the slots; ends only when one has gone back to an earlier owner.
+pub async fn watch(stage: &Stage) -> Result<(), Violation> {
+    let cells = || stage.sites.iter().filter(|site| site.is_cell());
+    let mut known = BTreeMap::new();
+    while cells().next().is_some() {
+        for node in cells().flat_map(|site| site.nodes()).filter_map(|seat| seat.node()) {
+            let now = node.context.router.table().now().clone();
+            let before = known.insert((node.me.id.clone(), node.me.boot), now.clone());
+            let Some(before) = before.filter(|before| !Arc::ptr_eq(before, &now)) else { continue };
+            for slot in Slot::all() {
+                let epochs = [&before, &now].map(|table| table.owner(slot).map_or(0, |owner| owner.epoch));
+                one_owner::known(node.me.id.as_str(), slot.number(), epochs)?;
+            }
+        }
+        stage.world.sleep(WATCH).await;
+    }
+    std::future::pending().await
 }
 
 /// Every cell comes to rest; no log knows an epoch that nobody has claimed.

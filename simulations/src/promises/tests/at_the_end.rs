@@ -68,6 +68,7 @@ pub const CASES: &[Case] = &[
     case(&bounds::PROMISE, "a session asks more than may be under way", |_| {
         bounds::queues(&waited("session", 9), &Config { posts_in_flight_max: 8, ..Config::default() })
     }),
+    case(&one_owner::PROMISE, "a node goes back to an earlier owner", |_| one_owner::known("a", 7, [3, 2])),
     case(&one_owner::PROMISE, "a log has more epochs than there were starts", |day| {
         let epoch = day.log(C1).last().expect("an event").epoch;
         one_owner::judge(&day.logs(), C1.split('/').next().unwrap_or_default(), epoch - 1)
