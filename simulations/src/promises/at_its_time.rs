@@ -55,14 +55,16 @@ fn settled(events: &[Event], seq: u64) -> Option<bool> {
 /// Every message whose time came stands once where it belongs, unless it was refused there, and nowhere else; what
 /// somebody was told about one is so.
 pub fn judge(book: &Book, logs: &Logs) -> Result<(), Violation> {
-    let kept = logs.by_key();
     for (log, events) in logs.iter() {
         for event in events {
             let Some(((id, message), key)) = fell(event).zip(key(log, event)) else { continue };
             PROMISE.holds(event.us >= message.post_at_us, || {
                 format!("{id} of {log} was for {} and fell due at {}", message.post_at_us, event.us)
             })?;
-            let posted = kept.contains_key(key.as_str());
+            // A key is one of its log alone: somebody of the same id in another workspace may have it as well.
+            let workspace = log.split('/').next().unwrap_or_default();
+            let there = logs.of(&format!("{workspace}/{}", message.channel));
+            let posted = there.iter().any(|event| event.key == key);
             let done = settled(events, event.seq);
             PROMISE.holds(done.is_none_or(|done| done == posted), || {
                 format!(

@@ -2,7 +2,7 @@
 
 use super::{
     Case, Day, case,
-    day::{C2, U1, content, gone, post},
+    day::{C1, C2, U1, content, gone, post},
 };
 use crate::promises::at_its_time::{self, PROMISE};
 use proto::v1::{Content, FellDue, ItemKept, ItemRow, Scheduled, Settled, event::Body, item_row::What};
@@ -16,6 +16,12 @@ pub const CASES: &[Case] = &[
     case(&PROMISE, "a scheduled message is said to be posted and is not", |day| {
         schedules(day, 0);
         day.log(C2).pop();
+        Ok(())
+    }),
+    case(&PROMISE, "a scheduled message is posted in another conversation", |day| {
+        schedules(day, 0);
+        let key = day.log(C2).pop().expect("it is posted").key;
+        day.writes(C1, "U1", &key, post("later"));
         Ok(())
     }),
     case(&PROMISE, "a scheduled message comes before its time", |day| {
