@@ -141,7 +141,8 @@ def growth_of_channels(_repeats, scale):
 
 def among_a_million(repeats, scale):
     """P20: server CPU of a post to 1,000 channels that lie among 10,000 to a million, in turn with a node that has those
-    1,000 alone; the first post of each, which wakes it, and the next ones. Channels fall asleep after 5 s here."""
+    1,000 alone; the first post of each, which wakes it, and the next ones. Both nodes are new at each size: they hold the
+    same messages and differ in channels alone. Channels fall asleep after 5 s here."""
     samples, users, used = Samples("P20-million"), 100, 1000
     settings, members = {**PLAIN, "actors.channel_idle_ms": 5000}, [[c % users] for c in range(used)]
 
@@ -155,9 +156,9 @@ def among_a_million(repeats, scale):
                 raise RuntimeError(f"not all of {posts} were taken: {sent}")
             yield 1e6 * meter.stop()["server_cpu_s"] / posts
 
-    with Node(0, settings) as node:
-        large = Town(node, users, [])
-        for count in [int(scale * 10 ** power) for power in (4, 5, 6)]:
+    for count in [int(scale * 10 ** power) for power in (4, 5, 6)]:
+        with Node(0, settings) as node:
+            large = Town(node, users, [])
             large.grow(count)
             chosen = large.channels[-used:]  # ids are drawn by chance: they lie all over the store
             large.join(chosen, members)
