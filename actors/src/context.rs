@@ -3,7 +3,6 @@
 use crate::api::Args;
 use crate::api::rates::Rates;
 use crate::app::{Feeds, courier::Couriers};
-use crate::arrivals::Arrivals;
 use crate::command::{Command, Done};
 use crate::config::Config;
 use crate::files::Files;
@@ -11,7 +10,8 @@ use crate::once::Once;
 use crate::placement::Placement;
 use crate::returns::Returns;
 use crate::router::Router;
-use crate::store::{LogId, Store};
+use crate::store::batcher::Batcher;
+use crate::store::{Arrival, LogId, Store};
 use crate::tickets::Tickets;
 use cluster::host::Host;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
@@ -31,8 +31,8 @@ pub struct Context {
     pub router: Router,
     /// Connect tickets: single-use, short-lived.
     pub tickets: Tickets,
-    /// Who comes in and is not known here.
-    pub arrivals: Arrivals,
+    /// Who comes in and is not known here, by the hash of their token.
+    pub arrivals: Batcher<String, Arrival>,
     /// What is known of those whose connections were lost.
     pub returns: Returns,
     /// Where files are kept.

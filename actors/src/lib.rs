@@ -8,7 +8,6 @@ pub mod agenda;
 pub mod api;
 pub mod app;
 pub mod archive;
-pub mod arrivals;
 pub mod auth;
 pub mod channel;
 pub mod command;

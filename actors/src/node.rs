@@ -15,7 +15,6 @@ mod trace;
 use crate::api::rates::Rates;
 use crate::app::remote::{LINES, LineService};
 use crate::app::{Feeds, courier::Couriers};
-use crate::arrivals::Arrivals;
 use crate::channel::flight::Pilot;
 use crate::config::Config;
 use crate::context::Context;
@@ -29,6 +28,7 @@ use crate::returns::Returns;
 use crate::router::Router;
 use crate::shard::{GoAway, SHARD_MAILBOX_MAX, Shard};
 use crate::store::Store;
+use crate::store::batcher::Batcher;
 use crate::tenure::Tenure;
 use crate::tickets::Tickets;
 use crate::timers;
@@ -164,7 +164,7 @@ impl Node {
         let charm = company.as_ref().map(|company| company.charm(&pilot, &door));
         charm.iter().for_each(|charm| tenure.among(charm.shown()));
         let context = Context {
-            arrivals: Arrivals::new(host.clone(), store.clone()),
+            arrivals: Batcher::new(host.clone(), store.clone(), Store::arrivals),
             host: host.clone(),
             store,
             router: router.clone(),

@@ -18,7 +18,8 @@ use crate::hops::{Hop, Hops, Span};
 use crate::peer::PeerNotice;
 use crate::peers::Peers;
 use crate::slot::{SlotArgs, SlotKeeper, SlotMessage};
-use crate::store::{LogId, StoreError};
+use crate::store::batcher::Batcher;
+use crate::store::{LogId, Store, StoreError};
 use crate::tenure::Voice;
 use crate::timers::Timers;
 use cluster::host::Host;
@@ -31,6 +32,7 @@ pub use presence::Watcher;
 use proto::id::{Spread, UserId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
+use proto::v1::Head;
 use ractor::{ActorCell, ActorRef, ActorRuntime, ActorStatus};
 use resends::Resends;
 use std::collections::BTreeSet;
@@ -67,6 +69,7 @@ struct Shared {
     resends: Resends,
     unheard: Unheard,
     hops: Hops,
+    heads: Batcher<LogId, Head>,
     timers: Timers,
 }
 
@@ -93,6 +96,7 @@ impl Router {
         let (peaks, parked) = (Peaks::default(), Arc::new(Semaphore::new(config.parked_max)));
         let hops = Hops::new(config.trace_hops_max);
         Self(Arc::new(Shared {
+            heads: Batcher::new(pilot.host.clone(), pilot.store.clone(), Store::heads),
             pilot,
             config,
             root,
@@ -201,6 +205,7 @@ impl Router {
             epoch,
             pilot: self.0.pilot.clone(),
             router: self.clone(),
+            heads: self.0.heads.clone(),
             config: self.0.config.clone(),
             lost: self.0.lost.clone(),
         };

@@ -20,12 +20,14 @@ use crate::config::Config;
 use crate::gate::{Admitted, Gate, Permit};
 use crate::presence::{Standing, Watched};
 use crate::router::{Router, Watcher};
+use crate::store::batcher::Batcher;
 use crate::store::{LogId, StoreError};
 use cluster::host::FaultPoint;
 use cluster::slots::Slot;
 use cluster::slots::told::ToldSlots;
 use proto::id::UserId;
 use proto::refusal::Refusal;
+use proto::v1::Head;
 use quiet::Quiet;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorRuntime, ActorStatus, SupervisionEvent};
 use ractor_cluster::RactorMessage;
@@ -90,6 +92,8 @@ pub struct SlotArgs {
     pub pilot: Pilot,
     /// The way to other channels.
     pub router: Router,
+    /// Where logs stand on which no actor works.
+    pub heads: Batcher<LogId, Head>,
     /// Limits.
     pub config: Arc<Config>,
     /// Who has to know of its end.
@@ -325,16 +329,16 @@ impl SlotState {
     }
 
     fn read_tail(&self, log: LogId, reply: TailReply, place: Permit) {
-        let (store, myself, heard) = (self.args.pilot.store.clone(), self.myself.clone(), self.heard);
+        let (heads, myself, heard) = (self.args.heads.clone(), self.myself.clone(), self.heard);
         self.args.pilot.host.spawn("slot tail", async move {
-            match load::stand(&*store, &log).await {
-                Ok(Some(tail)) => {
+            match heads.look_up(log.clone()).await.map(Option::unwrap_or_default) {
+                Ok(head) if load::is_settled(&log, &head) => {
                     // First: whoever has the answer may ask again.
-                    let _ = myself.cast(SlotMessage::Stood(log, tail, heard));
-                    let _ = reply.send(Ok(tail));
+                    let _ = myself.cast(SlotMessage::Stood(log, head.tail, heard));
+                    let _ = reply.send(Ok(head.tail));
                 }
                 // Something is left to be done, or it cannot be read: the channel's actor sees to it.
-                Ok(None) | Err(_) => _ = myself.cast(SlotMessage::Tail(log, reply, place)),
+                Ok(_) | Err(_) => _ = myself.cast(SlotMessage::Tail(log, reply, place)),
             }
         });
     }

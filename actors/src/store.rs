@@ -4,6 +4,7 @@
 //! reference, in this crate), redb (`cells`) and, at scale, Cassandra; `remote` is the engine of another node, which
 //! `service` answers for. One contract suite runs on all of them.
 
+pub mod batcher;
 pub mod fence;
 pub mod link;
 pub mod memory;
@@ -372,6 +373,8 @@ pub trait Store: Send + Sync + 'static {
     fn append(&self, append: Append) -> Answer<Appended>;
     /// The newest bucket and its head; `None` for a log without rows.
     fn head(&self, log: &LogId) -> Answer<Option<(u32, Head)>>;
+    /// The newest head of each of these logs, in their order. One read.
+    fn heads(&self, logs: Vec<LogId>) -> Answer<Vec<Option<Head>>>;
     /// All that an owner has to know of a log, the first page of each list. One read.
     fn waking(&self, log: &LogId) -> Answer<Waking>;
     /// At most `limit` (and [`READ_ROWS_MAX`]) rows after `after`, at most about 1 MiB of them, at least one if

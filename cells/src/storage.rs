@@ -231,6 +231,11 @@ impl Store for RedbStore {
         let log = log.clone();
         self.read("head", move |snapshot| reads::head(snapshot, &log))
     }
+    fn heads(&self, logs: Vec<LogId>) -> Answer<Vec<Option<Head>>> {
+        self.read("heads", move |snapshot| {
+            logs.iter().map(|log| Ok(reads::head(snapshot, log)?.map(|(_, head)| head))).collect()
+        })
+    }
     fn waking(&self, log: &LogId) -> Answer<Waking> {
         let log = log.clone();
         self.read("waking", move |snapshot| waking::waking(snapshot, &log))

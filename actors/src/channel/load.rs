@@ -64,23 +64,10 @@ pub async fn tail(store: &dyn Store, id: &LogId) -> Result<u64, StoreError> {
     Ok(store.head(id).await?.map_or(0, |(_, head)| head.tail))
 }
 
-/// The tail of a log on which no actor works; `None` when one should. Two bounded reads at most.
-pub async fn stand(store: &dyn Store, id: &LogId) -> Result<Option<u64>, StoreError> {
-    let Some((_, head)) = store.head(id).await? else { return Ok(Some(0)) };
-    Ok(is_settled(store, id, &head).await?.then_some(head.tail))
-}
-
-/// Whether a log with this head needs no actor: follow-ups of its last events are done, or there are none. One bounded
-/// read at most.
-pub async fn is_settled(store: &dyn Store, id: &LogId, head: &Head) -> Result<bool, StoreError> {
+/// Whether a log with this head needs no actor. An event from which nothing follows counts as followed with its append.
+pub fn is_settled(id: &LogId, head: &Head) -> bool {
     // What a user's log has left undone stands in its agenda, by which it is woken.
-    let has_follow_ups = !matches!(id.channel, ChannelId::User(_));
-    if !has_follow_ups || head.followed >= head.tail {
-        return Ok(true);
-    }
-    let page = store.log(id, head.followed, READ_ROWS_MAX).await?;
-    let seen_to_its_end = page.events.last().is_some_and(|last| last.seq >= head.tail);
-    Ok(seen_to_its_end && page.events.iter().all(|event| follow::ups(id, event, |_| true).is_empty()))
+    matches!(id.channel, ChannelId::User(_)) || head.followed >= head.tail
 }
 
 fn subject(id: &LogId, begun: Option<&Head>, about: About, limits: Limits) -> Subject {

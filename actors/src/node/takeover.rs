@@ -22,7 +22,7 @@ use tokio::sync::mpsc;
 /// its end within seconds.
 const LATE_LOOKS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5), Duration::from_secs(10)];
 
-/// Channels that are woken, or looked at, at a time: a node that takes over for a busy one has thousands before it.
+/// Channels that are woken at a time: a node that takes over for a busy one has thousands before it.
 const WAKES_AT_ONCE: usize = 32;
 /// First and longest pause between attempts to wake channels.
 const WAKE_PAUSE_FIRST: Duration = Duration::from_millis(200);
@@ -45,7 +45,7 @@ pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: boo
 async fn wake(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
     let active = last_active(&context, &slots).await;
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
-    wake_all(&context, unsettled(&context, active).await).await;
+    wake_all(&context, unsettled(&context, active)).await;
     let looks = if exclusive { &[] } else { &LATE_LOOKS[..] };
     for wait in looks {
         context.host.sleep(*wait).await;
@@ -53,22 +53,17 @@ async fn wake(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
         moved.retain(|(log, head)| tails.insert(log.clone(), head.tail) != Some(head.tail));
         moved.iter().for_each(|(log, head)| context.router.tail_seen(log, head.tail));
         // Nobody may be listening: what follows from the event is to be done.
-        wake_all(&context, unsettled(&context, moved).await).await;
+        wake_all(&context, unsettled(&context, moved)).await;
     }
 }
 
 /// Those of some channels that need an actor. The slots of the others are told where these stand: a crowd that comes to
 /// them reads none of it.
-async fn unsettled(context: &Context, active: Vec<(LogId, Head)>) -> Vec<LogId> {
-    let looks = stream::iter(active).map(async |(log, head)| {
-        // What cannot be read now is tried again by who wakes it.
-        let is_settled = load::is_settled(&*context.store, &log, &head).await.unwrap_or(false);
-        if is_settled {
-            context.router.stands(&log, head.tail);
-        }
-        (!is_settled).then_some(log)
-    });
-    looks.buffered(WAKES_AT_ONCE).filter_map(ready).collect().await
+fn unsettled(context: &Context, active: Vec<(LogId, Head)>) -> Vec<LogId> {
+    let (settled, unsettled): (Vec<_>, Vec<_>) =
+        active.into_iter().partition(|(log, head)| load::is_settled(log, head));
+    settled.iter().for_each(|(log, head)| context.router.stands(log, head.tail));
+    unsettled.into_iter().map(|(log, _)| log).collect()
 }
 
 /// Wakes channels, those that cannot be woken now again and again.

@@ -120,6 +120,9 @@ impl Store for MemoryStore {
     fn head(&self, log: &LogId) -> Answer<Option<(u32, Head)>> {
         self.answer(|state| state.logs.head(log))
     }
+    fn heads(&self, logs: Vec<LogId>) -> Answer<Vec<Option<Head>>> {
+        self.answer(|state| logs.iter().map(|log| Some(state.logs.head(log)?.1)).collect())
+    }
     fn waking(&self, log: &LogId) -> Answer<Waking> {
         self.answer(|state| state.waking(log))
     }

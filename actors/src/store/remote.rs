@@ -22,11 +22,11 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     SlotRow, StoreAnswer, StoreCall, StoreClaim, StoreGetActive, StoreGetAllDue, StoreGetArrivals,
     StoreGetClaims, StoreGetConversation, StoreGetConversations, StoreGetDirectory, StoreGetDue,
-    StoreGetHead, StoreGetItem, StoreGetItems, StoreGetJoined, StoreGetKeys, StoreGetLastActive, StoreGetLog,
-    StoreGetMarks, StoreGetMember, StoreGetMembers, StoreGetMemberships, StoreGetMessage, StoreGetMessages,
-    StoreGetReaction, StoreGetReactions, StoreGetThread, StoreGetToken, StoreGetUser, StoreGetUsers,
-    StoreGetWaking, StoreGetWorkspaces, StoreRefusal, StoreRefusalKind, StoreRetainLog, StoreRetainViews,
-    TokenRow, UserRow, WorkspaceRow, store_answer,
+    StoreGetHead, StoreGetHeads, StoreGetItem, StoreGetItems, StoreGetJoined, StoreGetKeys,
+    StoreGetLastActive, StoreGetLog, StoreGetMarks, StoreGetMember, StoreGetMembers, StoreGetMemberships,
+    StoreGetMessage, StoreGetMessages, StoreGetReaction, StoreGetReactions, StoreGetThread, StoreGetToken,
+    StoreGetUser, StoreGetUsers, StoreGetWaking, StoreGetWorkspaces, StoreRefusal, StoreRefusalKind,
+    StoreRetainLog, StoreRetainViews, TokenRow, UserRow, WorkspaceRow, store_answer,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -84,6 +84,16 @@ impl RemoteStore {
 
     fn get<T: Carried>(&self, call: Call) -> Answer<T> {
         self.read(call).map(|result| result.map_err(Failure::of_read)).boxed()
+    }
+
+    /// A read that answers each of so many keys.
+    fn get_each<T>(&self, asked: usize, call: Call) -> Answer<Vec<T>>
+    where
+        Vec<T>: Carried,
+    {
+        self.read(call)
+            .map(move |found| found.and_then(|rows| as_many(asked, rows)).map_err(Failure::of_read))
+            .boxed()
     }
 
     fn read<T: Carried>(&self, call: Call) -> BoxFuture<'static, Result<T, Failure>> {
@@ -174,6 +184,9 @@ impl Store for RemoteStore {
     fn head(&self, log: &LogId) -> Answer<Option<(u32, Head)>> {
         self.get(Call::Head(StoreGetHead { log: Some(log.into()) }))
     }
+    fn heads(&self, logs: Vec<LogId>) -> Answer<Vec<Option<Head>>> {
+        self.get_each(logs.len(), Call::Heads(StoreGetHeads { logs: logs.iter().map(Into::into).collect() }))
+    }
     fn waking(&self, log: &LogId) -> Answer<Waking> {
         self.get(Call::Waking(StoreGetWaking { log: Some(log.into()) }))
     }
@@ -214,8 +227,7 @@ impl Store for RemoteStore {
     ) -> Answer<Vec<Option<MemberRow>>> {
         let (workspace, user, asked) = (workspace.to_string(), user.to_string(), channels.len());
         let channels = channels.iter().map(ToString::to_string).collect();
-        let rows = self.read(Call::Memberships(StoreGetMemberships { workspace, user, channels }));
-        async move { as_many(asked, rows.await?) }.map(|rows| rows.map_err(Failure::of_read)).boxed()
+        self.get_each(asked, Call::Memberships(StoreGetMemberships { workspace, user, channels }))
     }
     fn members(&self, log: &LogId, after: Option<UserId>, limit: usize) -> Answer<Listed<UserId, MemberRow>> {
         let (log, after, limit) = (Some(log.into()), begin(after), wide(limit));
@@ -271,9 +283,7 @@ impl Store for RemoteStore {
         self.get(Call::Token(StoreGetToken { hash: hash.into() }))
     }
     fn arrivals(&self, hashes: Vec<String>) -> Answer<Vec<Option<Arrival>>> {
-        let asked = hashes.len();
-        let found = self.read(Call::Arrivals(StoreGetArrivals { hashes }));
-        async move { as_many(asked, found.await?) }.map(|found| found.map_err(Failure::of_read)).boxed()
+        self.get_each(hashes.len(), Call::Arrivals(StoreGetArrivals { hashes }))
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> Answer<Option<ItemRow>> {
         self.get(Call::Item(StoreGetItem { log: Some(log.into()), kind: kind.into(), id: id.into() }))

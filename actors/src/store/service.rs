@@ -62,6 +62,7 @@ impl StoreService {
             Call::Enrol(of) => told_of_claims(claims.enrol(enrolment(of)?)),
 
             Call::Head(of) => told(store.head(&log(of.log)?)),
+            Call::Heads(of) => told(store.heads(each(of.logs, TryInto::try_into)?)),
             Call::Waking(of) => told(store.waking(&log(of.log)?)),
             Call::Log(of) => told(store.log(&log(of.log)?, of.after, narrow(of.limit))),
             Call::Keys(of) => told(store.keys(&log(of.log)?, of.bucket)),

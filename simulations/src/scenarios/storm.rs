@@ -33,10 +33,10 @@ const LOOK: Duration = Duration::from_millis(250);
 const WARM_CLIENTS_A_READ: u64 = 100;
 /// Reads of a conversation in which somebody speaks, or of a workspace, when no node knows it.
 const COLD_READS_A_LOG: u64 = 1;
-/// Reads of a node that starts: what was written to last and what is due, and both again three times, the heads of logs
-/// that are followed, and 20 a second for all who come back in that time, however many they are.
+/// Reads of a node that starts: what was written to last and what is due, and both again three times. For all who come
+/// back, 20 a second to know who they are and as many to know where their logs stand.
 const COLD_READS_A_NODE: u64 = 20;
-const COLD_READS_A_NODE_AND_SECOND: u64 = 20;
+const COLD_READS_A_NODE_AND_SECOND: u64 = 40;
 
 /// Runs it.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
@@ -59,7 +59,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let cold = storm(&cell, &crowd, &people, Left::Store).await?;
     let logs = crowd.channels.len() as u64 + cell::workspaces(crowd.guests.len()) as u64;
     let nodes = cell::NODES as u64;
-    let people = (nodes * COLD_READS_A_NODE_AND_SECOND * BACK_WITHIN.as_secs()).min(clients);
+    let people = (nodes * COLD_READS_A_NODE_AND_SECOND * (SPREAD.as_secs() + 2)).min(2 * clients);
     let allowed = logs * COLD_READS_A_LOG + nodes * COLD_READS_A_NODE + people;
     Violation::unless(cold <= allowed, "storm", || {
         format!("{cold} reads of the store for {clients} clients whom no node knew, {allowed} are allowed")

@@ -160,6 +160,7 @@ macro_rules! store_behind_a_hook {
 
 store_behind_a_hook! {
     head(log: &LogId) -> Option<(u32, Head)>;
+    heads(logs: Vec<LogId>) -> Vec<Option<Head>>;
     waking(log: &LogId) -> Waking;
     log(log: &LogId, after: u64, limit: usize) -> LogPage;
     keys(log: &LogId, bucket: u32) -> Vec<KeySeen>;

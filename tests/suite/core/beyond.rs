@@ -125,7 +125,7 @@ struct Looks(Arc<AtomicUsize>);
 
 impl Hook for Looks {
     fn read(&self, name: &'static str) {
-        self.0.fetch_add(usize::from(["head", "log"].contains(&name)), Relaxed);
+        self.0.fetch_add(usize::from(["head", "heads", "log"].contains(&name)), Relaxed);
     }
 }
 

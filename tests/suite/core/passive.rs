@@ -14,7 +14,10 @@ use simulations::world::through::{Held, Order, Through};
 fn a_tail_is_known_without_an_actor_once_nothing_is_left_to_be_done() {
     let held = Held::new(|log| matches!(log.channel, ChannelId::User(_)));
     Rig::run_behind(Rig::config(), &held, async |rig| {
-        let stands = async |log: &LogId| load::stand(&*rig.store, log).await.unwrap();
+        let stands = async |log: &LogId| {
+            let head = rig.store.heads(vec![log.clone()]).await.unwrap().remove(0).unwrap_or_default();
+            load::is_settled(log, &head).then_some(head.tail)
+        };
         let channel = rig.channel("general", &["ann"]).await;
         let (log, own) = (rig.log(&channel), Context::user(&rig.workspace, &user_id("ann")));
         let mut last = 0;

@@ -36,7 +36,7 @@ impl Hook for Stuck {
         self.held.append(append, store)
     }
     fn delay(&self, name: &'static str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
-        (name == "head" && self.hangs.load(Relaxed)).then(|| pending().boxed())
+        (name == "heads" && self.hangs.load(Relaxed)).then(|| pending().boxed())
     }
 }
 

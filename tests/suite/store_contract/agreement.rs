@@ -183,6 +183,8 @@ impl History {
             assert_eq!(redb.all_due(after.clone(), 2).await, memory.all_due(after, 2).await);
         }
         assert_eq!(redb.token("a\0b").await, memory.token("a\0b").await);
+        let logs = || self.logs.iter().map(|log| log.id.clone()).collect();
+        assert_eq!(redb.heads(logs()).await, memory.heads(logs()).await);
         let hashes = || vec!["a\0b".into(), "nobody's".into()];
         assert_eq!(redb.arrivals(hashes()).await, memory.arrivals(hashes()).await);
         assert_eq!(redb.read(0).await, memory.read(0).await);

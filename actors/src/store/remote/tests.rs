@@ -81,11 +81,11 @@ fn every_call_is_answered_behind_the_wire_as_in_front_of_it() {
     let calls = wire.calls.lock().expect("no panic");
     let asked = calls.iter().map(|call| StoreCall::decode(&**call).expect("a call").call);
     let kinds: HashSet<_> = asked.map(|call| discriminant(&call.expect("of some kind"))).collect();
-    assert_eq!(kinds.len(), 34, "kinds of calls");
+    assert_eq!(kinds.len(), 35, "kinds of calls");
     let answers = wire.answers.lock().expect("no panic");
     let told = answers.iter().map(|answer| StoreAnswer::decode(&**answer).expect("an answer").answer);
     let kinds: HashSet<_> = told.map(|answer| discriminant(&answer.expect("of some kind"))).collect();
-    assert_eq!(kinds.len(), 31, "kinds of answers");
+    assert_eq!(kinds.len(), 32, "kinds of answers");
 }
 
 #[test]

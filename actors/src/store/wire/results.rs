@@ -13,11 +13,12 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow, SlotRow,
     StoreAllDue, StoreAppended, StoreArrival, StoreArrivals, StoreBucket, StoreCell, StoreClaimOutcome,
     StoreClaimed, StoreConversation, StoreConversations, StoreDirectory, StoreDue, StoreFoundConversation,
-    StoreFoundDue, StoreFoundItem, StoreFoundMessage, StoreFoundToken, StoreFoundUser, StoreHead, StoreItem,
-    StoreItems, StoreJoined, StoreJoinedPage, StoreKey, StoreKeys, StoreLog, StoreLogPage, StoreLogs,
-    StoreMark, StoreMarks, StoreMember, StoreMembers, StoreMembership, StoreMemberships, StoreMessages,
-    StoreOutcome, StoreReacted, StoreReactionCount, StoreReactions, StoreRetained, StoreSlot, StoreSlots,
-    StoreStay, StoreUser, StoreUsers, StoreWorkspace, StoreWorkspaces, TokenRow, UserRow, WorkspaceRow,
+    StoreFoundDue, StoreFoundHead, StoreFoundItem, StoreFoundMessage, StoreFoundToken, StoreFoundUser,
+    StoreHead, StoreHeads, StoreItem, StoreItems, StoreJoined, StoreJoinedPage, StoreKey, StoreKeys,
+    StoreLog, StoreLogPage, StoreLogs, StoreMark, StoreMarks, StoreMember, StoreMembers, StoreMembership,
+    StoreMemberships, StoreMessages, StoreOutcome, StoreReacted, StoreReactionCount, StoreReactions,
+    StoreRetained, StoreSlot, StoreSlots, StoreStay, StoreUser, StoreUsers, StoreWorkspace, StoreWorkspaces,
+    TokenRow, UserRow, WorkspaceRow,
 };
 use std::collections::BTreeSet;
 
@@ -66,6 +67,9 @@ carried! {
             StoreHead { bucket, head }
         },
         |message| Ok(message.head.map(|head| (message.bucket, head)));
+    Vec<Option<Head>> = Heads:
+        |heads| StoreHeads { heads: made(heads, |head| StoreFoundHead { head }) },
+        |message| Ok(made(message.heads, |of| of.head));
     LogPage = Page:
         |LogPage { events, first, tail }| StoreLogPage { events, first, tail },
         |StoreLogPage { events, first, tail }| Ok(LogPage { events, first, tail });

@@ -201,6 +201,7 @@ pub fn read(store: &(impl Store + Claims)) -> Vec<Said> {
     let channels = vec![conversation("C9"), conversation("C1")];
     vec![
         said("head", store.head(&log)),
+        said("heads", store.heads(vec![self::log("C9"), log.clone()])),
         said("log", store.log(&log, 1, 2)),
         said("keys", store.keys(&log, 1)),
         said("directory", store.directory(&log, 1)),

@@ -16,9 +16,10 @@ use actors::{
     context::Context,
     node::Node,
     opening::{self, Plan},
+    router::Router,
     scopes::Scopes,
     session,
-    store::{LogId, memory::MemoryStore},
+    store::{LogId, fence::LAST_ACTIVE_MINUTES, memory::MemoryStore},
 };
 use cluster::{
     link::roles::{Role, Roles},
@@ -188,7 +189,20 @@ impl Cell {
         });
         let channels = made.buffered(AT_ONCE).collect().await;
         self.world.sleep(TOLD_WITHIN.max(TOLD_EACH * people as u32)).await;
+        self.age(people).await;
         Crowd::new(guests, channels)
+    }
+
+    /// Something happens in every slot for some minutes. Most people's own logs are then not among those that were
+    /// active last, of which a node that starts knows: so it is in any cell that was not founded just now.
+    async fn age(&self, people: usize) {
+        let slot = |number| Router::slot(&Context::user(&workspace(number), &user(number)));
+        let busy: BTreeMap<_, usize> = (0..people).map(|number| (slot(number), number)).collect();
+        for _ in 0..LAST_ACTIVE_MINUTES {
+            self.world.sleep(Duration::from_secs(60)).await;
+            let issued = stream::iter(busy.clone().into_values()).map(|number| self.token(number));
+            issued.buffered(AT_ONCE).count().await;
+        }
     }
 
     async fn guest(&self, number: usize) -> Guest {
@@ -202,11 +216,15 @@ impl Cell {
             admin: false,
         };
         self.execute(Context::workspace(&at), add).await;
+        Guest::new(number, user, self.token(number).await)
+    }
+
+    async fn token(&self, number: usize) -> String {
         let (token, hash) = auth::new_token(&self.context(number), TokenKind::User);
         let issue =
             Verb::IssueToken { hash, kind: TokenKind::User, scopes: Scopes::usual(TokenKind::User).to_vec() };
-        self.execute(Context::user(&at, &user), issue).await;
-        Guest::new(number, user, token)
+        self.execute(Context::user(&workspace(number), &user(number)), issue).await;
+        token
     }
 
     async fn execute(&self, log: LogId, verb: Verb) {

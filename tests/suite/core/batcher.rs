@@ -1,0 +1,61 @@
+//! Look-ups that are read together.
+
+use super::rig::Rig;
+use actors::store::batcher::Batcher;
+use actors::store::{Answer, Store, StoreError};
+use futures::FutureExt;
+use futures::future::{Either, join_all, pending, ready, select};
+use std::pin::pin;
+use std::time::Duration;
+
+const DAMAGED: usize = 1001;
+const HANGS: usize = 1002;
+const REFUSED: usize = 1003;
+
+/// Finds each key, and with how many it was read.
+fn read(_: &dyn Store, keys: Vec<usize>) -> Answer<Vec<Option<(usize, usize)>>> {
+    match keys.iter().max() {
+        Some(&DAMAGED) => ready(Err(StoreError::Damaged("a row".into()))).boxed(),
+        Some(&HANGS) => pending().boxed(),
+        Some(&REFUSED) => ready(Err(StoreError::Busy)).boxed(),
+        _ => ready(Ok(keys.iter().map(|key| Some((*key, keys.len()))).collect())).boxed(),
+    }
+}
+
+fn batcher(rig: &Rig) -> Batcher<usize, (usize, usize)> {
+    Batcher::new(rig.context.host.clone(), rig.store.clone(), read)
+}
+
+#[test]
+fn each_of_a_crowd_has_its_own_answer_of_a_read_that_is_bounded() {
+    Rig::run(async |rig| {
+        let batcher = batcher(rig);
+        let found = join_all((0..1000).map(|key| batcher.look_up(key))).await;
+        let (keys, among): (Vec<_>, Vec<_>) = found.into_iter().map(|found| found.unwrap().unwrap()).unzip();
+        assert_eq!(keys, Vec::from_iter(0..1000));
+        let most = among.into_iter().max().unwrap();
+        assert!((2..=256).contains(&most), "{most} were read together");
+    });
+}
+
+#[test]
+fn a_damaged_row_fails_its_key_alone_and_a_refusal_is_passed_on() {
+    Rig::run(async |rig| {
+        let batcher = batcher(rig);
+        let found = join_all([1, DAMAGED, 2].map(|key| batcher.look_up(key))).await;
+        assert_eq!(found, [Ok(Some((1, 1))), Err(StoreError::Damaged("a row".into())), Ok(Some((2, 1)))]);
+        assert_eq!(batcher.look_up(REFUSED).await, Err(StoreError::Busy));
+    });
+}
+
+#[test]
+fn a_read_that_hangs_holds_up_no_later_one() {
+    Rig::run(async |rig| {
+        let (batcher, host) = (batcher(rig), &rig.context.host);
+        // One that comes before the read has begun hangs with it.
+        let answered = async || host.timeout(Duration::from_millis(100), batcher.look_up(1)).await.is_ok();
+        let (hangs, later) =
+            (pin!(batcher.look_up(HANGS)), pin!(rig.until("a later one is answered", answered)));
+        assert!(matches!(select(hangs, later).await, Either::Right(_)));
+    });
+}
