@@ -28,7 +28,7 @@ use crate::returns::Returns;
 use crate::router::Router;
 use crate::shard::{GoAway, SHARD_MAILBOX_MAX, Shard};
 use crate::store::Store;
-use crate::store::batcher::Batcher;
+use crate::store::batcher::{ARRIVALS, Batcher};
 use crate::tenure::Tenure;
 use crate::tickets::Tickets;
 use crate::timers;
@@ -164,7 +164,7 @@ impl Node {
         let charm = company.as_ref().map(|company| company.charm(&pilot, &door));
         charm.iter().for_each(|charm| tenure.among(charm.shown()));
         let context = Context {
-            arrivals: Batcher::new(host.clone(), store.clone(), Store::arrivals),
+            arrivals: Batcher::new(host.clone(), store.clone(), ARRIVALS),
             host: host.clone(),
             store,
             router: router.clone(),

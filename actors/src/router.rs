@@ -18,8 +18,8 @@ use crate::hops::{Hop, Hops, Span};
 use crate::peer::PeerNotice;
 use crate::peers::Peers;
 use crate::slot::{SlotArgs, SlotKeeper, SlotMessage};
-use crate::store::batcher::Batcher;
-use crate::store::{LogId, Store, StoreError};
+use crate::store::batcher::{Batcher, HEADS};
+use crate::store::{LogId, StoreError};
 use crate::tenure::Voice;
 use crate::timers::Timers;
 use cluster::host::Host;
@@ -96,7 +96,7 @@ impl Router {
         let (peaks, parked) = (Peaks::default(), Arc::new(Semaphore::new(config.parked_max)));
         let hops = Hops::new(config.trace_hops_max);
         Self(Arc::new(Shared {
-            heads: Batcher::new(pilot.host.clone(), pilot.store.clone(), Store::heads),
+            heads: Batcher::new(pilot.host.clone(), pilot.store.clone(), HEADS),
             pilot,
             config,
             root,

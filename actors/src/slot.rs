@@ -122,6 +122,9 @@ struct Entry {
     tail: Option<u64>,
     hot: Option<Running>,
     panics: u32,
+    /// How much the slot had heard when it last heard of this channel, or entered it: a tail that was asked for before
+    /// is not kept.
+    heard: u64,
     /// Of a user's log, while somebody wants to know whether the user is here.
     watched: Option<Box<Watched>>,
 }
@@ -141,7 +144,7 @@ pub struct SlotState {
     running: BTreeMap<ActorId, LogId>,
     /// Of channels that are not in the table.
     quiet: Quiet,
-    /// Actors that were started and tails that others told: a tail that was asked for before is not kept.
+    /// Actors that were started and tails that others told.
     heard: u64,
 }
 
@@ -217,8 +220,8 @@ impl Actor for SlotKeeper {
 impl SlotState {
     /// The channel's place in the table, made if there is none.
     fn entry(&mut self, log: &LogId) -> &mut Entry {
-        let Self { channels, quiet, .. } = self;
-        let known = || Entry { tail: quiet.take(log), ..Entry::default() };
+        let Self { channels, quiet, heard, .. } = self;
+        let known = || Entry { tail: quiet.take(log), heard: *heard, ..Entry::default() };
         channels.entry(log.clone()).or_insert_with(known)
     }
 
@@ -239,6 +242,7 @@ impl SlotState {
         entry.hot.take_if(|hot| hot.actor.get_status() > ActorStatus::Running);
         if entry.hot.is_none() {
             self.heard += 1;
+            entry.heard = self.heard;
             let args = ChannelArgs {
                 id: log.clone(),
                 slot: self.args.slot,
@@ -346,7 +350,7 @@ impl SlotState {
     /// An actor that has worked since, or an earlier owner's batch that has landed, may have made the tail another one.
     fn stood(&mut self, log: &LogId, tail: u64, heard: u64) {
         if let Some(entry) = self.channels.get_mut(log)
-            && heard == self.heard
+            && entry.heard <= heard
         {
             entry.tail = Some(tail);
         }
@@ -405,6 +409,7 @@ impl SlotState {
         self.heard += 1;
         self.quiet.take(log);
         let Some(entry) = self.channels.get_mut(log) else { return };
+        entry.heard = self.heard;
         match &mut entry.hot {
             Some(hot) => hot.send(ChannelMessage::TailSeen(tail)),
             None => {

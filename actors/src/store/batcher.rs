@@ -1,33 +1,51 @@
 //! Look-ups that crowds need: one by itself is read at once, many are read together.
 //!
-//! Promises: a look-up is answered by a read that began after it was asked for. Each turn takes all who wait,
-//! [`BATCH_MAX`] to a read. Beyond a [`BURST`], turns are [`APART`]: a crowd that comes back costs the store reads by
-//! the time that it takes. No read waits for the answer to another.
+//! Promises: a look-up is answered by a read that began after it was asked for. A read takes all who wait, within the
+//! limits of its [`Query`]. Beyond a [`BURST`], reads that are not full begin [`APART`]: a crowd that comes back costs
+//! the store reads by the time that it takes.
 
-use super::{Answer, Store, StoreError};
+use super::{Answer, Arrival, LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::host::Host;
+use proto::v1::Head;
 use std::collections::VecDeque;
 use std::mem::replace;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// Most keys of one read.
-const BATCH_MAX: usize = 256;
-/// Time from one turn to the next while they keep coming: the longest that a look-up waits for its read to begin.
+/// Time from one read to the next while they keep coming.
 const APART: Duration = Duration::from_millis(50);
-/// Turns that may follow one without a pause after a quiet time: who connects by themselves waits for nothing.
+/// Reads that may follow one without a pause after a quiet time: who connects by themselves waits for nothing.
 const BURST: u32 = 8;
 
 type Waiter<V> = oneshot::Sender<Result<Option<V>, StoreError>>;
 type Read<K, V> = fn(&dyn Store, Vec<K>) -> Answer<Vec<Option<V>>>;
+
+/// What is looked up, and how much of it at a time. At either limit, look-ups wait.
+#[derive(Clone)]
+pub struct Query<K, V> {
+    /// Answers each of its keys, in their order.
+    pub read: Read<K, V>,
+    /// Most keys of one read.
+    pub keys_max: usize,
+    /// Most reads under way.
+    pub reads_max: usize,
+}
+
+/// Who shows a token, by its hash. Each may be in 1000 conversations: two such answers fit the queue of a link.
+pub const ARRIVALS: Query<String, Arrival> =
+    Query { read: |store, hashes| store.arrivals(hashes), keys_max: 128, reads_max: 2 };
+/// Where logs stand.
+pub const HEADS: Query<LogId, Head> =
+    Query { read: |store, logs| store.heads(logs), keys_max: READ_ROWS_MAX, reads_max: 8 };
 
 /// Finds values by their keys. Clones share those who wait.
 #[derive(Clone)]
 pub struct Batcher<K, V> {
     host: Host,
     store: Arc<dyn Store>,
-    read: Read<K, V>,
+    query: Query<K, V>,
+    under_way: Arc<Semaphore>,
     line: Arc<Mutex<Line<K, V>>>,
 }
 
@@ -35,15 +53,21 @@ pub struct Batcher<K, V> {
 struct Line<K, V> {
     waiting: VecDeque<(K, Waiter<V>)>,
     is_served: bool,
-    /// When the next turn would begin if all had been [`APART`] (the generic cell rate algorithm, ITU-T I.371).
+    /// When the next read would begin if all had been [`APART`] (the generic cell rate algorithm, ITU-T I.371).
     due: Duration,
 }
 
 impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
-    /// `read` answers each of its keys, in their order.
-    pub fn new(host: Host, store: Arc<dyn Store>, read: Read<K, V>) -> Self {
+    /// Nobody waits.
+    pub fn new(host: Host, store: Arc<dyn Store>, query: Query<K, V>) -> Self {
         let line = Line { waiting: VecDeque::new(), is_served: false, due: Duration::ZERO };
-        Self { host, store, read, line: Arc::new(Mutex::new(line)) }
+        Self {
+            host,
+            store,
+            under_way: Arc::new(Semaphore::new(query.reads_max)),
+            query,
+            line: Arc::new(Mutex::new(line)),
+        }
     }
 
     /// The value of a key, or why its read failed. A damaged row fails its own key alone.
@@ -60,32 +84,45 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
         told.await.unwrap_or_else(|_| Err(StoreError::Unavailable("the read came to nothing".into())))
     }
 
-    /// Waits for the next turn, and begins reads for all who have come until then.
+    /// Begins reads until nobody waits.
     async fn serve(self) {
-        let early = self.line().due.saturating_sub(self.host.monotonic() + APART * BURST);
-        if !early.is_zero() {
-            self.host.sleep(early).await;
-        }
-        let mut waiting = {
-            let mut line = self.line();
-            (line.due, line.is_served) = (line.due.max(self.host.monotonic()) + APART, false);
-            std::mem::take(&mut line.waiting)
-        };
-        while !waiting.is_empty() {
-            let (keys, waiters) = waiting.drain(..waiting.len().min(BATCH_MAX)).unzip();
-            self.host.spawn("batched read", self.clone().answer(keys, waiters));
+        while let Some(pause) = self.pause() {
+            if !pause.is_zero() {
+                self.host.sleep(pause).await;
+            }
+            let place = self.under_way.clone().acquire_owned().await.expect("nobody closes it");
+            let (keys, waiters) = self.take();
+            self.host.spawn("batched read", self.clone().answer(keys, waiters, place));
         }
     }
 
+    /// Time until the next read; `None` when nobody waits, and whoever comes next has to begin to serve.
+    fn pause(&self) -> Option<Duration> {
+        let mut line = self.line();
+        line.waiting.retain(|(_, waiter)| !waiter.is_closed());
+        line.is_served = !line.waiting.is_empty();
+        let early = line.due.saturating_sub(self.host.monotonic() + APART * BURST);
+        let is_full = line.waiting.len() >= self.query.keys_max;
+        line.is_served.then_some(if is_full { Duration::ZERO } else { early })
+    }
+
+    fn take(&self) -> (Vec<K>, Vec<Waiter<V>>) {
+        let (mut line, now) = (self.line(), self.host.monotonic());
+        // Full reads that went early make no later pause longer.
+        line.due = line.due.clamp(now, now + APART * BURST) + APART;
+        let count = line.waiting.len().min(self.query.keys_max);
+        line.waiting.drain(..count).unzip()
+    }
+
     /// Who asked may be gone, and is then told nothing.
-    async fn answer(self, keys: Vec<K>, waiters: Vec<Waiter<V>>) {
-        match (self.read)(&*self.store, keys.clone()).await {
+    async fn answer(self, keys: Vec<K>, waiters: Vec<Waiter<V>>, _place: OwnedSemaphorePermit) {
+        match (self.query.read)(&*self.store, keys.clone()).await {
             Ok(found) => {
                 waiters.into_iter().zip(found).for_each(|(waiter, value)| _ = waiter.send(Ok(value)))
             }
             Err(StoreError::Damaged(_)) if keys.len() > 1 => {
                 for (key, waiter) in keys.into_iter().zip(waiters) {
-                    let found = (self.read)(&*self.store, vec![key]).await;
+                    let found = (self.query.read)(&*self.store, vec![key]).await;
                     let _ = waiter.send(found.map(|mut found| found.pop().flatten()));
                 }
             }

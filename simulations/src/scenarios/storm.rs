@@ -12,10 +12,11 @@ use crate::{
     scenarios::Settings,
     world::{World, machine::Hardware, report::Violation},
 };
+use actors::store::batcher::ARRIVALS;
 use cell::{Cell, Reads};
 use cluster::host::Host;
 use crowd::Crowd;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Clients, unless told otherwise.
 const CLIENTS: usize = 400;
@@ -34,7 +35,7 @@ const WARM_CLIENTS_A_READ: u64 = 100;
 /// Reads of a conversation in which somebody speaks, or of a workspace, when no node knows it.
 const COLD_READS_A_LOG: u64 = 1;
 /// Reads of a node that starts: what was written to last and what is due, and both again three times. For all who come
-/// back, 20 a second to know who they are and as many to know where their logs stand.
+/// back, 20 a second to know who they are and as many to know where their logs stand, and those that are full.
 const COLD_READS_A_NODE: u64 = 20;
 const COLD_READS_A_NODE_AND_SECOND: u64 = 40;
 
@@ -52,17 +53,21 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     level(&cell, &crowd).await?;
 
     let clients = crowd.guests.len() as u64;
-    let warm = storm(&cell, &crowd, &people, Left::Nodes).await?;
+    let warm: u64 = storm(&cell, &crowd, &people, Left::Nodes).await?.values().sum();
     Violation::unless(warm * WARM_CLIENTS_A_READ <= clients, "storm", || {
         format!("{warm} reads of the store for {clients} clients whom the nodes knew")
     })?;
-    let cold = storm(&cell, &crowd, &people, Left::Store).await?;
+    let mut cold = storm(&cell, &crowd, &people, Left::Store).await?;
     let logs = crowd.channels.len() as u64 + cell::workspaces(crowd.guests.len()) as u64;
-    let nodes = cell::NODES as u64;
+    let woken = cold.remove("waking").unwrap_or_default();
+    Violation::unless(woken <= logs * COLD_READS_A_LOG, "storm", || {
+        format!("{woken} logs were loaded, of {logs} conversations and workspaces")
+    })?;
+    let (cold, nodes): (u64, _) = (cold.values().sum(), cell::NODES as u64);
     let people = (nodes * COLD_READS_A_NODE_AND_SECOND * (SPREAD.as_secs() + 2)).min(2 * clients);
-    let allowed = logs * COLD_READS_A_LOG + nodes * COLD_READS_A_NODE + people;
+    let allowed = nodes * COLD_READS_A_NODE + people + clients / ARRIVALS.keys_max as u64;
     Violation::unless(cold <= allowed, "storm", || {
-        format!("{cold} reads of the store for {clients} clients whom no node knew, {allowed} are allowed")
+        format!("{cold} further reads for {clients} clients whom no node knew, {allowed} are allowed")
     })
 }
 
@@ -96,7 +101,12 @@ fn arrive(cell: &Arc<Cell>, crowd: &Arc<Crowd>, people: &Host) {
 }
 
 /// Cuts everybody off, says something in every channel, lets them come back, and counts the reads that it took.
-async fn storm(cell: &Arc<Cell>, crowd: &Arc<Crowd>, people: &Host, left: Left) -> Result<u64, Violation> {
+async fn storm(
+    cell: &Arc<Cell>,
+    crowd: &Arc<Crowd>,
+    people: &Host,
+    left: Left,
+) -> Result<BTreeMap<&'static str, u64>, Violation> {
     let (world, began) = (&cell.world, cell.world.now());
     crowd.cut();
     let before = cell.reads();
@@ -111,7 +121,7 @@ async fn storm(cell: &Arc<Cell>, crowd: &Arc<Crowd>, people: &Host, left: Left) 
     reads.iter().for_each(|(kind, count)| world.count(&format!("storm.{name}.{kind}"), *count));
     world.count(&format!("storm.{name}_ms"), took.as_millis() as u64);
     Violation::unless(took <= BACK_WITHIN, "storm", || format!("it took {took:?} until all were back"))?;
-    Ok(reads.values().sum())
+    Ok(reads)
 }
 
 /// Waits until everybody is connected and has been shown everything, once and in order.

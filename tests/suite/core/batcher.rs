@@ -1,7 +1,7 @@
 //! Look-ups that are read together.
 
 use super::rig::Rig;
-use actors::store::batcher::Batcher;
+use actors::store::batcher::{Batcher, Query};
 use actors::store::{Answer, Store, StoreError};
 use futures::FutureExt;
 use futures::future::{Either, join_all, pending, ready, select};
@@ -23,7 +23,7 @@ fn read(_: &dyn Store, keys: Vec<usize>) -> Answer<Vec<Option<(usize, usize)>>> 
 }
 
 fn batcher(rig: &Rig) -> Batcher<usize, (usize, usize)> {
-    Batcher::new(rig.context.host.clone(), rig.store.clone(), read)
+    Batcher::new(rig.context.host.clone(), rig.store.clone(), Query { read, keys_max: 16, reads_max: 2 })
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn each_of_a_crowd_has_its_own_answer_of_a_read_that_is_bounded() {
         let (keys, among): (Vec<_>, Vec<_>) = found.into_iter().map(|found| found.unwrap().unwrap()).unzip();
         assert_eq!(keys, Vec::from_iter(0..1000));
         let most = among.into_iter().max().unwrap();
-        assert!((2..=256).contains(&most), "{most} were read together");
+        assert!((2..=16).contains(&most), "{most} were read together");
     });
 }
 
@@ -42,8 +42,10 @@ fn each_of_a_crowd_has_its_own_answer_of_a_read_that_is_bounded() {
 fn a_damaged_row_fails_its_key_alone_and_a_refusal_is_passed_on() {
     Rig::run(async |rig| {
         let batcher = batcher(rig);
-        let found = join_all([1, DAMAGED, 2].map(|key| batcher.look_up(key))).await;
-        assert_eq!(found, [Ok(Some((1, 1))), Err(StoreError::Damaged("a row".into())), Ok(Some((2, 1)))]);
+        let keys = (0..500).chain([DAMAGED]).chain(500..1000);
+        let mut found = join_all(keys.map(|key| batcher.look_up(key))).await;
+        assert_eq!(found.remove(500), Err(StoreError::Damaged("a row".into())));
+        assert!(found.into_iter().map(|found| found.unwrap().unwrap().0).eq(0..1000));
         assert_eq!(batcher.look_up(REFUSED).await, Err(StoreError::Busy));
     });
 }
