@@ -13,10 +13,12 @@ use actors::store::{Append, Appended, LogId, StoreError};
 use cluster::claims::{Claim, ClaimOutcome, Enrolment};
 use cluster::host::{FaultPoint, Host};
 use cluster::node::NodeId;
+use futures::FutureExt;
 use prost::Message;
 use proto::ts::Micros;
 use redb::ReadTransaction;
 use std::collections::BTreeSet;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -242,7 +244,13 @@ impl Group {
         while let Some(first) = jobs.recv().await {
             let mut batch = self.gather(first, &mut jobs);
             let closing = batch.pop_if(|job| matches!(job.work, Work::Close));
-            self.answer(batch).await;
+            // Nobody would start another writer: the node would live on and never write again.
+            if AssertUnwindSafe(self.answer(batch)).catch_unwind().await.is_err() {
+                metrics::counter!("waggle_task_panics_total", "task" => "store.writer").increment(1);
+                tracing::error!(
+                    "the store's writer panicked; the outcome of one commit is unknown, later ones go on"
+                );
+            }
             if let Some(closing) = closing {
                 let engine = self.engine.clone();
                 self.host.blocking(move || engine.close()).await;

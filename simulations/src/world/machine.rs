@@ -310,7 +310,7 @@ impl World {
             traps.iter_mut().filter(|trap| trap.point == point).for_each(|trap| {
                 trap.passages = trap.passages.saturating_sub(1);
             });
-            let sprung = traps.iter().position(|trap| trap.passages == 0);
+            let sprung = traps.iter().position(|trap| trap.point == point && trap.passages == 0);
             sprung.map(|index| traps.remove(index).crash)
         };
         match sprung {

@@ -5,10 +5,10 @@ use super::{Folder, config, with_machine};
 use crate::inline::Inline;
 use actors::store::{Appended, Store, StoreError};
 use cells::storage::{OpenError, RedbStore, StorageConfig};
-use cluster::host::Host;
+use cluster::host::{FaultPoint, Host};
 use futures::future::join_all;
 use redb::StorageBackend;
-use simulations::world::disk::SimDisk;
+use simulations::world::{World, disk::SimDisk, machine::Hardware, trace::Telling};
 use std::sync::atomic::Ordering::Relaxed;
 
 const SENDERS: usize = 64;
@@ -97,6 +97,30 @@ fn a_full_queue_answers_busy_and_the_rest_is_applied() {
     assert_eq!(outcomes[8..], vec![Err(StoreError::Busy); 4]);
     let later = machine.run(store.append(Log::new("C9").posts(&["x"])));
     assert_eq!(later, Ok(Appended::Applied));
+}
+
+#[test]
+fn a_panic_of_the_writer_leaves_one_commit_in_doubt_and_the_next_is_made() {
+    for (point, again) in
+        [(FaultPoint::StoreCommit, Appended::Applied), (FaultPoint::StoreCommitted, Appended::Already)]
+    {
+        let report = World::simulate(1, Telling::Silent, |world| async move {
+            let machine = world.machine("store", Hardware::default());
+            let store =
+                RedbStore::open(world.boot(machine), SimDisk::new(), config()).expect("an empty disk");
+            let appends = ["C1", "C2"].map(|channel| Log::new(channel).posts(&["x"]));
+            // Of two that are due at once, the second waits for the next passage of that point.
+            (0..2).for_each(|_| world.panic_at(machine, point, 1));
+            for append in appends.clone() {
+                assert!(matches!(store.append(append).await, Err(StoreError::Unknown(_))));
+            }
+            for append in appends {
+                assert_eq!(store.append(append).await.as_ref(), Ok(&again));
+            }
+            Ok(())
+        });
+        assert_eq!(report.violation, None);
+    }
 }
 
 #[test]
