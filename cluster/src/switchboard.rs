@@ -111,8 +111,14 @@ struct Offers {
     ups: u64,
     /// Peers whose links were late, or went down, since somebody asked.
     late: BTreeSet<NodeId>,
-    /// When the link to each was lost last.
-    lost: BTreeMap<NodeId, Duration>,
+    /// The last loss of the link to each.
+    lost: BTreeMap<NodeId, Loss>,
+}
+
+/// A link that went down.
+struct Loss {
+    at: Duration,
+    is_back: bool,
 }
 
 /// A service, and the roles of which a peer has to have one.
@@ -175,6 +181,9 @@ impl Switchboard {
             }
             false => Err(CallError::Hangs),
         };
+        if sent == Err(CallError::NotSent(LinkError::Down)) {
+            self.note_loss(peer);
+        }
         let (place, peer) = (Place { board: self.clone(), number }, peer.clone());
         async move {
             sent?;
@@ -211,16 +220,24 @@ impl Switchboard {
     /// A node that was frozen, or whose cable was pulled, has lost all of them at once, and gets them back so.
     pub fn coming_back(&self, peer: &NodeId) -> Option<BoxFuture<'static, ()>> {
         let (board, peer) = (self.clone(), peer.clone());
-        let until = *self.offers().lost.get(&peer)? + BACK_WITHIN;
+        let until = self.offers().lost.get(&peer)?.at + BACK_WITHIN;
         let has_time = move |board: &Self| board.0.host.monotonic() < until;
         has_time(self).then(|| {
             async move {
-                while has_time(&board) && !board.offers().up.contains_key(&peer) {
+                while has_time(&board) && !board.offers().lost[&peer].is_back {
                     board.0.host.sleep(BACK_LOOK).await;
                 }
             }
             .boxed()
         })
+    }
+
+    /// Before any caller is told, who will ask [`Self::coming_back`]: a call may meet the loss before it is heard of.
+    fn note_loss(&self, peer: &NodeId) {
+        let mut offers = self.offers();
+        if offers.up.contains_key(peer) {
+            offers.lost.insert(peer.clone(), Loss { at: self.0.host.monotonic(), is_back: false });
+        }
     }
 
     /// How many links have come up so far: another number says that some peer has missed something.
@@ -271,6 +288,7 @@ impl Switchboard {
 
     /// Nobody will answer what this peer was asked.
     fn lost(&self, peer: &NodeId) {
+        self.note_loss(peer);
         self.0.breakers.forget(peer);
         let lost: Vec<Waiting> = self
             .waiting()
@@ -315,6 +333,7 @@ impl Hearing {
                     self.peers.insert(peer.clone(), Peer { assembly, places, roles });
                     let (mut offers, linked) = (self.board.offers(), Linked { boot, roles });
                     offers.services.values().for_each(|offer| offer.service.peer(&peer, Some(linked)));
+                    offers.lost.entry(peer.clone()).and_modify(|loss| loss.is_back = true);
                     offers.up.insert(peer, linked);
                     offers.ups += 1;
                 }
@@ -324,7 +343,6 @@ impl Hearing {
                     let mut offers = self.board.offers();
                     offers.up.remove(&peer);
                     offers.services.values().for_each(|offer| offer.service.peer(&peer, None));
-                    offers.lost.insert(peer.clone(), self.board.0.host.monotonic());
                     offers.late.insert(peer);
                 }
                 LinkEvent::Late { peer } => _ = self.board.offers().late.insert(peer),

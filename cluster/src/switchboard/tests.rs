@@ -116,6 +116,24 @@ async fn an_error_says_whether_the_peer_may_have_done_it() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn who_meets_a_lost_link_before_it_is_heard_of_may_wait_for_it_a_moment() {
+    let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
+    let (a, _b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
+    assert!(a.asks("b", b"x").await.is_ok());
+    network.cut(&id("a"), &id("b"));
+    assert_eq!(a.asks("b", b"x").await, Err(CallError::NotSent(LinkError::Down)));
+    let mut back = a.board.coming_back(&id("b")).expect("it was lost just now");
+    assert_eq!((&mut back).now_or_never(), None);
+    network.heal(&id("a"), &id("b"));
+    assert!(host.timeout(BACK_WITHIN / 2, back).await.is_ok() && a.asks("b", b"x").await.is_ok());
+
+    network.cut(&id("a"), &id("b"));
+    host.sleep(BACK_WITHIN * 2).await;
+    assert!(a.asks("b", b"x").await.is_err());
+    assert!(a.board.coming_back(&id("b")).is_none(), "nobody waits for a peer that is gone");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_service_that_hangs_is_not_waited_for_until_it_answers_again() {
     let (network, host) = (MemoryNetwork::new(LinkConfig::default()), paused::host());
     let (a, b) = (join(&network, &host, "a", 1, 0).await, join(&network, &host, "b", 1, 1).await);
