@@ -48,6 +48,7 @@ use inspect::{FACTS, Facts, Others};
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, SupervisionEvent};
 use std::sync::Arc;
 use std::time::Duration;
+pub use takeover::WAKE;
 use takeover::{replace_lost, take_over};
 use tokio::sync::{mpsc, watch};
 use trace::{HOPS, Memory};

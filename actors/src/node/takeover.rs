@@ -18,6 +18,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
+/// The task that sees to the channels of slots that have come, until its last look at them.
+pub const WAKE: &str = "wake";
+
 /// When the tails of channels that an earlier owner wrote to last are looked at again: a request to the store has
 /// its end within seconds.
 const LATE_LOOKS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5), Duration::from_secs(10)];
@@ -32,7 +35,7 @@ const WAKE_ATTEMPTS_MAX: usize = 64;
 
 /// Slots are this node's: sees to what their owners before may have left undone, and to what is due there.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
-    context.host.spawn("wake", wake(context.clone(), slots, exclusive));
+    context.host.spawn(WAKE, wake(context.clone(), slots, exclusive));
     context.host.spawn("due", timers::take_over(context.clone(), exclusive));
 }
 

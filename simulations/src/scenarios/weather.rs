@@ -80,9 +80,7 @@ async fn live_and_judge(world: World, plan: Plan) -> Result<(), Violation> {
     if later::call_off(&stage).await? > 0 {
         heal(&stage).await?;
     }
-    let logs = stage.read_logs().await?;
-    judge(&stage, &logs)?;
-    compare_views(&stage, &logs).await?;
+    judge_healed(&stage).await?;
     gossip::verdict(&world, &stage.sites, &stage.paper).await?;
     settled::verdict(&stage).await?;
     everybody_leaves(&stage).await?;
@@ -195,6 +193,22 @@ async fn behind(stage: &Stage) -> Vec<String> {
         }
     }
     behind
+}
+
+/// Judges logs and views. What follows from an earlier owner's late append is done at its successor's next look: views
+/// may lag while such looks are to come, and no longer. Few days need that time, so the others do not wait for it.
+async fn judge_healed(stage: &Stage) -> Result<(), Violation> {
+    let until = stage.world.now() + HEALED_WITHIN;
+    loop {
+        let may_lag = under_way(stage, actors::node::WAKE) > 0 && stage.world.now() < until;
+        let logs = stage.read_logs().await?;
+        judge(stage, &logs)?;
+        match compare_views(stage, &logs).await {
+            Err(_) if may_lag => stage.world.count("late looks waited for", 1),
+            compared => return compared,
+        }
+        heal(stage).await?;
+    }
 }
 
 /// What can be judged from what was heard and the logs.
