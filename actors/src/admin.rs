@@ -116,7 +116,8 @@ impl Admin<'_> {
         if all.iter().any(|(_, row)| row.name == name) {
             return Err(Refusal::Named("name_taken").into());
         }
-        let id = create_workspace(self.context, &name, self.spread()?).await?;
+        let id = WorkspaceId::new(self.context.host.entropy().next_u64(), self.spread()?);
+        let id = create_workspace(self.context, &name, id).await?;
         Ok(json!({ "id": id.as_str(), "name": name }))
     }
 
@@ -307,8 +308,7 @@ struct NewUser {
     admin: bool,
 }
 
-async fn create_workspace(context: &Context, name: &str, spread: Spread) -> Result<WorkspaceId, AdminError> {
-    let id = WorkspaceId::new(context.host.entropy().next_u64(), spread);
+async fn create_workspace(context: &Context, name: &str, id: WorkspaceId) -> Result<WorkspaceId, AdminError> {
     let verb = Verb::CreateWorkspace { name: name.to_owned(), domain: domain(name) };
     context.execute(Context::workspace(&id), Command::system("", verb)).await?;
     Ok(id)

@@ -132,6 +132,8 @@ pub struct ChannelState {
     pub(crate) taken: u64,
     pub(crate) busy_at: std::time::Duration,
     pub(crate) loads: u32,
+    /// The furthest tail that others told of while the log was read.
+    pub(crate) seen_while_loading: u64,
     /// What commands are told while the store does not say what became of the batch under way.
     pub(crate) stalled: Option<Refusal>,
     /// The store lost rows that were acknowledged: the log is not served any more.
@@ -166,6 +168,7 @@ impl Actor for Channel {
             follow: FollowUps::default(),
             taken: 0,
             loads: 0,
+            seen_while_loading: 0,
             stalled: None,
             lost: None,
         };
@@ -288,6 +291,8 @@ impl ChannelState {
                 readers.into_iter().for_each(|reader| self.read(reader));
                 let tails = std::mem::take(&mut self.tails);
                 tails.into_iter().for_each(|(reply, permit)| self.tail(reply, permit));
+                let seen = std::mem::take(&mut self.seen_while_loading);
+                self.tail_seen(seen);
             }
             Err(error) => self.load_failed(error),
         }

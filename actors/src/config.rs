@@ -59,7 +59,7 @@ pub struct Config {
     pub beacon_interval_ms: u64,
     /// Messages waiting in a node's relay.
     pub relay_mailbox_max: usize,
-    /// Hops of messages that a node remembers for `waggle cluster trace`, some five a message; 48 bytes each. 0: none.
+    /// Hops of messages that a node remembers for `waggle cluster trace`, some six a message; 48 bytes each. 0: none.
     pub trace_hops_max: usize,
     /// A connect ticket is valid for this long, in ms.
     pub ticket_ms: u64,

@@ -30,6 +30,8 @@ pub enum Hop {
     Arrived,
     /// It was given to the last of so many sessions here.
     Handed,
+    /// The one that got it last has written it to its socket. Noted once for so many events, of the last one.
+    Pushed,
     /// Who asked for it has the answer.
     Answered,
 }
@@ -105,8 +107,18 @@ impl Hops {
     /// What is remembered of an event, in the order in which it was noted.
     pub fn of(&self, log: &LogId, us: Micros) -> Vec<Span> {
         let log = name_of(log);
-        let of_it = |(of, span): &(u64, Span)| (*of == log && span.us == us).then_some(*span);
-        self.lane(log).iter().filter_map(of_it).collect()
+        let mut found: Vec<Span> = Vec::new();
+        for (_, span) in self.lane(log).iter().filter(|(of, _)| *of == log) {
+            let is_in_write =
+                |seq| span.seq.checked_sub(seq).is_some_and(|behind| behind < span.count.into());
+            match found.first() {
+                Some(&Span { seq, .. }) if span.hop == Hop::Pushed && is_in_write(seq) => {
+                    found.push(Span { us, seq, ..*span });
+                }
+                _ => found.extend((span.us == us).then_some(*span)),
+            }
+        }
+        found
     }
 
     /// Events that got their place here since the node started.
@@ -146,6 +158,16 @@ mod tests {
         (8..12).for_each(|us| note(&one, us, Hop::Ordered, us * 10));
         assert_eq!(hops.of(&one, 7), []);
         assert_eq!(hops.of(&one, 11).len(), 1);
+    }
+
+    #[test]
+    fn one_write_is_the_last_push_of_all_events_in_it_and_of_no_other() {
+        let (hops, log) = (Hops::new(9 * LANES), log("C1"));
+        let span = |seq, hop, count| Span { us: seq * 10, seq, hop, at_us: 99, count };
+        hops.note(&log, (1..=4).map(|seq| span(seq, Hop::Handed, 1)));
+        hops.note(&log, [span(3, Hop::Pushed, 2)]);
+        let is_pushed = |seq| hops.of(&log, seq * 10).contains(&span(seq, Hop::Pushed, 2));
+        assert_eq!([1, 2, 3, 4].map(is_pushed), [false, true, true, false]);
     }
 
     #[test]

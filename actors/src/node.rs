@@ -22,8 +22,7 @@ use crate::files::Files;
 use crate::gateway::Gateway;
 use crate::peers::Peers;
 use crate::placement::Placement;
-use crate::presence::Watches;
-use crate::relay::{Relay, RelayMessage};
+use crate::relay::{Relay, RelayHandle};
 use crate::returns::Returns;
 use crate::router::Router;
 use crate::shard::{GoAway, SHARD_MAILBOX_MAX, Shard};
@@ -48,7 +47,6 @@ use inspect::{FACTS, Facts, Others};
 use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, SupervisionEvent};
 use std::sync::Arc;
 use std::time::Duration;
-pub use takeover::WAKE;
 use takeover::{replace_lost, take_over};
 use tokio::sync::{mpsc, watch};
 use trace::{HOPS, Memory};
@@ -151,7 +149,6 @@ impl Node {
         let root = root.0.get_cell();
         let config = Arc::new(config);
         let routes = cluster::router::Router::new(me.clone(), table);
-        let exclusive = claims.is_exclusive();
         let tenure = Tenure::new(host.clone(), claims.clone(), routes.clone());
         let pilot =
             Pilot { host: host.clone(), store: store.clone(), claims, routes, tenure: tenure.clone() };
@@ -164,6 +161,7 @@ impl Node {
         let door = Door::new(&config.gateway_url);
         let charm = company.as_ref().map(|company| company.charm(&pilot, &door));
         charm.iter().for_each(|charm| tenure.among(charm.shown()));
+        let is_url_for_all = company.as_ref().is_none_or(|company| company.shares_url);
         let context = Context {
             arrivals: Batcher::new(host.clone(), store.clone(), ARRIVALS),
             host: host.clone(),
@@ -173,34 +171,34 @@ impl Node {
             returns: Returns::new(host.clone(), config.sessions_max),
             files: Files::default(),
             rates: Rates::new(host.clone(), config.api_rate_factor, config.api_rates_max),
-            placement: Placement::new(config.clone(), charm.as_ref().map(Charm::shown)),
+            placement: Placement::new(config.clone(), charm.as_ref().map(Charm::shown), is_url_for_all),
             feeds,
             courier: Couriers::default(),
             config,
             once: None,
         };
-        let (shards, relay, watches) = start_relay(&context, me.id.as_str());
-        let gateway = Gateway::new(context.clone(), shards, watches.clone(), me.id.as_str(), me.boot.0);
+        let (shards, relay) = start_relay(&context, me.id.as_str());
+        let gateway = Gateway::new(context.clone(), shards, relay.watches.clone(), me.id.as_str(), me.boot.0);
         let gossip = company.as_ref().map(|company| company.gossip.clone());
         let facts = Facts::new(&host, gossip, context.store.clone(), Some(gateway.clone()));
         company.iter().for_each(|company| offer(company, &facts, &gateway));
         let company = company.zip(charm).zip(peers.clone());
-        let ways = (relay.clone(), watches);
-        let kept = company
-            .map(|((company, charm), peers)| company.keep(charm, &context, peers, ways, &pilot.claims));
+        let kept = company.map(|((company, charm), peers)| {
+            company.keep(charm, &context, peers, relay.clone(), &pilot.claims)
+        });
         let (leave, others) = kept.unzip();
-        host.spawn("timers", timers::run(gateway.clone()));
+        host.spawn_vital("timers", timers::run(gateway.clone()));
         if leave.is_none() {
-            take_over(&context, Slot::all().collect(), exclusive);
+            take_over(&context, Slot::all().collect(), pilot.claims.is_exclusive());
         }
         if let Some(Others { shown, .. }) = &others {
             let doors = company::send_away_while_cut_off(host.clone(), shown.clone(), gateway.clone());
-            host.spawn("doors", doors);
+            host.spawn_vital("doors", doors);
         }
-        host.spawn("lost slots", replace_lost(context.clone(), lost, (relay, peers)));
+        host.spawn_vital("lost slots", replace_lost(context.clone(), lost, (relay.mailbox, peers)));
         let ((tells, replaced), claimed) = (watch::channel(false), claimed.claimed);
         let node = Self { context, gateway, me, claimed, root, door, leave, others, facts, tenure, replaced };
-        host.spawn("replaced", node.clone().leave_when_replaced(tells));
+        host.spawn_vital("replaced", node.clone().leave_when_replaced(tells));
         Ok(node)
     }
 
@@ -294,8 +292,8 @@ fn offer(company: &Company, facts: &Facts, gateway: &Gateway) {
 /// The ways to the shards.
 type Shards = Vec<mpsc::Sender<crate::shard::ShardMessage>>;
 
-/// Starts the relay and the shards' indexes; answers the ways to them, and who watches whom here.
-fn start_relay(context: &Context, name: &str) -> (Shards, mpsc::Sender<RelayMessage>, Watches) {
+/// Starts the relay and the shards' indexes; answers the ways to them.
+fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
     let (host, config) = (&context.host, &context.config);
     let (relay_sender, relay_mailbox) = mpsc::channel(config.relay_mailbox_max);
     let ping = Duration::from_millis(config.ping_interval_ms);
@@ -309,20 +307,20 @@ fn start_relay(context: &Context, name: &str) -> (Shards, mpsc::Sender<RelayMess
                 context.router.hops().clone(),
                 &sender,
             );
-            host.spawn_on(number, "shard", shard.run(mailbox, ping));
+            host.spawn_on(number, "shard", host.vital("shard", shard.run(mailbox, ping)));
             sender
         })
         .collect();
-    let relay = Relay::new(host.clone(), context.router.clone(), name, relay_sender.clone(), shards.clone());
-    let (sink, watches) = (relay.sink(), relay.watches());
+    let relay = Relay::new(host.clone(), context.router.clone(), name, relay_sender, shards.clone());
+    let handle = relay.handle();
     let every = Duration::from_millis(config.beacon_interval_ms);
-    host.spawn("relay", relay.run(relay_mailbox));
-    let beat = host.clone();
-    host.spawn("tail beacons", async move {
+    host.spawn_vital("relay", relay.run(relay_mailbox));
+    let (beat, sink) = (host.clone(), handle.sink.clone());
+    host.spawn_vital("tail beacons", async move {
         loop {
             beat.sleep(every).await;
             sink.beacon();
         }
     });
-    (shards, relay_sender, watches)
+    (shards, handle)
 }

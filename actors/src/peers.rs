@@ -7,8 +7,7 @@
 
 use crate::channel::audience::GatewaySink;
 use crate::peer::{PeerAnswer, PeerCall, PeerError, PeerNotice};
-use crate::presence::Watches;
-use crate::relay::RelayMessage;
+use crate::relay::{RelayHandle, RelayMessage};
 use crate::router::Router;
 use crate::store::StoreError;
 use bytes::Bytes;
@@ -22,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::oneshot;
 
 /// The switchboard's number of this service.
 pub const CHANNELS: u32 = 1;
@@ -174,18 +173,13 @@ impl Peers {
 pub struct PeerService {
     peers: Peers,
     router: Router,
-    relay: mpsc::Sender<RelayMessage>,
-    watches: Watches,
+    relay: RelayHandle,
 }
 
 impl PeerService {
     /// A service over this node's channels and its relay.
-    pub fn new(
-        peers: Peers,
-        router: Router,
-        (relay, watches): (mpsc::Sender<RelayMessage>, Watches),
-    ) -> Self {
-        Self { peers, router, relay, watches }
+    pub fn new(peers: Peers, router: Router, relay: RelayHandle) -> Self {
+        Self { peers, router, relay }
     }
 
     fn answer(&self, from: &NodeId, call: PeerCall) -> BoxFuture<'static, PeerAnswer> {
@@ -256,7 +250,7 @@ impl PeerService {
 
     /// No beacon would find what is missed without a subscription: the relay is told for certain.
     fn listen_anew(&self, slots: BTreeSet<Slot>) {
-        let relay = self.relay.clone();
+        let relay = self.relay.mailbox.clone();
         self.router.host().spawn("listen anew", async move {
             let _ = relay.send(RelayMessage::Renew(slots)).await;
         });
@@ -264,14 +258,15 @@ impl PeerService {
 
     fn told(&self, from: &NodeId, notice: PeerNotice) {
         // A relay whose mailbox is full finds what it missed by the next beacon.
-        let relay = |message| drop(self.relay.try_send(message));
+        let relay = |message| drop(self.relay.mailbox.try_send(message));
         match notice {
             PeerNotice::Deliver(events) => relay(RelayMessage::Deliver(events)),
-            PeerNotice::Beacon(tails) => relay(RelayMessage::Beacon(tails)),
+            // The owner tells no tail twice.
+            PeerNotice::Beacon(tails) => self.relay.sink.tell_tails(tails),
             PeerNotice::Typed(log, user) => relay(RelayMessage::Typing(log, user)),
             PeerNotice::SlotsAnew(slots) => self.listen_anew(slots),
             // Not by way of the relay, which may have no room for it: the owner takes this node for told.
-            PeerNotice::Presence(log, presence) => self.watches.told(&log, presence),
+            PeerNotice::Presence(log, presence) => self.relay.watches.told(&log, presence),
             PeerNotice::Typing(log, user) => self.router.typing_here(&log, user),
             PeerNotice::Unsubscribe(log, boot) => {
                 if self.peers.is_present(from, boot) {

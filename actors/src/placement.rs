@@ -12,11 +12,13 @@ pub struct Placement {
     config: Arc<Config>,
     /// `None` for a node by itself.
     cell: Option<Shown>,
+    /// The public URL leads to all gateways that there are.
+    is_url_for_all: bool,
 }
 
 impl Placement {
-    pub(crate) fn new(config: Arc<Config>, cell: Option<Shown>) -> Self {
-        Self { config, cell }
+    pub(crate) fn new(config: Arc<Config>, cell: Option<Shown>, is_url_for_all: bool) -> Self {
+        Self { config, cell, is_url_for_all }
     }
 
     /// WebSocket URL of a path at this user's home. `None` where nobody says that they are anybody's home.
@@ -36,6 +38,12 @@ impl Placement {
     pub fn anywhere(&self, path: &str) -> String {
         socket_url(&self.config.public_url, path).unwrap_or_default()
     }
+
+    /// The same for whoever is sent away. Empty where that would lead to this node alone, and there are others: they go
+    /// the way that they came.
+    pub fn elsewhere(&self, path: &str) -> String {
+        if self.is_url_for_all { self.anywhere(path) } else { String::new() }
+    }
 }
 
 fn socket_url(base: &str, path: &str) -> Option<String> {
@@ -52,10 +60,21 @@ mod tests {
         let of = |public_url: &str| {
             let config = Config { public_url: public_url.to_owned(), ..Config::default() };
             let (workspace, user) = (WorkspaceId::parse("T0000000001"), UserId::parse("U0000000001"));
-            Placement::new(Arc::new(config), None).socket_url(&workspace.unwrap(), &user.unwrap(), "rtm/x")
+            Placement::new(Arc::new(config), None, true).socket_url(
+                &workspace.unwrap(),
+                &user.unwrap(),
+                "rtm/x",
+            )
         };
         assert_eq!(of("https://chat.example/"), "wss://chat.example/rtm/x");
         assert_eq!(of("http://chat.example:8065/"), "ws://chat.example:8065/rtm/x");
         assert_eq!(of(""), "", "not known before the node listens");
+    }
+
+    #[test]
+    fn a_node_among_others_sends_nobody_away_to_itself() {
+        let config = Arc::new(Config { public_url: "http://a/".into(), ..Config::default() });
+        let of = |is_url_for_all| Placement::new(config.clone(), None, is_url_for_all).elsewhere("connect");
+        assert_eq!([of(true), of(false)], ["ws://a/connect", ""]);
     }
 }

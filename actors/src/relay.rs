@@ -59,6 +59,17 @@ pub enum RelayMessage {
     Repaired(LogId, Option<(Vec<Arc<Delivery>>, u64)>),
 }
 
+/// The ways to a node's relay. Cheap to clone.
+#[derive(Clone)]
+pub struct RelayHandle {
+    /// Its mailbox.
+    pub mailbox: mpsc::Sender<RelayMessage>,
+    /// The same as channels' audiences have it.
+    pub sink: GatewaySink,
+    /// Who wants to know here whether users are there: owners tell of it, too.
+    pub watches: Watches,
+}
+
 /// One followed log.
 #[derive(Default)]
 struct Upstream {
@@ -106,23 +117,19 @@ impl Relay {
             watches,
         }
     }
-    /// The way to this relay for channels' audiences.
-    pub fn sink(&self) -> GatewaySink {
-        self.sink.clone()
-    }
-    /// Who wants to know here whether users are there: owners tell this relay of it, too.
-    pub fn watches(&self) -> Watches {
-        self.watches.clone()
+    /// The ways to it.
+    pub fn handle(&self) -> RelayHandle {
+        RelayHandle { mailbox: self.myself.clone(), sink: self.sink.clone(), watches: self.watches.clone() }
     }
 
     /// Runs until all senders are gone.
     pub async fn run(mut self, mut mailbox: mpsc::Receiver<RelayMessage>) {
         while let Some(message) = mailbox.recv().await {
-            self.handle(message).await;
+            self.take(message).await;
         }
     }
 
-    async fn handle(&mut self, message: RelayMessage) {
+    async fn take(&mut self, message: RelayMessage) {
         match message {
             RelayMessage::Deliver(events) => self.deliver(&events).await,
             RelayMessage::Beacon(tails) => {
@@ -281,6 +288,10 @@ impl Relay {
         };
         match tail {
             Some(tail) => {
+                if cluster::planted!(RelayTrustsAnyOwner) {
+                    upstream.order = Order::default();
+                    upstream.order.start(tail);
+                }
                 let arrived = upstream.order.tail(tail);
                 self.act(&log, arrived).await;
             }

@@ -6,6 +6,7 @@ mod patience;
 mod presence;
 mod resends;
 mod unheard;
+pub mod wake;
 
 use crate::channel::audience::GatewaySink;
 use crate::channel::flight::Pilot;

@@ -64,6 +64,8 @@ const ECHOES_MAX: usize = 64;
 pub enum ToSession {
     /// An event of a followed log.
     Event(Arc<Delivery>),
+    /// The same, the last one of so many that this session was given behind all others of its shard.
+    LastEvent(u32, Arc<Delivery>),
     /// Somebody types.
     Typing(Arc<(LogId, UserId)>),
     /// The answer to an own command, by its number.
@@ -82,6 +84,8 @@ pub enum ToSession {
     Tick,
     /// The node stops: the client is to leave after this long.
     GoAway(Box<(&'static str, Duration)>),
+    /// Its turn to leave is near.
+    Goodbye,
     /// Its turn to leave has come.
     Leave,
 }
@@ -104,6 +108,8 @@ struct Session {
     pending: Unanswered,
     mailbox: Mailbox,
     out: SmallVec<[Bytes; 2]>,
+    /// Events in `out` whose write is the last push of this shard.
+    last_of: Vec<(u32, Arc<Delivery>)>,
     own: Vec<Arc<Delivery>>,
     joins: Vec<(ChannelId, u64)>,
     leaves: Vec<ChannelId>,
@@ -184,6 +190,7 @@ impl Session {
             if let Err(ending) = self.flush(socket).await {
                 return ending;
             }
+            self.note_pushed();
             if let Some(ending) = self.ending.take() {
                 return ending;
             }

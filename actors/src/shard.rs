@@ -23,6 +23,9 @@ pub const SHARD_MAILBOX_MAX: usize = 8192;
 /// Sessions are reminded of the time in this many groups, one group a turn, so that their pings spread.
 const TICK_GROUPS: u32 = 10;
 
+/// A session is told goodbye so small a part of the window before its turn: time to connect elsewhere without a gap.
+const GOODBYE_AHEAD_ONE_IN: u32 = 10;
+
 /// Tails of followed logs; `None` for one that cannot be followed now. All sessions share the ids.
 pub type Tails = Vec<(LogId, Option<u64>)>;
 
@@ -168,6 +171,7 @@ impl Shard {
                 if let Some(reason) = self.leaving {
                     // It took its seat before, and has not heard of it.
                     listener.give(ToSession::GoAway(Box::new((reason, Duration::ZERO))));
+                    listener.give(ToSession::Goodbye);
                     listener.give(ToSession::Leave);
                 }
                 self.sessions.insert(self.next, listener);
@@ -189,10 +193,11 @@ impl Shard {
         if !cluster::planted!(StaleTailOfShard) {
             entry.tail = entry.tail.max(last.event.seq);
         }
-        for number in &entry.listeners {
-            if let Some(session) = self.sessions.get(number) {
-                session.give_events(events);
-            }
+        // Sessions run in the order in which they were woken: the write of the last one is the last push.
+        if let Some((latest, others)) = entry.listeners.split_last() {
+            let others = others.iter().filter_map(|number| self.sessions.get(number));
+            others.for_each(|session| session.give_events(events));
+            self.sessions.get(latest).into_iter().for_each(|session| session.give_events_last(events));
         }
         let now_us = self.host.now_us();
         self.hops.note(&last.log, Span::of(events, Hop::Handed, now_us, entry.listeners.len()));
@@ -341,13 +346,19 @@ impl Shard {
         for (turn, session) in (0u32..).zip(self.sessions.values()) {
             let delay = leave.window * turn / count;
             session.give(ToSession::GoAway(Box::new((leave.reason, delay))));
-            turns.push((delay, session.clone()));
+            turns.push((
+                delay.saturating_sub(leave.window / GOODBYE_AHEAD_ONE_IN),
+                session.clone(),
+                ToSession::Goodbye,
+            ));
+            turns.push((delay, session.clone(), ToSession::Leave));
         }
+        turns.sort_by_key(|(at, ..)| *at);
         let (host, begun) = (self.host.clone(), self.host.monotonic());
         self.host.spawn("turns to leave", async move {
-            for (delay, session) in turns {
+            for (delay, session, told) in turns {
                 host.sleep((begun + delay).saturating_sub(host.monotonic())).await;
-                session.give(ToSession::Leave);
+                session.give(told);
             }
         });
     }

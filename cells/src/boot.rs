@@ -1,5 +1,6 @@
 //! A node from its configuration: what is started in which order, and stopped in the reverse one.
 
+mod acquaintance;
 mod company;
 mod directory;
 mod inquiry;
@@ -127,7 +128,7 @@ impl Running {
         telemetry.keep_up(&host);
         let render = telemetry.clone();
         let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
-        host.spawn("listener", gateway.clone().listen(listener));
+        host.spawn_vital("listener", gateway.clone().listen(listener));
 
         let me = Me {
             id: NodeId::parse(&config.node.name)?,
@@ -135,8 +136,9 @@ impl Running {
             cell: CellId::parse(&config.node.cell)?,
         };
         let roles = Roles::named(config.node.roles.iter().map(String::as_str));
+        let shares_url = config.actors.public_url != own_url;
         let company = match config.cluster.is_several() {
-            true => Some(company::join(&host, &me, roles, &config.cluster).await?),
+            true => Some(company::join(&host, &me, roles, &config.cluster, shares_url).await?),
             false => None,
         };
         let has = |role| config.node.has_role(role);
@@ -165,7 +167,7 @@ impl Running {
             let operator = directory.path().join(operator::FILE);
             answer_operators(&host, &operator, &started, company.as_ref())?;
             ready.operated_at(&operator);
-            host.spawn("name", give_way(name_lost.clone(), started.clone()));
+            host.spawn_vital("name", give_way(name_lost.clone(), started.clone()));
             node = Some(started);
         } else if let (Some(company), Some(store)) = (&company, &store) {
             actors::node::offer_facts(&company.board, &host, &company.gossip, Arc::new(store.clone()));
@@ -257,6 +259,7 @@ async fn start_node(
             board: company.board.clone(),
             gossip: company.gossip.clone(),
             members: members.clone(),
+            shares_url: company.shares_url,
         });
         let (kept, claims, actors) = (kept.clone(), claims.clone(), config.actors.clone());
         match Node::start_among(host.clone(), kept, claims, actors, me.clone(), peers).await {
@@ -334,7 +337,7 @@ fn answer_operators(
     let socket = operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
     let certificates = company.map(|company| company.certificates.clone());
     let operated = Operated { node: node.clone(), certificates };
-    host.spawn("operators", operator::serve(socket, host.clone(), operated));
+    host.spawn_vital("operators", operator::serve(socket, host.clone(), operated));
     Ok(())
 }
 

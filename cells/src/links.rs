@@ -24,7 +24,7 @@ use cluster::{
         lane::Lane,
         roles::Roles,
     },
-    node::{BootId, Node, NodeId},
+    node::{BootId, CellId, Node, NodeId},
 };
 use futures::future::BoxFuture;
 use proto::{ts::Micros, v1::LinkHello};
@@ -109,6 +109,16 @@ pub enum MeetError {
         /// Who is there.
         found: NodeId,
     },
+    /// A node of another cell: it would be given slots under a name that it does not know for its own.
+    #[error("{peer} is in cell {theirs}, this node in {ours}: node.cell has to be the same on all nodes")]
+    OtherCell {
+        /// Who.
+        peer: NodeId,
+        /// As its hello has it.
+        theirs: CellId,
+        /// As it is configured here.
+        ours: CellId,
+    },
     /// A second process under our name, or we ourselves.
     #[error("the peer has this node's own name {0}: a name belongs to one process")]
     Namesake(NodeId),
@@ -182,6 +192,7 @@ impl MeetError {
             Self::Hello(_) => "hello",
             Self::Impostor { .. } => "impostor",
             Self::OtherNode { .. } => "other_node",
+            Self::OtherCell { .. } => "other_cell",
             Self::Namesake(_) => "namesake",
             Self::Outlived { .. } => "outlived",
             Self::Silent => "silent",
@@ -232,7 +243,7 @@ impl<T: Transport> StreamLinks<T> {
             heard: Notify::new(),
             closing: CancellationToken::new(),
         });
-        host.spawn("links accept", accept(Closes(shared.clone())));
+        host.spawn_vital("links accept", accept(Closes(shared.clone())));
         Self(shared)
     }
 
@@ -250,7 +261,7 @@ impl<T: Transport> StreamLinks<T> {
         }
         drop(state);
         let (shared, peer) = (self.0.clone(), peer.clone());
-        self.0.host.spawn("links dial", async move {
+        self.0.host.spawn_vital("links dial", async move {
             ends.run_until_cancelled(dial(&shared, &peer, &address)).await;
         });
     }
@@ -267,9 +278,12 @@ impl<T: Transport> StreamLinks<T> {
             self.0.down(peer, number, DownReason::Closed);
         }
     }
-}
 
-impl<T: Transport> StreamLinks<T> {
+    /// Whether a link to this peer is up.
+    pub fn is_linked(&self, peer: &NodeId) -> bool {
+        self.0.state().connections.contains_key(peer)
+    }
+
     /// Closes all links and makes none any more.
     pub fn close(&self) {
         self.0.close();

@@ -16,7 +16,10 @@ use std::{
     thread,
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::{
+    runtime::{Builder, Handle, Runtime},
+    sync::SetOnce,
+};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// How many threads of which kind a machine has.
@@ -48,6 +51,8 @@ struct Os {
     main: Handle,
     shards: Vec<Handle>,
     tasks: TaskTracker,
+    /// The first vital task that panicked.
+    failed: SetOnce<&'static str>,
 }
 
 /// A running machine. Dropping it ends its tasks without waiting; [`Machine::stop`] waits.
@@ -84,6 +89,7 @@ impl Machine {
             main: main.handle().clone(),
             shards: handles,
             tasks: TaskTracker::new(),
+            failed: SetOnce::new(),
         });
         let host = Host::new(Arc::clone(&os) as Arc<dyn Seam>, entropy);
         Ok(Self { os, host, main: Some(main), stopping, shards })
@@ -95,6 +101,10 @@ impl Machine {
     /// Tasks that have not ended.
     pub fn tasks(&self) -> usize {
         self.os.tasks.len()
+    }
+    /// Completes when a task has panicked without which the node is none ([`Host::vital`]); answers its label.
+    pub async fn failed(&self) -> &'static str {
+        self.os.failed.wait().await
     }
     /// Runs a future on the calling thread, with this machine's timers and sockets around it.
     pub fn block_on<F: Future>(&self, work: F) -> F::Output {
@@ -187,6 +197,9 @@ impl Seam for Os {
     }
     fn spawn_on(&self, shard: usize, label: &'static str, task: BoxFuture<'static, ()>) {
         self.shards[shard % self.shards.len()].spawn(self.guarded(label, task));
+    }
+    fn fail(&self, label: &'static str) {
+        let _ = self.failed.set(label); // others may fail with it
     }
     fn shards(&self) -> usize {
         self.shards.len()

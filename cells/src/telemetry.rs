@@ -120,6 +120,10 @@ fn describe() {
         "waggle_channel_load_seconds",
         "Seconds to read what a channel needs before its first command."
     );
+    metrics::describe_gauge!(
+        "channel_server_channels_per_host",
+        "Channels of this node that have an actor: those that were written to lately."
+    );
     metrics::describe_gauge!("waggle_store_full", "1 while the store's disk is full and writes are refused.");
     metrics::describe_counter!(
         "store_qps",

@@ -10,6 +10,7 @@
 
 mod balance;
 mod fitness;
+mod gone;
 mod known;
 pub mod moves;
 mod pulse;
@@ -21,7 +22,7 @@ use crate::{
     claimant::{CLAIMS_PER_CALL, CellView, plan, plan_of_leaving},
     claims::{Claim, ClaimOutcome, Claims},
     fence::{CONFIRMED_FOR, ClaimDenied},
-    gossip::Gossip,
+    gossip::{Gossip, Seat},
     host::Host,
     link::{
         Class,
@@ -38,6 +39,7 @@ use arc_swap::ArcSwap;
 use balance::Balance;
 use fitness::{Ailment, Around, Fitness};
 use futures::future::{Either, select};
+use gone::Signs;
 use known::Known;
 use moves::Moves;
 use pulse::Pulse;
@@ -54,10 +56,6 @@ use tokio::sync::{mpsc, oneshot};
 
 /// How often a node looks.
 pub const LOOK: Duration = Duration::from_millis(100);
-/// A member that this node has not seen since it started is gone after this long: it may be starting, too.
-pub const GRACE: Duration = Duration::from_secs(5);
-/// Unless others have seen it, and say that it is gone. By now a node that starts has links to most that are there.
-const LINKED_WITHIN: Duration = Duration::from_secs(1);
 /// What is seen is told again this often, for those who missed it.
 const TOLD_AGAIN: Duration = Duration::from_secs(1);
 /// Slots of one notice.
@@ -245,7 +243,7 @@ impl Charm {
         let (host, claims, routes, way) =
             (self.host.clone(), self.claims.clone(), self.routes.clone(), self.way.clone());
         let rows = Rows { host, claims, routes, way, members: self.enrolled.clone() };
-        self.host.spawn("slot rows", rows.run());
+        self.host.spawn_vital("slot rows", rows.run());
         loop {
             let due = self.host.monotonic() + LOOK;
             let asked = match select(pin!(self.asked.recv()), pin!(self.host.sleep(LOOK))).await {
@@ -297,17 +295,11 @@ impl Charm {
         let by_gateways = said_by(Roles::of(&[Role::Gateway]));
         self.met.extend(links.keys().cloned());
         let up_for = self.host.monotonic().saturating_sub(self.started);
-        let agrees = |node: &NodeId| said.values().any(|sight| sight.gone.contains(node));
-        let is_missed = |node: &NodeId| said.values().any(|sight| sight.missed.contains(node));
-        let others = self.known.owners().chain(&*self.members);
-        let is_gone = |node: &&NodeId| {
-            let suspected = view.members.get(*node).is_none_or(|seat| seat.is_suspected);
-            let grace = if is_missed(node) { LINKED_WITHIN } else { GRACE };
-            let may_be_starting = up_for < grace && !self.met.contains(*node);
-            **node != self.me.id && !links.contains_key(*node) && suspected && !may_be_starting
-        };
-        let gone: BTreeSet<NodeId> = others.filter(is_gone).cloned().collect();
-        let gone = gone.into_iter().map(|node| (node.clone(), agrees(&node))).collect();
+        // Links refuse a node of another cell: however well gossip hears it, it serves nobody here.
+        let is_doubtful = |seat: &Seat| seat.is_suspected || seat.identity.cell != self.me.cell;
+        let suspects = |node: &NodeId| view.members.get(node).is_none_or(is_doubtful);
+        let signs = Signs { links: &links, suspects: &suspects, met: &self.met, up_for, said: &said };
+        let gone = signs.gone(self.known.owners().chain(&*self.members).filter(|node| **node != self.me.id));
         let leaving = by_all.iter().filter(|(_, sight)| sight.is_leaving).map(|(node, _)| node.clone());
         let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
         let store_takes = self.way.takes();
@@ -485,5 +477,7 @@ fn is_worth_a_word(denied: &ClaimDenied) -> bool {
     )
 }
 
+#[cfg(test)]
+mod golden;
 #[cfg(test)]
 mod tests;

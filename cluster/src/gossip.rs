@@ -123,7 +123,7 @@ impl Gossip {
             stranger_told: None,
             ends: ends.clone(),
         };
-        host.spawn("gossip", part.run());
+        host.spawn_vital("gossip", part.run());
         Self { view, seal, ends }
     }
     /// From now on datagrams are sealed with the first of these keys, and taken under any of them. At least one.

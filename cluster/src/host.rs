@@ -11,9 +11,9 @@ mod point;
 pub use entropy::Entropy;
 pub use point::{FaultPoint, Rule};
 
-use futures::future::{BoxFuture, Either, select};
+use futures::future::{BoxFuture, Either, FutureExt, select};
 use proto::ts::Micros;
-use std::{fmt, future::Future, pin::pin, sync::Arc, time::Duration};
+use std::{fmt, future::Future, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 /// A closure that blocks: disk, compression, hashing of large things.
 pub type Blocking = Box<dyn FnOnce() + Send>;
@@ -34,6 +34,8 @@ pub trait Machine: Send + Sync + 'static {
     fn shards(&self) -> usize;
     /// Runs a closure where blocking is allowed; completes when it is done.
     fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()>;
+    /// A task without which this node is none has panicked. Nothing where a panic ends the run anyway.
+    fn fail(&self, _label: &'static str) {}
     /// A named point where the simulator may stop, delay or crash the node; nothing in production.
     fn fault(&self, _point: FaultPoint) {}
 }
@@ -77,6 +79,25 @@ impl Host {
     /// Starts a task; it ends with the machine.
     pub fn spawn(&self, label: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         self.machine.spawn(label, Box::pin(task));
+    }
+    /// Starts a task without which this node is none: see [`Self::vital`].
+    pub fn spawn_vital(&self, label: &'static str, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn(label, self.vital(label, task));
+    }
+    /// Makes a task one whose panic ends the node. Left running without it, a node would answer heart-beats and keep
+    /// its slots, and serve nobody.
+    pub fn vital(
+        &self,
+        label: &'static str,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> BoxFuture<'static, ()> {
+        let machine = self.machine.clone();
+        Box::pin(AssertUnwindSafe(task).catch_unwind().map(move |ended| {
+            if let Err(panic) = ended {
+                machine.fail(label);
+                std::panic::resume_unwind(panic);
+            }
+        }))
     }
     /// Starts a task on a shard, where it stays.
     pub fn spawn_on(

@@ -191,6 +191,12 @@ bugs! {
     ActiveNotLookedAt: "active-not-looked-at" breaks "follow-ups",
     /// A command that may have been done at another node is sent again under a fresh key.
     ForwardedAnew: "forwarded-anew" breaks "F5, I6",
+    /// A command goes from node to node without a pause and without end, until one takes it.
+    ForwardLoop: "forward-loop" breaks "routing",
+    /// Gateways are told a tail when its event is staged, and not when it is in the store.
+    BeaconBeforeAppend: "beacon-before-append" breaks "F3",
+    /// A relay that subscribes again goes on from the tail of whichever owner answers, of whatever epoch.
+    RelayTrustsAnyOwner: "relay-trusts-any-owner" breaks "I4",
     /// Commands of one connection are done as they arrive, also where one has overtaken another.
     TurnNotKept: "turn-not-kept" breaks "order",
     /// A command whose answer from another node got lost is answered as not done.
@@ -230,8 +236,11 @@ impl Bug {
 
     /// Whether it shows only where several nodes share the slots.
     pub fn is_of_cells(self) -> bool {
-        const OF_CELLS: [Bug; 13] = [
+        const OF_CELLS: [Bug; 16] = [
             Bug::ActiveNotLookedAt,
+            Bug::BeaconBeforeAppend,
+            Bug::ForwardLoop,
+            Bug::RelayTrustsAnyOwner,
             Bug::ClaimUnconditional,
             Bug::ForwardedAnew,
             Bug::LostIsRefused,

@@ -139,7 +139,7 @@ impl Switchboard {
         let (waiting, offers, breakers) = Default::default();
         let board = Self(Arc::new(Shared { host: host.clone(), links, numbers, waiting, offers, breakers }));
         let hearing = Hearing { board: board.clone(), peers: BTreeMap::new() };
-        host.spawn("switchboard", hearing.run());
+        host.spawn_vital("switchboard", hearing.run());
         board
     }
 

@@ -36,6 +36,8 @@ type Socket = WebSocketStream<SimStream>;
 
 /// Port on which nodes serve people.
 pub const PORT: u16 = 80;
+/// Count of the welcomes that native clients have had.
+pub const WELCOMES: &str = "welcomes";
 /// How long a client waits for an answer before it connects again.
 pub const PATIENCE: Duration = Duration::from_secs(20);
 /// Pause before connecting again.

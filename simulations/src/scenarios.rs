@@ -31,6 +31,8 @@ pub struct Settings {
     pub workload: Option<String>,
     /// Nodes of the weather's first site, or those of the company that own slots.
     pub nodes: Option<usize>,
+    /// A kind of fault that every day of weather has.
+    pub fault: Option<String>,
     /// Clients of a storm.
     pub clients: Option<usize>,
     /// Exactly this is to happen, of scenarios that follow a plan.

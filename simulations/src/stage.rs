@@ -6,6 +6,7 @@ pub mod gossip;
 pub mod later;
 pub mod neighbours;
 pub mod operator;
+pub mod roll_call;
 pub mod seat;
 pub mod settled;
 pub mod site;
@@ -17,7 +18,7 @@ use crate::{
     clients::{Person, native::Native, rtm::Rtm, web::Web},
     oracle::{Logs, Oracle},
     plan::{Client, Deed, Device, Do, Plan},
-    promises::{bounds, copies, own_words::STALE_MAX, whole_serves},
+    promises::{own_words::STALE_MAX, whole_serves},
     stage::{
         cell::Paper,
         seat::Seat,
@@ -31,17 +32,10 @@ use crate::{
         report::Violation,
     },
 };
-use actors::{
-    admin::bootstrap,
-    command::{Command, Verb},
-    config::Config,
-    context::Context,
-    node::Node,
-    store::LogId,
-};
+use actors::{admin::bootstrap, config::Config, node::Node, store::LogId};
 use cluster::node::NodeId;
 use futures::future::try_join_all;
-use proto::{id::ConversationId, refusal::Refusal, v1::JoinedRow};
+use proto::{refusal::Refusal, v1::JoinedRow};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
@@ -370,60 +364,4 @@ async fn demo(site: &Site) -> Result<(), Violation> {
         whole_serves::seeded(is_empty, made.is_some())?;
     }
     Ok(())
-}
-
-/// A message by the system into every conversation, after everybody has left.
-pub async fn speak_to_nobody(stage: &Stage) -> Result<(), Violation> {
-    let said = everywhere(stage).map(|(tenant, channel)| speak(stage, tenant, channel, "is anybody there"));
-    let said = try_join_all(said.collect::<Vec<_>>()).await?;
-    // Whoever asks for what has just been said is answered from memory.
-    let reads = || stage.world.gauges().sum("waggle_replay_store_reads_total");
-    let before = reads();
-    for ((tenant, channel), seq) in everywhere(stage).zip(said) {
-        let replay = context(stage, tenant).router.read(&tenant.log(channel), seq - 1, 1).await;
-        replay.map_err(|error| whole_serves::failed("a log could not be read", error))?;
-    }
-    bounds::just_said(reads() - before)
-}
-
-/// A message by the system into one conversation after the other, while everybody listens.
-pub async fn speak_to_all(stage: &Stage) -> Result<(), Violation> {
-    let gauges = stage.world.gauges();
-    let moved = || (gauges.sum("waggle_fanout_copies_total"), gauges.sum("waggle_events_total"));
-    for (tenant, channel) in everywhere(stage) {
-        let before = moved();
-        speak(stage, tenant, channel, "is everybody there").await?;
-        stage.world.sleep(REST).await;
-        let after = moved();
-        copies::at_most(after.0 - before.0, after.1 - before.1, gateways(stage, tenant))?;
-    }
-    Ok(())
-}
-
-/// Nodes at which somebody of a workspace is connected.
-fn gateways(stage: &Stage, tenant: &Tenant) -> usize {
-    let fronts: BTreeSet<MachineId> = stage.site_of(tenant.number).fronts().into_iter().collect();
-    let people = stage.places.iter().filter(|place| place.tenant == tenant.number);
-    let at: BTreeSet<MachineId> = people.flat_map(|place| stage.world.connected(place.machine)).collect();
-    at.intersection(&fronts).count()
-}
-
-fn everywhere(stage: &Stage) -> impl Iterator<Item = (&Tenant, &ConversationId)> {
-    stage.tenants.iter().flat_map(|tenant| tenant.channels.iter().map(move |channel| (tenant, channel)))
-}
-
-fn context(stage: &Stage, tenant: &Tenant) -> Context {
-    stage.site_of(tenant.number).node().expect("it runs").context.clone()
-}
-
-/// Answers where it stands.
-async fn speak(
-    stage: &Stage,
-    tenant: &Tenant,
-    channel: &ConversationId,
-    topic: &str,
-) -> Result<u64, Violation> {
-    let topic = Verb::SetTopic { topic: topic.into() };
-    let done = context(stage, tenant).execute(tenant.log(channel), Command::system("", topic)).await;
-    done.map(|done| done.seq).map_err(|refusal| whole_serves::failed("nothing could be said", refusal))
 }

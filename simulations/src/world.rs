@@ -62,6 +62,7 @@ pub(crate) struct Inner {
     network: Mutex<Network>,
     idle: Idle,
     gauges: Gauges,
+    seed: u64,
     entropy: Entropy,
     tokio_start: tokio::time::Instant,
 }
@@ -106,7 +107,6 @@ impl World {
         S: FnOnce(World) -> F,
         F: Future<Output = Result<(), Violation>> + Send + 'static,
     {
-        let entropy = Entropy::from_u64(seed);
         let idle = Idle::default();
         let parked = idle.clone();
         let runtime = tokio::runtime::Builder::new_current_thread()
@@ -116,7 +116,7 @@ impl World {
             .build()
             .expect("a runtime without sockets needs nothing from the system");
         runtime.block_on(async {
-            let world = Self::new(entropy, idle, gauges, telling);
+            let world = Self::new(seed, idle, gauges, telling);
             let _panics = panics::watch(&world);
             let scenario = scenario(world.clone());
             let finish = world.clone();
@@ -126,12 +126,13 @@ impl World {
                 tokio::spawn(async move { finish.finish(scenario.await) }),
             );
             driver.await.expect("the driver does not panic");
-            world.report(seed)
+            world.report()
         })
     }
 
-    fn new(entropy: Entropy, idle: Idle, gauges: Gauges, telling: Telling) -> Self {
+    fn new(seed: u64, idle: Idle, gauges: Gauges, telling: Telling) -> Self {
         clock::publish(0);
+        let entropy = Entropy::from_u64(seed);
         Self(Arc::new(Inner {
             state: Mutex::new(State {
                 now: 0,
@@ -149,6 +150,7 @@ impl World {
             network: Mutex::default(),
             idle,
             gauges,
+            seed,
             entropy,
             #[allow(clippy::disallowed_methods, reason = "the paused clock of the world's own runtime")]
             tokio_start: tokio::time::Instant::now(),
@@ -158,6 +160,11 @@ impl World {
     /// Virtual time since the world began.
     pub fn now(&self) -> Duration {
         Duration::from_nanos(self.now_ns())
+    }
+
+    /// What everything here comes of.
+    pub fn seed(&self) -> u64 {
+        self.0.seed
     }
 
     /// An independent stream of chance for `label`.
@@ -362,11 +369,11 @@ impl World {
         Some(entry)
     }
 
-    fn report(&self, seed: u64) -> Report {
+    fn report(&self) -> Report {
         let state = self.state();
         let trace = self.trace();
         Report {
-            seed,
+            seed: self.seed(),
             hash: trace.hash(),
             events: trace.events(),
             elapsed: Duration::from_nanos(state.now),

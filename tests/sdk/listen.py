@@ -14,13 +14,15 @@ from websockets.exceptions import WebSocketException
 from websockets.sync.client import connect
 
 # Whoever is not let in comes back later each time, and nobody at the same moment as all others. Seconds.
-FIRST_S = 0.1
-LONGEST_S = 10
+FIRST_S = 1
+LONGEST_S = 30
+JITTER = 0.5
 
 
 def listen(name, token, channel, url, heard):
-    """Lives as long as the connection; answers with the seq of the last event that it heard, and whether it was let in."""
-    is_in = False
+    """Lives as long as the connection; answers with the seq of the last event that it heard, and the kind of frame that
+    it ended with: `welcome` where it was let in, `go_away` where it was told to move."""
+    last = None
     headers = {"Authorization": f"Bearer {token}"}
     with contextlib.suppress(OSError, WebSocketException):
         with connect(url, subprotocols=["waggle.v1.json"], additional_headers=headers) as socket:
@@ -28,20 +30,23 @@ def listen(name, token, channel, url, heard):
             socket.send(json.dumps({"id": "1", "hello": hello}))
             for frame in map(json.loads, socket):
                 if "welcome" in frame:
-                    is_in = True
+                    last = "welcome"
                     print(f"{name} listens at {frame['welcome']['node']}", flush=True)
+                if "goAway" in frame:
+                    last = "go_away"  # the server closes the connection at this client's turn
                 if frame.get("deliver", {}).get("channel") != channel:
                     continue
                 for event in frame["deliver"]["events"]:
                     heard = event["seq"]
                     if "posted" in event:
                         print(f"{name} hears: {event['posted']['content']['text']}", flush=True)
-    return heard, is_in
+    return heard, last
 
 
 if __name__ == "__main__":
     heard, wait_s = 0, FIRST_S
     while True:
-        heard, was_in = listen(*sys.argv[1:], heard)
-        wait_s = FIRST_S if was_in else min(2 * wait_s, LONGEST_S)
-        time.sleep(random.uniform(wait_s / 2, wait_s))
+        heard, last = listen(*sys.argv[1:], heard)
+        wait_s = FIRST_S if last else min(2 * wait_s, LONGEST_S)
+        if last != "go_away":
+            time.sleep(wait_s * random.uniform(1, 1 + JITTER))

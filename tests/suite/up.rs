@@ -10,6 +10,7 @@ mod later;
 mod order;
 mod presence;
 mod renewal;
+mod spread;
 mod storeless;
 mod strangers;
 
@@ -182,6 +183,10 @@ async fn an_operator_sees_who_is_there_what_they_own_and_what_is_amiss() -> Resu
     assert!(!why.starts_with(&owner) && why.contains("since epoch 2"), "{why}");
     let table = cluster(node, &["ring"]).await?.1;
     assert!(table.starts_with("NODE") && table.lines().count() == 3, "{table}");
+    for (verb, list, length) in [("ring", "nodes", 2), ("health", "troubles", 1)] {
+        let told: Value = serde_json::from_str(&cluster(node, &[verb, "--json"]).await?.1)?;
+        assert_eq!((&told["v"], told[list].as_array().map(Vec::len)), (&json!(1), Some(length)), "{told}");
+    }
     Ok(())
 }
 
@@ -219,11 +224,20 @@ async fn a_message_is_traced_through_every_node_that_had_a_part_in_it() -> Resul
         assert_eq!(at("asked"), ["node-1"]);
         assert_eq!([at("ordered"), at("durable"), at("answered")].map(|hops| hops.len()), [1, 1, 1]);
         for gateway in ["node-1", "node-2"] {
-            assert!(at("arrived").contains(&gateway) && at("handed").contains(&gateway), "{hops:?}");
+            assert!(["arrived", "handed"].iter().all(|hop| at(hop).contains(&gateway)), "{hops:?}");
         }
     }
-    let (code, told) = cluster(node, &["trace", &format!("tea/{ts}")]).await?;
-    assert!(code == Some(0) && told.contains("in the store; sent to 2 gateways"), "{told}");
+    // A write is noted when it is over, and its reader may be faster.
+    let pushed = async {
+        loop {
+            let (_, told) = cluster(node, &["trace", &format!("tea/{ts}")]).await?;
+            if told.matches("has written it to its socket").count() == 2 {
+                return anyhow::Ok(told);
+            }
+        }
+    };
+    let told = step("the last push of both gateways", pushed).await??;
+    assert!(told.contains("in the store; sent to 2 gateways"), "{told}");
     assert_eq!(cluster(node, &["trace", "tea/1767225600.000100"]).await?.0, Some(1));
     assert_eq!(cluster(node, &["trace", "tea"]).await?.0, Some(2));
     let (code, top) = cluster(node, &["top", "--every", "1", "--times", "1"]).await?;

@@ -101,8 +101,14 @@ fn http_and_websocket_over_bad_streams_replay_to_the_byte() {
 
 #[test]
 fn a_cell_whose_owners_die_and_freeze_replays_to_the_byte() {
-    for line in twice("company", "0.02", "1..4") {
-        assert!(field(&line, "ok").as_bool() == Some(true), "{line}");
+    // These have every trouble that there is.
+    let lines = twice("company", "0.02", "1..3");
+    for line in &lines {
+        assert!(field(line, "ok").as_bool() == Some(true), "{line}");
+    }
+    for name in ["company.traced_minutes_later", "company.last_words"] {
+        let has = |line| field(line, "counts")[name].as_u64() > Some(0);
+        assert!(lines.iter().any(has), "no {name} in {lines:?}");
     }
 }
 

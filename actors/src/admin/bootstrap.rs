@@ -11,6 +11,9 @@ use proto::v1::TokenKind;
 /// Name of the first workspace, and of who administers it.
 const NAME: &str = "demo";
 const ADMIN: &str = "admin";
+/// Its id is the same wherever it is made: nodes that start together on an empty store make one workspace, whose log
+/// decides the rest.
+const DRAWN: u64 = 0x7761_6767_6c65;
 /// Channels of the first workspace.
 const CHANNELS: [&str; 2] = ["general", "random"];
 
@@ -29,7 +32,7 @@ pub struct Bootstrap {
 /// start that was cut short in the middle of it is finished by the next one.
 pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminError> {
     let workspace = match &context.store.workspaces().await?[..] {
-        [] => create_workspace(context, NAME, Spread::Blocks(0)).await?,
+        [] => create_workspace(context, NAME, WorkspaceId::new(DRAWN, Spread::Blocks(0))).await?,
         [(id, row)] if row.name == NAME => id.clone(),
         _ => return Ok(None),
     };
@@ -37,12 +40,12 @@ pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminErro
     if conversations.rows.len() >= CHANNELS.len() {
         return Ok(None);
     }
-    let admin = match find::user(context, &workspace, ADMIN).await {
-        Err(AdminError::NotFound { .. }) => {
-            let user = NewUser { name: ADMIN.to_owned(), email: String::new(), bot: false, admin: true };
-            create_user(context, &workspace, &user).await?
+    let user = NewUser { name: ADMIN.to_owned(), email: String::new(), bot: false, admin: true };
+    let admin = match create_user(context, &workspace, &user).await {
+        Err(AdminError::Refused(Refusal::Named("name_taken"))) => {
+            find::user(context, &workspace, ADMIN).await?
         }
-        found => found?,
+        made => made?,
     };
     for name in CHANNELS {
         match create_channel(context, &workspace, name, false, Some(&admin)).await {

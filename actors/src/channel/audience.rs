@@ -80,8 +80,14 @@ impl GatewaySink {
     fn moved(&self) -> std::sync::MutexGuard<'_, BTreeMap<LogId, u64>> {
         self.moved.lock().unwrap_or_else(PoisonError::into_inner)
     }
+    /// For the next beacon. An earlier owner's word may come behind a later one's.
+    fn note(&self, log: LogId, tail: u64) {
+        self.moved().entry(log).and_modify(|known| *known = tail.max(*known)).or_insert(tail);
+    }
     fn deliver(&self, log: &LogId, batch: &Batch<'_>, tail: u64) {
-        self.moved().insert(log.clone(), tail);
+        if !cluster::planted!(BeaconBeforeAppend) {
+            self.note(log.clone(), tail);
+        }
         let fits = match &self.way {
             Way::Here(relay) => relay.try_send(RelayMessage::Deliver(batch.events.clone())).is_ok(),
             Way::There(peer) => peer.deliver(batch.bytes()),
@@ -99,9 +105,13 @@ impl GatewaySink {
         {
             *moved = tails.split_off(&split);
         }
-        if tails.is_empty() || cluster::planted!(NoTailBeacon) {
-            return;
+        drop(moved);
+        if !tails.is_empty() && !cluster::planted!(NoTailBeacon) {
+            self.tell_tails(tails);
         }
+    }
+    /// Tells the relay these tails; with the next beacon, where there is no room now.
+    pub fn tell_tails(&self, tails: BTreeMap<LogId, u64>) {
         let unsaid = match &self.way {
             Way::Here(relay) => match relay.try_send(RelayMessage::Beacon(tails)) {
                 Err(mpsc::error::TrySendError::Full(RelayMessage::Beacon(tails))) => tails,
@@ -115,9 +125,7 @@ impl GatewaySink {
                 }
             }
         };
-        for (log, tail) in unsaid {
-            moved.entry(log).or_insert(tail);
-        }
+        unsaid.into_iter().for_each(|(log, tail)| self.note(log, tail));
     }
     /// Says whether the user of this log is here; false when there is no room for it now.
     pub fn presence(&self, log: &LogId, presence: Presence) -> bool {
@@ -166,13 +174,13 @@ impl Audience {
     pub fn spread(&self, log: &LogId, events: &Arc<[Arc<Delivery>]>, tail: u64) -> usize {
         let (sinks, batch) = (self.sinks(), Batch { events, bytes: OnceCell::new() });
         sinks.iter().for_each(|sink| sink.deliver(log, &batch, tail));
-        metrics::counter!("waggle_fanout_copies_total").increment(sinks.len() as u64);
+        metrics::counter!("waggle_fanout_copies_total").increment((sinks.len() * events.len()) as u64);
         sinks.len()
     }
     /// The tail, for gateways that may have missed events: they compare and ask.
     pub fn remind(&self, log: &LogId, tail: u64) {
         for sink in self.sinks().iter() {
-            sink.moved().insert(log.clone(), tail);
+            sink.note(log.clone(), tail);
         }
     }
     /// Somebody types.
@@ -192,6 +200,21 @@ mod tests {
 
     /// Gateways that one message goes to, and sockets of each form at each of them.
     const GATEWAYS: usize = 100;
+
+    #[test]
+    fn tails_for_which_a_relay_has_no_room_come_with_its_next_beacon() {
+        let log = LogId::new(WorkspaceId::parse("T1").unwrap(), ConversationId::parse("C1").expect("an id"));
+        let (relay, mut mailbox) = mpsc::channel(1);
+        let sink = GatewaySink::new("here", relay);
+        let mut told = || match mailbox.try_recv() {
+            Ok(RelayMessage::Beacon(tails)) => Some(tails[&log]),
+            _ => None,
+        };
+        [1, 3, 2].into_iter().for_each(|tail| sink.tell_tails([(log.clone(), tail)].into()));
+        assert_eq!([told(), told()], [Some(1), None]);
+        sink.beacon();
+        assert_eq!(told(), Some(3));
+    }
 
     #[test]
     fn a_message_to_many_gateways_is_encoded_once_for_them_and_once_for_each_form_of_socket() {

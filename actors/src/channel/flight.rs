@@ -1,6 +1,8 @@
 //! One append from its first try to a known end: carries the fence's decisions out. A task of its own, so that the
 //! channel's turn never waits for the store.
 
+use super::promise::Promise;
+use super::{ChannelMessage, ChannelState};
 use crate::store::{Append, Appended, Store, StoreError};
 use crate::tenure::Tenure;
 use cluster::claims::{ClaimOutcome, Claims};
@@ -9,7 +11,9 @@ use cluster::host::{FaultPoint, Host};
 use cluster::router::Router;
 use cluster::slots::Slot;
 use cluster::table::Owner;
+use futures::FutureExt;
 use proto::v1::Head;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -54,6 +58,32 @@ pub struct Pilot {
     pub routes: Router,
     /// Whether it still owns its slots.
     pub tenure: Tenure,
+}
+
+impl ChannelState {
+    /// Sends a batch on its way. The channel hears of its end in any case; where that is not the store's word, or no
+    /// actor is left to hear it, the log is looked after.
+    pub(super) fn send_off(&self, append: Append) {
+        let (pilot, router, myself) =
+            (self.args.pilot.clone(), self.args.router.clone(), self.myself.clone());
+        // Without a word nothing is known of the append, and what the store has decides.
+        let promise = Promise::new(&self.myself, ChannelMessage::Landed(Landed::Reload));
+        let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
+        self.args.pilot.host.spawn("channel append", async move {
+            let (log, tail) = (append.log.clone(), append.tail);
+            match AssertUnwindSafe(pilot.fly(append, stalled)).catch_unwind().await {
+                Ok(landed) => {
+                    if !promise.keep(ChannelMessage::Landed(landed)) {
+                        router.look_for_append(log, tail);
+                    }
+                }
+                Err(panic) => {
+                    router.look_for_append(log, tail);
+                    std::panic::resume_unwind(panic);
+                }
+            }
+        });
+    }
 }
 
 impl Pilot {

@@ -16,9 +16,10 @@ impl Promise {
         let unless = (!cluster::planted!(PromiseBroken)).then_some(unless);
         Self { channel: channel.clone(), message: unless }
     }
-    /// Says what came of it.
-    pub(super) fn keep(mut self, message: ChannelMessage) {
-        self.message = Some(message);
+    /// Says what came of it; false where the actor is gone.
+    pub(super) fn keep(mut self, message: ChannelMessage) -> bool {
+        self.message = None;
+        self.channel.cast(message).is_ok()
     }
 }
 

@@ -182,6 +182,9 @@ impl ChannelState {
             let reply = std::mem::replace(&mut staged.reply, nobody);
             reply.answer(Ok(Done { seq, us, retried: false, event: None, message }));
         }
+        if cluster::planted!(BeaconBeforeAppend) {
+            self.args.audience.remind(&self.args.id, staged.event.seq);
+        }
         if cluster::planted!(DeliverBeforeCommit) {
             let early = Delivery::new(self.args.id.clone(), staged.event.clone(), staged.aside.clone());
             self.args.audience.spread(&self.args.id, &[Arc::new(early)].into(), staged.event.seq);
@@ -271,14 +274,7 @@ impl ChannelState {
         }
         self.args.pilot.host.entropy().fill(&mut batch);
         let Some(append) = hot.log.take_batch(BatchId(batch)) else { return };
-        let pilot = self.args.pilot.clone();
-        // Without a word nothing is known of the append, and what the store has decides.
-        let promise = Promise::new(&self.myself, ChannelMessage::Landed(Landed::Reload));
-        let myself = self.myself.clone();
-        let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
-        self.args.pilot.host.spawn("channel append", async move {
-            promise.keep(ChannelMessage::Landed(pilot.fly(append, stalled).await));
-        });
+        self.send_off(append);
     }
 
     /// The batch came to its end.
@@ -389,8 +385,11 @@ impl ChannelState {
     }
 
     /// Rows beyond what memory has are another owner's: they are loaded and spread. A batch under way finds out by
-    /// itself.
+    /// itself; a load under way may have read before they came.
     pub(crate) fn tail_seen(&mut self, tail: u64) {
+        if self.hot.is_none() {
+            self.seen_while_loading = self.seen_while_loading.max(tail);
+        }
         let behind = self.hot.as_ref().is_some_and(|hot| hot.log.is_idle() && hot.log.durable() < tail);
         if behind {
             metrics::counter!("waggle_channel_reloads_total").increment(1);

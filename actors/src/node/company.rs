@@ -6,8 +6,7 @@ use crate::channel::flight::Pilot;
 use crate::context::Context;
 use crate::gateway::Gateway;
 use crate::peers::{CHANNELS, PeerService, Peers};
-use crate::presence::Watches;
-use crate::relay::RelayMessage;
+use crate::relay::{RelayHandle, RelayMessage};
 use crate::shard::GoAway;
 use crate::tickets::remote::TICKETS;
 use cluster::charm::sight::CELL;
@@ -51,6 +50,8 @@ pub struct Company {
     /// Members of the cell, as they are configured until the store says otherwise; this node among them if it may own
     /// slots.
     pub members: BTreeSet<NodeId>,
+    /// The public URL leads to them as well, and is not this node's own for want of another one.
+    pub shares_url: bool,
 }
 
 /// The cell in which a node begins, which it joins if it may own slots; by itself it is all of it.
@@ -87,25 +88,25 @@ impl Company {
         charm: Charm,
         context: &Context,
         peers: Peers,
-        (relay, watches): (mpsc::Sender<RelayMessage>, Watches),
+        relay: RelayHandle,
         claims: &Arc<dyn Claims>,
     ) -> (Leave, Others) {
-        let Self { board, gossip, members: _ } = self;
+        let Self { board, gossip, .. } = self;
         let host = &context.host;
         let (shown, claims) = (charm.shown(), claims.clone());
         let others = Others { board: board.clone(), gossip: gossip.clone(), shown, claims };
         let leave = Leave { departure: charm.departure(), gossip };
-        let channels = PeerService::new(peers.clone(), context.router.clone(), (relay.clone(), watches));
+        let channels = PeerService::new(peers.clone(), context.router.clone(), relay.clone());
         let talkers = Roles::of(&[Role::Gateway, Role::Channels]);
         board.offer(CHANNELS, talkers, Arc::new(channels));
         board.offer(TICKETS, Roles::of(&[Role::Gateway]), Arc::new(context.tickets.clone()));
         board.offer(CELL, talkers, Arc::new(charm.sights()));
-        host.spawn("charm", charm.run());
-        host.spawn("slots changed", follow(context.clone(), relay.clone()));
+        host.spawn_vital("charm", charm.run());
+        host.spawn_vital("slots changed", follow(context.clone(), relay.mailbox.clone()));
         let me = context.router.me().clone();
-        host.spawn("unheard owners", unheard_owners(context.clone(), me, board.clone(), relay));
+        host.spawn_vital("unheard owners", unheard_owners(context.clone(), me, board.clone(), relay.mailbox));
         let (beat, every) = (host.clone(), Duration::from_millis(context.config.beacon_interval_ms));
-        host.spawn("tail beacons of peers", async move {
+        host.spawn_vital("tail beacons of peers", async move {
             loop {
                 beat.sleep(every).await;
                 peers.beacon();

@@ -68,7 +68,7 @@ impl Others {
         call: impl Message,
     ) -> Option<A> {
         let call = call.encode_to_vec().into();
-        let answer = self.board.call(node, Class::Normal, service, call, ANSWER_WITHIN).await.ok()?;
+        let answer = self.board.call(node, Class::Urgent, service, call, ANSWER_WITHIN).await.ok()?;
         A::decode(answer).ok()
     }
 }

@@ -2,36 +2,18 @@
 //! what was written there without anybody hearing of it is told. It costs by those slots, not by the cell.
 
 use crate::channel::load;
-use crate::channel::replay::NO_EVENTS;
 use crate::context::Context;
 use crate::peers::Peers;
 use crate::relay::RelayMessage;
 use crate::router::Router;
+use crate::router::wake::{LATE_LOOKS, WAKE, pauses};
 use crate::store::{ACTIVE_ROWS_MAX, LogId, StoreError};
 use crate::timers;
 use cluster::slots::Slot;
 use cluster::slots::told::ToldSlots;
-use futures::future::ready;
-use futures::stream::{self, StreamExt};
 use proto::v1::Head;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use tokio::sync::mpsc;
-
-/// The task that sees to the channels of slots that have come, until its last look at them.
-pub const WAKE: &str = "wake";
-
-/// When the tails of channels that an earlier owner wrote to last are looked at again: a request to the store has
-/// its end within seconds.
-const LATE_LOOKS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5), Duration::from_secs(10)];
-
-/// Channels that are woken at a time: a node that takes over for a busy one has thousands before it.
-const WAKES_AT_ONCE: usize = 32;
-/// First and longest pause between attempts to wake channels.
-const WAKE_PAUSE_FIRST: Duration = Duration::from_millis(200);
-const WAKE_PAUSE_MAX: Duration = Duration::from_secs(5);
-/// Attempts, some five minutes; after them a channel is woken when somebody needs it.
-const WAKE_ATTEMPTS_MAX: usize = 64;
 
 /// Slots are this node's: sees to what their owners before may have left undone, and to what is due there.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
@@ -48,7 +30,7 @@ pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: boo
 async fn wake(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
     let active = last_active(&context, &slots).await;
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
-    wake_all(&context, unsettled(&context, active)).await;
+    context.router.wake_all(unsettled(&context, active)).await;
     let looks = if exclusive { &[] } else { &LATE_LOOKS[..] };
     for wait in looks {
         context.host.sleep(*wait).await;
@@ -56,7 +38,7 @@ async fn wake(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
         moved.retain(|(log, head)| tails.insert(log.clone(), head.tail) != Some(head.tail));
         moved.iter().for_each(|(log, head)| context.router.tail_seen(log, head.tail));
         // Nobody may be listening: what follows from the event is to be done.
-        wake_all(&context, unsettled(&context, moved)).await;
+        context.router.wake_all(unsettled(&context, moved)).await;
     }
 }
 
@@ -67,30 +49,6 @@ fn unsettled(context: &Context, active: Vec<(LogId, Head)>) -> Vec<LogId> {
         active.into_iter().partition(|(log, head)| load::is_settled(log, head));
     settled.iter().for_each(|(log, head)| context.router.stands(log, head.tail));
     unsettled.into_iter().map(|(log, _)| log).collect()
-}
-
-/// Wakes channels, those that cannot be woken now again and again.
-async fn wake_all(context: &Context, mut asleep: Vec<LogId>) {
-    for pause in pauses() {
-        if asleep.is_empty() {
-            return;
-        }
-        asleep = wake_each(context, asleep).await;
-        if !asleep.is_empty() {
-            context.host.sleep(pause).await;
-        }
-    }
-}
-
-/// Wakes channels; answers which of them may be woken later.
-async fn wake_each(context: &Context, logs: Vec<LogId>) -> Vec<LogId> {
-    let wakes = stream::iter(logs).map(async |log| {
-        let error = context.router.read(&log, NO_EVENTS, 1).await.err()?;
-        tracing::warn!(?log, %error, "channel could not be woken");
-        // What is damaged stays so, and is told to whoever needs it.
-        (!matches!(error, StoreError::Damaged(_))).then_some(log)
-    });
-    wakes.buffered(WAKES_AT_ONCE).filter_map(ready).collect().await
 }
 
 /// The channels that were written to last in those of some slots that are this node's, before and after the read.
@@ -128,12 +86,6 @@ async fn last_active(context: &Context, slots: &BTreeSet<Slot>) -> Vec<(LogId, H
     Vec::new()
 }
 
-/// A pause after each attempt to wake channels: longer and longer.
-fn pauses() -> impl Iterator<Item = Duration> {
-    let longer = |pause: &Duration| Some((*pause * 2).min(WAKE_PAUSE_MAX));
-    std::iter::successors(Some(WAKE_PAUSE_FIRST), longer).take(WAKE_ATTEMPTS_MAX)
-}
-
 /// A slot's actor that has ended is forgotten by nobody: the relays listen again at the next one, this node's and those
 /// of peers, and channels with something to do are woken there.
 pub(super) async fn replace_lost(
@@ -150,7 +102,7 @@ pub(super) async fn replace_lost(
         match active_logs(&context, &slots).await {
             Ok(logs) => {
                 // Once: what fails here again is woken when somebody needs it.
-                wake_each(&context, logs.into_iter().map(|(log, _)| log).collect()).await;
+                context.router.wake_each(logs.into_iter().map(|(log, _)| log).collect()).await;
             }
             Err(error) => tracing::warn!(%error, "channels of a slot that failed could not be read"),
         }

@@ -45,6 +45,7 @@ fn kind(hop: Hop) -> HopKind {
         Hop::Durable => HopKind::Durable,
         Hop::Arrived => HopKind::Arrived,
         Hop::Handed => HopKind::Handed,
+        Hop::Pushed => HopKind::Pushed,
         Hop::Answered => HopKind::Answered,
     }
 }
@@ -57,6 +58,7 @@ fn name(hop: HopKind) -> &'static str {
         HopKind::Durable => "durable",
         HopKind::Arrived => "arrived",
         HopKind::Handed => "handed",
+        HopKind::Pushed => "pushed",
         HopKind::Answered => "answered",
     }
 }

@@ -152,6 +152,10 @@ impl Router {
                     }
                 }
             }
+            if cluster::planted!(ForwardLoop) {
+                next = self.attempt(peers, &log, &command);
+                continue;
+            }
             // However long attempts take, nobody is refused before the slot's row has been asked.
             if patience.is_over(self.host().monotonic()) && tries >= HOPS_MAX {
                 break;

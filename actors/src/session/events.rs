@@ -6,6 +6,7 @@ use super::{Ending, Pending, RECONNECT_URL_TICKS, Read, Session, ToSession, ping
 use crate::auth;
 use crate::command::{Command, Done};
 use crate::delivery::Delivery;
+use crate::hops::{Hop, Span};
 use crate::router::{RESENDS_MAX, back_off};
 use crate::shard::ShardMessage;
 use crate::store::{LogId, StoreError};
@@ -15,7 +16,7 @@ use proto::id::{ChannelId, ConversationId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{Beacon, Cursor, GoAway, Lagging, MemberRow, SkipTo, Typed};
+use proto::v1::{Beacon, Cursor, Event, GoAway, Lagging, MemberRow, SkipTo, Typed};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,14 +30,11 @@ impl Session {
             return;
         }
         match message {
-            ToSession::Event(delivery) => {
-                match self.cursors.live(&delivery.log.channel, delivery.event.seq) {
-                    Step::Send => self.emit(&delivery),
-                    // Ahead of its turn, too: what comes before it may take long to be read.
-                    Step::Drop if self.is_revoked_by(&delivery) => self.end(CloseCode::Revoked),
-                    Step::Drop if ends_all(&delivery) => self.is_in_doubt = true,
-                    Step::Drop => {}
-                }
+            ToSession::Event(delivery) => self.live_event(&delivery),
+            ToSession::LastEvent(count, delivery) => {
+                let frames = self.out.len();
+                self.live_event(&delivery);
+                self.last_of.extend((self.out.len() > frames).then_some((count, delivery)));
             }
             ToSession::Typing(typed) => self.typed(&typed.0, typed.1.as_str()),
             ToSession::Answered(number, result) => self.answered(number, *result),
@@ -47,7 +45,18 @@ impl Session {
             ToSession::Unheard => self.is_unheard = true,
             ToSession::Tick => self.tick(),
             ToSession::GoAway(leave) => self.go_away(leave.0, leave.1),
+            ToSession::Goodbye => self.goodbye(),
             ToSession::Leave => self.end(CloseCode::GoingAway),
+        }
+    }
+
+    fn live_event(&mut self, delivery: &Arc<Delivery>) {
+        match self.cursors.live(&delivery.log.channel, delivery.event.seq) {
+            Step::Send => self.emit(delivery),
+            // Ahead of its turn, too: what comes before it may take long to be read.
+            Step::Drop if self.is_revoked_by(delivery) => self.end(CloseCode::Revoked),
+            Step::Drop if ends_all(delivery) => self.is_in_doubt = true,
+            Step::Drop => {}
         }
     }
 
@@ -247,16 +256,30 @@ impl Session {
         }
     }
 
+    /// Native clients are told their turn beforehand.
     fn go_away(&mut self, reason: &str, delay: Duration) {
-        let delay_ms = u32::try_from(delay.as_millis()).unwrap_or(u32::MAX);
-        match self.form {
-            WireForm::Rtm => self.out.push(frame::text(crate::rtm::goodbye().as_bytes())),
-            form => {
-                // Not home: that may be this node, which is going, before anybody knows that it is.
-                let address = self.context().placement.anywhere("connect");
-                let away = GoAway { reason: reason.to_owned(), delay_ms, address };
-                self.out.push(wire::say(0, Say::GoAway(away), form));
-            }
+        if self.form != WireForm::Rtm {
+            let delay_ms = u32::try_from(delay.as_millis()).unwrap_or(u32::MAX);
+            // Not home: that may be this node, which is going, before anybody knows that it is.
+            let address = self.context().placement.elsewhere("connect");
+            let away = GoAway { reason: reason.to_owned(), delay_ms, address };
+            self.out.push(wire::say(0, Say::GoAway(away), self.form));
+        }
+    }
+
+    /// RTM has no word for a delay: its clients go when they are told.
+    fn goodbye(&mut self) {
+        if self.form == WireForm::Rtm {
+            self.out.push(frame::text(crate::rtm::goodbye().as_bytes()));
+        }
+    }
+
+    /// Notes for traces that events have been written to the socket.
+    pub(super) fn note_pushed(&mut self) {
+        for (count, last) in std::mem::take(&mut self.last_of) {
+            let (context, &Event { us, seq, .. }) = (self.context(), &last.event);
+            let pushed = Span { us, seq, hop: Hop::Pushed, at_us: context.host.now_us(), count };
+            context.router.hops().note(&last.log, [pushed]);
         }
     }
 

@@ -57,7 +57,7 @@ impl Queue {
     fn lag(&mut self) {
         if !std::mem::replace(&mut self.lagging, true) {
             metrics::counter!("waggle_sessions_lagging_total").increment(1);
-            self.mail.retain(|message| !matches!(message, ToSession::Event(_)));
+            self.mail.retain(|message| !matches!(message, ToSession::Event(_) | ToSession::LastEvent(..)));
         }
     }
 }
@@ -128,11 +128,20 @@ pub struct Listener(Arc<Shared>);
 impl Listener {
     /// Events of one log in order. If they do not all fit, the session lags: every event that waits is dropped.
     pub fn give_events(&self, events: &[Arc<Delivery>]) {
+        self.give_all(events.iter().cloned().map(ToSession::Event));
+    }
+    /// The same for the last session of a shard that is given them.
+    pub fn give_events_last(&self, events: &[Arc<Delivery>]) {
+        let Some((last, before)) = events.split_last() else { return };
+        let last = ToSession::LastEvent(u32::try_from(events.len()).unwrap_or(u32::MAX), last.clone());
+        self.give_all(before.iter().cloned().map(ToSession::Event).chain([last]));
+    }
+    fn give_all(&self, events: impl Iterator<Item = ToSession>) {
         self.0.tell(|queue, places| {
             for event in events {
                 // While it lags it reads anyway, and this event with the rest.
                 if !queue.lagging && queue.has_room(places) {
-                    queue.mail.push(ToSession::Event(event.clone()));
+                    queue.mail.push(event);
                 } else {
                     queue.lag();
                 }

@@ -103,6 +103,7 @@ async fn enter(seat: Seat, form: WireForm, login: Login) -> Result<Session, Clos
         pending: Default::default(),
         mailbox,
         out: SmallVec::new(),
+        last_of: Vec::new(),
         own: Vec::new(),
         joins: Vec::new(),
         leaves: Vec::new(),

@@ -5,10 +5,13 @@ use crate::command::Aside;
 use crate::session::mailbox::{Mail, Mailbox};
 use cluster::host::{Blocking, Entropy, Machine};
 use futures::FutureExt;
-use futures::future::{BoxFuture, pending};
+use futures::future::{BoxFuture, pending, ready};
 use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::Event;
 use std::sync::Mutex;
+
+/// A sleep of up to this long is over at once, a longer one never.
+const PASSED: Duration = Duration::from_secs(4);
 
 /// A machine whose tasks run when they are told to, the newest first: no order of theirs is a promise.
 #[derive(Default)]
@@ -21,8 +24,8 @@ impl Machine for Tasks {
     fn monotonic(&self) -> Duration {
         Duration::ZERO
     }
-    fn sleep(&self, _delay: Duration) -> BoxFuture<'static, ()> {
-        pending().boxed()
+    fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
+        if delay <= PASSED { ready(()).boxed() } else { pending().boxed() }
     }
     fn spawn(&self, _label: &'static str, task: BoxFuture<'static, ()>) {
         self.0.lock().unwrap().push(task);
@@ -189,14 +192,14 @@ fn a_session_that_begins_while_all_others_leave_is_told_so() {
     let (_, mut before) = desk.opens(4);
     desk.shard.handle(ShardMessage::GoAway(GoAway { reason: "restarting", window: Duration::from_secs(1) }));
     let (_, mut after) = desk.opens(4);
-    for (mailbox, messages) in [(&mut before, 1), (&mut after, 2)] {
+    for (mailbox, messages) in [(&mut before, 1), (&mut after, 3)] {
         let mut mail = Mail::new();
         mailbox.try_take(&mut mail);
         let now = ("restarting", Duration::ZERO);
         let goes_away = |said: &ToSession| matches!(said, ToSession::GoAway(leave) if **leave == now);
         assert!(mail.first().is_some_and(goes_away) && mail.len() == messages);
         // Whoever came late is not in line: its turn is now.
-        assert!(messages == 1 || matches!(mail[1], ToSession::Leave));
+        assert!(messages == 1 || matches!(mail[1..], [ToSession::Goodbye, ToSession::Leave]));
     }
     let mut is_welcome = |reason| {
         desk.shard.handle(ShardMessage::Welcome(reason));
@@ -207,4 +210,24 @@ fn a_session_that_begins_while_all_others_leave_is_told_so() {
     };
     assert!(!is_welcome("cut_off"), "that is not what they left for");
     assert!(is_welcome("restarting"));
+}
+
+#[test]
+fn goodbye_is_said_to_each_shortly_before_its_own_turn() {
+    let mut desk = Desk::new();
+    let mut ends = [0, 1, 2, 3].map(|_| desk.opens(4).1);
+    // Turns at 0, 2.25, 4.5 and 6.75 s, goodbyes 0.9 s before.
+    desk.shard.handle(ShardMessage::GoAway(GoAway { reason: "restarting", window: Duration::from_secs(9) }));
+    desk.settle(None);
+    let told = ends.each_mut().map(|end| {
+        let mut mail = Mail::new();
+        end.try_take(&mut mail);
+        match mail[1..] {
+            [ToSession::Goodbye, ToSession::Leave] => "left",
+            [ToSession::Goodbye] => "goodbye",
+            [] => "stays",
+            _ => "something else",
+        }
+    });
+    assert_eq!(told, ["left", "left", "goodbye", "stays"]);
 }

@@ -1,6 +1,7 @@
 //! A node among others: it shows its credentials, takes part in gossip, and keeps links to whoever gossip knows.
 
 use super::{
+    acquaintance,
     inquiry::{Inquiry, Verdict},
     renewal::{Place, Renewal},
 };
@@ -19,21 +20,12 @@ use cluster::{
     switchboard::Switchboard,
 };
 use futures::future::join_all;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    io,
-    net::SocketAddr,
-    sync::Arc,
-    time::Duration,
-};
+use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 /// Tries to find a port that is free for TCP and for UDP.
 const PORTS_TRIED: usize = 16;
-/// A peer that gossip has not known for this long is dialled no more.
-const FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
-
 /// A process that has died holds its name no longer than this: its links are silent by then.
 const NAME_FREE_AFTER: Duration = Duration::from_secs(1);
 /// So many times seeds are asked who has it.
@@ -110,6 +102,8 @@ pub(super) struct Company {
     pub(super) certificates: Certificates,
     /// Ends when another process has this node's name.
     pub(super) name_lost: CancellationToken,
+    /// The public URL leads to others as well.
+    pub(super) shares_url: bool,
 }
 
 /// Begins to take part.
@@ -118,6 +112,7 @@ pub(super) async fn join(
     me: &Node,
     roles: Roles,
     config: &config::Cluster,
+    shares_url: bool,
 ) -> Result<Company, JoinError> {
     let place = Place { folder: config.credentials.clone(), node: me.id.clone(), roles };
     let (stamps, held) = (place.stamps(), place.read()?);
@@ -143,13 +138,13 @@ pub(super) async fn join(
     let gossip = Gossip::start(host, swim, &held.keys, Arc::new(udp));
     let (board, name_lost) = (Switchboard::start(host, links.clone()), CancellationToken::new());
     let renewal = Renewal::new(host, place, stamps, links.clone(), gossip.clone());
-    host.spawn("renewal", renewal.run());
+    host.spawn_vital("renewal", renewal.run());
     let (host_in, links_in, board_in) = (host.clone(), links.clone(), board.clone());
     let certificates =
         Certificates { host: host_in, roles, links: links_in, board: board_in, gossip: gossip.clone() };
-    host.spawn("acquaintance", keep_acquaintance(host.clone(), links.clone(), gossip.clone()));
-    host.spawn("name", keep_name(links, gossip.clone(), name_lost.clone()));
-    Ok(Company { board, gossip, address, certificates, name_lost })
+    host.spawn_vital("acquaintance", acquaintance::keep(host.clone(), links.clone(), gossip.clone()));
+    host.spawn_vital("name", keep_name(links, gossip.clone(), name_lost.clone()));
+    Ok(Company { board, gossip, address, certificates, name_lost, shares_url })
 }
 
 /// Makes sure that no seed knows another process by this node's name.
@@ -214,28 +209,4 @@ async fn listen(host: &Host, address: &str) -> Result<(TcpListener, UdpDatagrams
         }
     }
     Err(failed(last.unwrap_or_else(|| io::ErrorKind::AddrInUse.into())))
-}
-
-/// Meets whom gossip knows, where it says that they are; forgets who has been gone for long.
-async fn keep_acquaintance(host: Host, links: Arc<StreamLinks<TlsTransport>>, mut gossip: Gossip) {
-    let mut gone: BTreeMap<NodeId, Duration> = BTreeMap::new();
-    let mut met: BTreeSet<NodeId> = BTreeSet::new();
-    loop {
-        let (view, now) = (gossip.view(), host.monotonic());
-        for (node, seat) in &view.members {
-            links.meet(node, seat.identity.link.to_string());
-            gone.remove(node);
-            met.insert(node.clone());
-        }
-        for node in met.iter().filter(|node| !view.members.contains_key(node)) {
-            gone.entry(node.clone()).or_insert(now);
-        }
-        for (node, _) in gone.extract_if(.., |_, since| now.saturating_sub(*since) >= FORGOTTEN_AFTER) {
-            links.forget(&node);
-            met.remove(&node);
-        }
-        if let Ok(false) = host.timeout(FORGOTTEN_AFTER, gossip.changed()).await {
-            return;
-        }
-    }
 }

@@ -12,7 +12,7 @@ use crate::{
     machine::{self, Machine, Threads},
     telemetry::Telemetry,
 };
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::Args;
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 use tokio::signal::unix::{SignalKind, signal};
@@ -70,7 +70,7 @@ fn serve(config: config::Config, telemetry: &Telemetry, with_stdin: bool) -> any
     let drain = Duration::from_millis(config.node.drain_timeout_ms);
     let machine = Machine::start(threads).context("threads could not be started")?;
     let host = machine.host();
-    let drained = machine.block_on(async move {
+    let life = async move {
         let mut stop = Stop::new(with_stdin)?;
         // Listened to, a write over the largest file allowed is an error, as of a full disk, and not the end.
         let _file_size = signal(SignalKind::from_raw(libc::SIGXFSZ))?;
@@ -91,6 +91,16 @@ fn serve(config: config::Config, telemetry: &Telemetry, with_stdin: bool) -> any
             () = stop.asked() => false, // asked twice: no more patience
         };
         anyhow::Ok((drained, is_replaced))
+    };
+    let drained = machine.block_on(async {
+        tokio::select! {
+            drained = Box::pin(life) => drained,
+            // Nothing is drained by a node that lacks a part: to the others it has died.
+            task = machine.failed() => bail!(
+                "the task {task:?} has panicked, and a node does not run without it. That is a defect of Waggle: the \
+                 log above says where. Nothing that was acknowledged is lost; start the node again"
+            ),
+        }
     });
     let ended = machine.stop(THREADS_STOP);
     let (drained, is_replaced) = drained?;

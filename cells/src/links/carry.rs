@@ -134,6 +134,11 @@ fn check(me: &Node, peer: &Node, expected: Option<&NodeId>) -> Result<(), MeetEr
         Some(expected) if *expected != peer.id => {
             Err(MeetError::OtherNode { expected: expected.clone(), found: peer.id.clone() })
         }
+        _ if peer.cell != me.cell => Err(MeetError::OtherCell {
+            peer: peer.id.clone(),
+            theirs: peer.cell.clone(),
+            ours: me.cell.clone(),
+        }),
         _ => Ok(()),
     }
 }

@@ -82,3 +82,17 @@ fn stopping_reports_a_closure_that_does_not_end_in_time() {
     assert!(!machine.stop(Duration::from_millis(1)));
     drop(release);
 }
+
+#[test]
+fn the_panic_of_a_vital_task_is_told_and_its_end_is_not() {
+    let machine = small();
+    let host = machine.host();
+    let (ends, ended) = oneshot::channel::<()>();
+    host.spawn_vital("done", async move { drop(ends) });
+    host.spawn("one of many", async { panic!("a planted panic") });
+    host.spawn_vital("relay", async move {
+        let _ = ended.await;
+        panic!("a planted panic");
+    });
+    assert_eq!(machine.block_on(machine.failed()), "relay");
+}

@@ -170,7 +170,7 @@ impl Writer {
             full: None,
             is_full: writer.is_full.clone(),
         };
-        host.spawn("store.writer", group.run(jobs));
+        host.spawn_vital("store.writer", group.run(jobs));
         writer
     }
 

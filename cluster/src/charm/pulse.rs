@@ -11,11 +11,16 @@ const SECONDS: u64 = 20;
 /// In so many more of them than most others a bad link is late. Where a tenth of what is sent is lost, 11 are to be
 /// expected of a link that carries heart-beats alone; of a hundredth, 2.
 const MORE: usize = 8;
+/// A link that is back is bad until it has held for this long: one that is up for moments carries nothing, and must not
+/// begin the time anew for which it has been missed.
+const ON_TRIAL: Duration = Duration::from_secs(1);
 
 /// How the links of a node have been of late.
 #[derive(Debug, Default)]
 pub(super) struct Pulse {
     peers: BTreeMap<NodeId, Beats>,
+    /// When it has looked last.
+    looked: Duration,
 }
 
 #[derive(Debug, Default)]
@@ -24,6 +29,8 @@ struct Beats {
     late: BTreeSet<u64>,
     /// The peer's life and when its link was last seen to be up.
     up: Option<(BootId, Duration)>,
+    /// Until when it is on trial.
+    trial_ends: Duration,
     /// The second in which the peer was there in another life than before.
     renewed: Option<u64>,
 }
@@ -50,15 +57,23 @@ impl Pulse {
             // One that was lost for longer was missed, and that is another matter.
             let lost = beats.up.filter(|(_, seen)| now.saturating_sub(*seen) < OUT_OF_REACH_MAX);
             beats.late.extend(lost.into_iter().flat_map(|(_, seen)| seen.as_secs() + 1..second));
+            if beats.up.is_some_and(|(_, seen)| seen < self.looked) {
+                beats.trial_ends = now + ON_TRIAL;
+            }
             beats.up = Some((*boot, now));
         }
+        self.looked = now;
         let first = (second + 1).saturating_sub(SECONDS);
         self.peers.retain(|peer, beats| {
             beats.late = beats.late.split_off(&first);
             beats.renewed = beats.renewed.filter(|renewed| *renewed >= first);
             links.contains_key(peer) || !beats.late.is_empty()
         });
-        links.keys().filter(|peer| self.is_bad(peer, links)).cloned().collect()
+        links
+            .keys()
+            .filter(|peer| now < self.peers[*peer].trial_ends || self.is_bad(peer, links))
+            .cloned()
+            .collect()
     }
 
     fn late(&self, peer: &NodeId) -> usize {
@@ -140,6 +155,17 @@ mod tests {
         };
         assert_eq!(after(true), [peers[1].clone()].into());
         assert!(after(false).is_empty());
+    }
+
+    #[test]
+    fn a_link_that_is_back_is_good_when_it_has_held_for_a_second() {
+        let (mut pulse, peer) = (Pulse::default(), NodeId::parse("a").unwrap());
+        let mut is_bad = |look: u32| {
+            let links = (look != 5).then(|| (peer.clone(), BootId(1))).into_iter().collect();
+            let late = (look == 5).then(|| peer.clone()).into_iter().collect();
+            !pulse.look(LOOK * look, late, &links).is_empty()
+        };
+        assert_eq!((0..30).filter(|look| is_bad(*look)).collect::<Vec<_>>(), Vec::from_iter(6..16));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Members that are stuck in their start: the process is there and has links, and nobody in it looks after slots. So it
 //! is with one that never finds the store, for want of the right gossip keys, say.
 
-use super::{GRACE, sight::Said};
+use super::{gone::GRACE, sight::Said};
 use crate::node::{BootId, NodeId};
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -27,6 +27,9 @@ pub struct What {
     /// slots, 4 or more.
     #[arg(long)]
     pub nodes: Option<usize>,
+    /// A kind of fault that every day of weather has, at its first site; `list` names them.
+    #[arg(long)]
+    pub fault: Option<String>,
     /// Clients of a storm.
     #[arg(long)]
     pub clients: Option<usize>,
@@ -69,6 +72,11 @@ impl What {
         {
             bail!("there is no workload {workload:?}; `waggle-sim list` names them");
         }
+        if let Some(fault) = &self.fault
+            && !simulations::faults::KINDS.iter().any(|kind| kind.name == fault)
+        {
+            bail!("there is no fault {fault:?}; `waggle-sim list` names them");
+        }
         let plan = match &self.plan {
             None => None,
             Some(file) => {
@@ -85,7 +93,7 @@ impl What {
             bail!("--clients is at least 1 and at most {}", storm::CLIENTS_MAX);
         }
         let (workload, nodes, clients) = (self.workload.clone(), self.nodes, self.clients);
-        Ok(Settings { hours: self.hours, workload, nodes, clients, plan })
+        Ok(Settings { hours: self.hours, workload, nodes, fault: self.fault.clone(), clients, plan })
     }
 
     /// Whether everything happens in some seed. It does in the weather as it comes: with one workload, or where every
@@ -103,6 +111,7 @@ impl What {
         add("--hours", self.hours.map(|hours| hours.to_string()));
         add("--workload", self.workload.clone());
         add("--nodes", self.nodes.map(|nodes| nodes.to_string()));
+        add("--fault", self.fault.clone());
         add("--clients", self.clients.map(|clients| clients.to_string()));
         add("--plan", self.plan.as_ref().map(|plan| plan.display().to_string()));
         #[cfg(planted)]

@@ -347,6 +347,7 @@ impl Native {
         match frame.frame {
             Some(Say::Welcome(said)) => {
                 self.welcome = true;
+                self.person.world.count(super::WELCOMES, 1);
                 self.person.world.tell(|| format!("{} is connected", self.person.who()));
                 let now = self.person.host.monotonic();
                 // What was on its way over an earlier connection goes again under its key.

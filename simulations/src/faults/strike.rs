@@ -97,6 +97,9 @@ impl Stage {
             }
             Fault::CrashLoop { times, .. } => self.crash_loop(site, seat, times).await,
             Fault::Pause { for_ms, .. } => {
+                let owns =
+                    seat.node().is_some_and(|node| !node.context.router.slots_of(&node.me.id).is_empty());
+                world.count("cell.owners_paused", u64::from(owns && site.is_cell()));
                 world.pause(seat.machine(), ms(for_ms));
                 world.sleep(ms(for_ms)).await;
                 Ok(())

@@ -67,6 +67,8 @@ pub struct Wish<'a> {
     pub length_ms: Option<u64>,
     /// The first site has so many nodes.
     pub nodes: Option<usize>,
+    /// This kind of fault is in it; at the first site, if it strikes sites.
+    pub fault: Option<&'a str>,
 }
 
 /// The plan of a stream of chance.
@@ -101,7 +103,7 @@ pub fn plan(chance: &Entropy, wish: Wish<'_>) -> Plan {
     };
     let gap_ms = workload.gap_ms * if long { LONG_SLOWER_BY } else { 1 };
     plan.deeds = deeds(&chance.fork("deeds"), workload, gap_ms, &plan);
-    plan.faults = faults(&chance.fork("faults"), &plan);
+    plan.faults = faults(&chance.fork("faults"), &plan, wish.fault);
     plan
 }
 
@@ -272,18 +274,20 @@ fn deed(chance: &Entropy, name: &str, client: &Client, there: &Workspace) -> Do 
     }
 }
 
-fn faults(chance: &Entropy, plan: &Plan) -> Vec<Timed> {
+fn faults(chance: &Entropy, plan: &Plan, wished: Option<&str>) -> Vec<Timed> {
     let mut faults = Vec::new();
     for kind in KINDS {
         let own = chance.fork(kind.name);
         let times = SELDOM_SEEN.iter().find(|(name, _)| *name == kind.name).map_or(1, |(_, times)| *times);
         let (seeds, of) = if IN_CELLS.contains(&kind.name) { (2, 3) } else { (1, KIND_ONE_IN / times) };
-        if !own.chance(seeds, of) {
+        let is_wished = wished == Some(kind.name);
+        if !own.chance(seeds, of) && !is_wished {
             continue;
         }
+        let sites = if is_wished { 1 } else { plan.sites.len() };
         for _ in 0..1 + own.below(OF_KIND_MAX) {
             let at_ms = between(&own, (500, latest(kind.name, plan.clears_at_ms)));
-            faults.extend(fault(&own, kind.name, plan).map(|what| Timed { at_ms, what }));
+            faults.extend(fault(&own, kind.name, plan, sites).map(|what| Timed { at_ms, what }));
         }
     }
     faults.sort_by_key(|fault| fault.at_ms);
@@ -297,9 +301,9 @@ fn latest(name: &str, clears_at_ms: u64) -> u64 {
     latest.checked_sub(whole).filter(|at_ms| *at_ms > 500).unwrap_or(latest)
 }
 
-/// A fault of this kind; `None` where there is nothing that it could strike.
-fn fault(chance: &Entropy, name: &str, plan: &Plan) -> Option<Fault> {
-    let site = below(chance, plan.sites.len());
+/// A fault of this kind at one of the first so many sites; `None` where there is nothing that it could strike.
+fn fault(chance: &Entropy, name: &str, plan: &Plan, sites: usize) -> Option<Fault> {
+    let site = below(chance, sites);
     let client = below(chance, plan.clients.len());
     let way = [Way::Both, Way::There, Way::Back][below(chance, 3)];
     let for_ms = between(chance, (200, 12_000));
@@ -400,10 +404,9 @@ fn link_fault(chance: &Entropy, name: &str, plan: &Plan, drawn: &Drawn) -> Optio
             let late_ms = between(chance, (100, 10_000));
             seats().map(|(site, one, other)| Fault::SparedProbes { site, one, other, late_ms, for_ms })?
         }
-        // Two nodes are no ring, and one of twelve takes three times the memory of a day without it.
+        // Two nodes are no ring.
         "cell-ring" => {
-            let site =
-                plan.sites.iter().position(|site| (3..=CELL_NODES.1 as usize).contains(&site.nodes))?;
+            let site = plan.sites.iter().position(|site| site.nodes > 2)?;
             Fault::CellRing { site, for_ms }
         }
         "cell-churn" => {

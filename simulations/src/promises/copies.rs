@@ -2,6 +2,7 @@
 
 use super::Promise;
 use crate::world::report::Violation;
+use std::ops::RangeInclusive;
 
 /// See above.
 pub const PROMISE: Promise = Promise {
@@ -14,6 +15,12 @@ pub fn at_most(copies: u64, events: u64, gateways: usize) -> Result<(), Violatio
     PROMISE.holds(copies <= events * gateways as u64, || {
         format!("{copies} copies of {events} events, {gateways} gateways each at most")
     })
+}
+
+/// Copies of one event, against the nodes that have a listener.
+pub fn one_each(copies: u64, listening: RangeInclusive<usize>) -> Result<(), Violation> {
+    let is_right = usize::try_from(copies).is_ok_and(|copies| listening.contains(&copies));
+    PROMISE.holds(is_right, || format!("{copies} copies of an event to which {listening:?} nodes listen"))
 }
 
 /// Copies of messages that were posted after everybody had left.

@@ -1,7 +1,7 @@
 //! Company: nodes of one cell that share a store, and gateways that own no slots, while their machines lose power,
 //! freeze, run late and are cut off, from all others or from one, while their way to the store is slow, and while they
-//! are stopped in order. People write at any node, and listen at any; when theirs dies they go on at another one from
-//! their cursors.
+//! are stopped in order or believe what is not so. People write at any node, and listen at any; when theirs dies they
+//! go on at another one from their cursors.
 //!
 //! What was acknowledged is in the log, once, at its place; whoever listens is shown every event once and in order;
 //! nobody is refused because an owner died. Who is up but not fit to own channels owns none after a while, and is
@@ -16,6 +16,7 @@ mod owners;
 mod presence;
 mod town;
 mod troubles;
+mod views;
 mod ways;
 
 use crate::{
@@ -72,6 +73,14 @@ struct Ledger {
     left_at: Option<Duration>,
 }
 
+impl Ledger {
+    /// How far a listener has been shown a log.
+    fn last_shown(&self, person: usize, log: &LogId) -> u64 {
+        let shown = self.shown.get(&(person, log.clone()));
+        shown.and_then(|shown| shown.keys().next_back().copied()).unwrap_or_default()
+    }
+}
+
 /// Shared by all people.
 #[derive(Clone, Default)]
 struct Book(Arc<Mutex<Ledger>>);
@@ -111,7 +120,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         people.spawn("writes", async move { write(&writes_in, &notes, &logs, person, chance).await });
         people.spawn("listens", async move { ear::listen(&town, &book, person).await });
     }
-    troubles::weather(&town, &book, settings.span_or(HOURS) / 8).await?;
+    troubles::weather(&town, &book, settings.span_or(HOURS) / troubles::TROUBLES as u32).await?;
     world.heal_all();
     town.boot_at_once(0..town.all());
     book.open().over = true;
@@ -125,7 +134,7 @@ async fn write(town: &Town, book: &Book, logs: &[LogId], person: usize, chance: 
             break;
         }
         town.world.sleep(Duration::from_millis(chance.below(REST_MS))).await;
-        let log = &logs[chance.below(logs.len() as u64) as usize];
+        let log = &logs[chance.below(logs.len() as u64 - 1) as usize];
         let text = format!("{person}-{number}");
         let Posted { seq, us, waited, is_calm } = post(town, log, person, &text, &chance).await;
         town.acked(log, us);
@@ -139,7 +148,7 @@ async fn write(town: &Town, book: &Book, logs: &[LogId], person: usize, chance: 
         }
         ledger.acked.insert(text, (log.clone(), seq));
         drop(ledger);
-        town.world.count("acked", 1);
+        town.world.count("messages", 1);
     }
     book.open().writing -= 1;
 }
@@ -231,7 +240,7 @@ async fn judge(town: &Town, book: &Book, logs: &[LogId]) -> Result<(), Violation
         }
         for person in 0..PEOPLE {
             let shown = ledger.shown.get(&(person, log.clone()));
-            let last = shown.and_then(|shown| shown.keys().next_back().copied()).unwrap_or_default();
+            let last = ledger.last_shown(person, log);
             let tail = kept.keys().next_back().copied().unwrap_or_default();
             if last != tail {
                 return Err(broken(format!("listener {person} has {log:?} to {last} of {tail}")));

@@ -14,7 +14,9 @@ use crate::{
         one_owner, rot_is_named, whole_serves,
     },
     scenarios::Settings,
-    stage::{self, Stage, gossip, is_admins, later, settled, site, storm::LATE_REQUEST, tenant::log_name},
+    stage::{
+        Stage, gossip, is_admins, later, roll_call, settled, site, storm::LATE_REQUEST, tenant::log_name,
+    },
     world::{
         World,
         machine::Crash,
@@ -42,7 +44,8 @@ const ENDED_WITHIN: Duration = Duration::from_secs(3600);
 /// The plan of a world: the one that was given, or the one that its seed draws.
 pub fn plan(world: &World, settings: &Settings) -> Plan {
     let length_ms = settings.hours.map(|hours| (hours * 3_600_000.0) as u64);
-    let wish = draw::Wish { workload: settings.workload.as_deref(), length_ms, nodes: settings.nodes };
+    let (workload, fault) = (settings.workload.as_deref(), settings.fault.as_deref());
+    let wish = draw::Wish { workload, length_ms, nodes: settings.nodes, fault };
     settings.plan.clone().unwrap_or_else(|| draw::plan(&world.entropy("plan"), wish))
 }
 
@@ -200,7 +203,7 @@ async fn behind(stage: &Stage) -> Vec<String> {
 async fn judge_healed(stage: &Stage) -> Result<(), Violation> {
     let until = stage.world.now() + HEALED_WITHIN;
     loop {
-        let may_lag = under_way(stage, actors::node::WAKE) > 0 && stage.world.now() < until;
+        let may_lag = under_way(stage, actors::router::wake::WAKE) > 0 && stage.world.now() < until;
         let logs = stage.read_logs().await?;
         judge(stage, &logs)?;
         match compare_views(stage, &logs).await {
@@ -238,7 +241,7 @@ async fn compare_views(stage: &Stage, logs: &Logs) -> Result<(), Violation> {
 /// Everybody goes; nothing of them may stay, and nobody is sent anything.
 async fn everybody_leaves(stage: &Stage) -> Result<(), Violation> {
     let world = &stage.world;
-    stage::speak_to_all(stage).await?;
+    roll_call::speak_to_all(stage).await?;
     stage.places.iter().for_each(|place| world.crash(place.machine, Crash::Process));
     let strangers = stage.strangers.lock().unwrap_or_else(PoisonError::into_inner).clone();
     strangers.into_iter().for_each(|machine| world.crash(machine, Crash::Process));
@@ -252,7 +255,7 @@ async fn everybody_leaves(stage: &Stage) -> Result<(), Violation> {
     let gateways = stage.sites.iter().map(|site| site.nodes().count()).max().unwrap_or(1);
     copies::at_most(gauges.sum("waggle_fanout_copies_total"), gauges.sum("waggle_events_total"), gateways)?;
     let before = gauges.sum("waggle_fanout_copies_total");
-    stage::speak_to_nobody(stage).await?;
+    roll_call::speak_to_nobody(stage).await?;
     copies::none_for_nobody(gauges.sum("waggle_fanout_copies_total") - before)?;
     Ok(())
 }

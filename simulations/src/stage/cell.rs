@@ -10,7 +10,7 @@ use cluster::{
     claims::Claim,
     fence::{ClaimView, MoveReason, MoveView, OwnerSeen, forced_claim, planned_move},
     host::Host,
-    node::{BootId, CellId, Node as Me, NodeId},
+    node::{BootId, Node as Me, NodeId},
     ring::Ring,
     slots::{SLOTS, Slot},
     table::{Owner, Table},
@@ -84,7 +84,7 @@ impl Player {
     /// A node that has just started.
     pub fn new(world: &World, host: &Host, me: &Me, paper: Arc<Paper>) -> Self {
         let (world, host) = (world.clone(), host.clone());
-        Self { world, host, me: member(me), paper, table: Table::default(), held: BTreeMap::new() }
+        Self { world, host, me: me.clone(), paper, table: Table::default(), held: BTreeMap::new() }
     }
 
     /// Reads the table, decides by what it sees, and writes a moment later. `late`: how late its own loop runs.
@@ -137,11 +137,6 @@ impl Player {
     }
 }
 
-/// A node as a member of the cell on paper: each serves its people as a cell of its own.
-fn member(node: &Me) -> Me {
-    Me { cell: CellId::parse("paper").expect("a plain name"), ..node.clone() }
-}
-
 /// How an owner looks from here, and whether another node sees it gone as well.
 fn seen(owner: &Owner, me: &Me, sight: &Sight) -> (OwnerSeen, bool) {
     let seen = match sight.up.get(&owner.node.id) {
@@ -172,7 +167,7 @@ pub fn settled(paper: &Paper, seats: &[&Seat]) -> Result<(), Violation> {
     }
     let table = Table::default();
     table.apply(&paper.read());
-    let owned = |seat: &&Seat| seat.node().map_or(0, |node| table.now().owned_by(&member(&node.me)).count());
+    let owned = |seat: &&Seat| seat.node().map_or(0, |node| table.now().owned_by(&node.me).count());
     let owned: Vec<usize> = seats.iter().map(owned).collect();
     nodes_meet::settled(&owned, usize::from(PLAYED))
 }
@@ -180,6 +175,7 @@ pub fn settled(paper: &Paper, seats: &[&Seat]) -> Result<(), Violation> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cluster::node::CellId;
 
     fn node(name: &str, boot: u64) -> Me {
         let cell = CellId::parse("a").expect("a name");

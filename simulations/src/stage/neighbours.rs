@@ -187,7 +187,7 @@ impl Neighbours {
     /// What a node has of the others.
     fn company(&self, host: &Host, me: &Me) -> Company {
         let (board, gossip) = (self.board(host, me), self.gossip(host, me));
-        Company { board, gossip, members: self.members.clone() }
+        Company { board, gossip, members: self.members.clone(), shares_url: true }
     }
 
     /// Its way to the store.

@@ -59,6 +59,10 @@ impl Wire {
         let latency = world.latency(from.machine, to.machine, &self.chance);
         let (wire, arriving) = (self.clone(), world.clone());
         if !world.lives(to) && world.life(to.machine).is_some() {
+            if !world.lives(from) {
+                // Nobody is left to be told: a reset is not answered by one (RFC 9293, 3.5.2).
+                return;
+            }
             // Whoever lives there now knows nothing of this connection.
             let there = world.life(to.machine);
             world.schedule(latency, there, "unknown", [self.id, print], move || wire.reset_by(&arriving, to));

@@ -1,14 +1,20 @@
 //! Actors that are awake before what they are about is there, or again after they failed: what they do not have in
 //! memory they read, and the views equal the logs all the same.
 
-use super::rig::{Rig, says, user_id};
+use super::rig::{Rig, me, says, user_id};
+use actors::admin::bootstrap;
 use actors::command::{Command, Verb};
 use actors::context::Context;
+use actors::node::Node;
 use actors::opening;
+use actors::store::{Store, memory::MemoryStore};
+use cells::machine::{Machine, Threads};
+use futures::future::try_join;
 use proto::id;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 use simulations::fold::{Inbox, Roster, compare};
+use std::sync::Arc;
 
 #[test]
 fn a_direct_conversation_that_was_asked_for_too_early_is_who_opened_its() {
@@ -44,5 +50,20 @@ fn a_token_that_is_revoked_by_another_life_of_its_users_actor_stays_what_it_was(
         let never = Command::system("", Verb::RevokeToken { hash: "never issued".into() });
         let refused = rig.context.execute(log, never).await.unwrap_err();
         assert_eq!(refused, Refusal::Named("token_not_found"));
+    });
+}
+
+#[test]
+fn nodes_that_start_together_on_an_empty_store_make_one_demo() {
+    let machine = Machine::start(Threads::default()).unwrap();
+    machine.block_on(async {
+        let (store, host) = (Arc::new(MemoryStore::new()), machine.host());
+        let node = Node::start(host, store.clone(), store.clone(), Rig::config(), me()).await.unwrap();
+        try_join(bootstrap(&node.context), bootstrap(&node.context)).await.unwrap();
+        let workspaces = store.workspaces().await.unwrap();
+        assert_eq!(workspaces.len(), 1);
+        let users = store.users(&workspaces[0].0, None, 9).await.unwrap().rows;
+        let channels = store.conversations(&workspaces[0].0, None, 9).await.unwrap().rows;
+        assert_eq!((users.len(), channels.len()), (1, 2));
     });
 }

@@ -64,6 +64,11 @@ pub(crate) fn user_id(name: &str) -> UserId {
     UserId::parse(&format!("U{:0>10}", name.to_uppercase())).unwrap()
 }
 
+/// The one life of the one node.
+pub(crate) fn me() -> Me {
+    Me { id: NodeId::parse("n1").unwrap(), boot: BootId(1), cell: CellId::parse("a").unwrap() }
+}
+
 impl Rig {
     /// Over the reference store, with limits that no test meets by accident.
     pub(crate) fn run(test: impl AsyncFnOnce(&Rig)) {
@@ -94,9 +99,7 @@ impl Rig {
         let host = machine.host();
         machine.block_on(async {
             let store = Arc::new(open(&host));
-            let me =
-                Me { id: NodeId::parse("n1").unwrap(), boot: BootId(1), cell: CellId::parse("a").unwrap() };
-            let node = Node::start(host, store.clone(), store.clone(), config, me).await.unwrap();
+            let node = Node::start(host, store.clone(), store.clone(), config, me()).await.unwrap();
             let workspace = WorkspaceId::parse("T0000000001").unwrap();
             let context = node.context.clone();
             let rig = Rig { context, claims: store.clone(), store, node, workspace };

@@ -34,8 +34,8 @@ const KILLS_DEFAULT: usize = 20;
 const OTHERS_EVERY: usize = 5;
 /// Listeners of the short form.
 const SOCKETS_DEFAULT: usize = 120;
-/// Acks before and after each blow, at least.
-const ACKS_BETWEEN_MIN: u64 = 300;
+/// Acks before and after each blow, at least: a thousand between two.
+const ACKS_BETWEEN_MIN: u64 = 500;
 /// A node is frozen for one second to so many, more in the long form.
 const FROZEN_MAX_MS: u64 = 3_000;
 const FROZEN_LONG_MAX_MS: u64 = 60_000;
@@ -47,8 +47,9 @@ const DRAIN_WINDOW: (&str, &str) = ("WAGGLE_NODE__DRAIN_WINDOW_MS", "1000");
 enum Blow {
     /// The node that owns this channel then.
     Kill(usize),
-    Stop(usize),
     Freeze(usize),
+    /// The node of this number.
+    Stop(usize),
     KillStore,
     KillAll,
 }
@@ -61,7 +62,7 @@ impl Blow {
         for number in 0..kills {
             blows.push(Self::Kill(number));
             if number % every == 0 {
-                blows.extend([Self::Stop((number + 1) % NODES), Self::Freeze((number + 2) % NODES)]);
+                blows.extend([Self::Stop((number + 1) % NODES), Self::Freeze(number + 2)]);
             }
         }
         blows.extend([Self::KillStore, Self::KillAll]);
@@ -71,7 +72,7 @@ impl Blow {
         match self {
             Self::Kill(_) => "an owner was killed",
             Self::Stop(_) => "a node was stopped",
-            Self::Freeze(_) => "a node was frozen",
+            Self::Freeze(_) => "an owner was frozen",
             Self::KillStore => "the store was killed",
             Self::KillAll => "everything was killed",
         }
@@ -139,13 +140,12 @@ impl<'a> Cluster<'a> {
     /// Does it, and mends it.
     async fn strike(&mut self, blow: &Blow, (book, crowd): (&Book, &Crowd), frozen: Duration) -> Result<()> {
         let served = || book.reach(book.acks() + ACKS_BETWEEN_MIN);
+        let front = &self.stage.node;
+        let owner = |number: &usize| owner(front, &crowd.channels[number % crowd.channels.len()]);
         match blow {
             Blow::Kill(number) | Blow::Stop(number) => {
                 let (name, signal) = match blow {
-                    Blow::Kill(_) => {
-                        let channel = &crowd.channels[number % crowd.channels.len()];
-                        (owner(&self.stage.node, channel).await?, libc::SIGKILL)
-                    }
+                    Blow::Kill(_) => (owner(number).await?, libc::SIGKILL),
                     _ => (name(*number), libc::SIGTERM),
                 };
                 self.end(&name, signal).await?;
@@ -153,9 +153,10 @@ impl<'a> Cluster<'a> {
                 self.start(&[name]).await
             }
             Blow::Freeze(number) => {
-                let pid = self.pid_of(&name(*number))?;
+                let name = owner(number).await?;
+                let pid = self.pid_of(&name)?;
                 send(pid, libc::SIGSTOP)?;
-                step(&format!("acks of the others without {}", name(*number)), served()).await??;
+                step(&format!("acks of the others without {name}"), served()).await??;
                 let _ = within(frozen, std::future::pending::<()>()).await;
                 send(pid, libc::SIGCONT)
             }

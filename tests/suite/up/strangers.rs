@@ -3,7 +3,7 @@
 //! | a worse day | on real nodes | by itself |
 //! |---|---|---|
 //! | another cluster's certificate, an expired one, older TLS | `each_kind_of_stranger…` | `cells/src/links/tests.rs` |
-//! | an unknown version of the wire, an envelope of 20 MB, garbage | the same | `cluster/src/link/codec/tests.rs` |
+//! | an unknown wire version, another cell, 20 MB at once, garbage | the same | `cluster/src/link/codec/tests.rs` |
 //! | a call that the caller's role may not make | the same | `cluster/src/switchboard/tests.rs` |
 //! | a datagram that comes twice, or under another key | the same | `cluster/src/swim/seal.rs` |
 //! | a node whose `gossip.keys` are others | `a_node_with_another_key…` | |

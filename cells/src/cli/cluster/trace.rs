@@ -41,6 +41,7 @@ fn what(hop: &Value) -> String {
         "durable" => format!("in the store; sent to {}", many("gateway")),
         "arrived" => "came to this gateway".to_owned(),
         "handed" => format!("given to {}", many("session")),
+        "pushed" => "the session that got it last has written it to its socket".to_owned(),
         "answered" => "who asked has the answer".to_owned(),
         _ => String::new(),
     }

@@ -53,6 +53,8 @@ pub const CASES: &[Case] = &[
     }),
     case(&bounds::PROMISE, "what was just said is read from the store", |_| bounds::just_said(1)),
     case(&copies::PROMISE, "an event goes to one gateway twice", |_| copies::at_most(8, 7, 1)),
+    case(&copies::PROMISE, "a gateway that listens is sent nothing", |_| copies::one_each(1, 2..=2)),
+    case(&copies::PROMISE, "one that does not is sent a copy", |_| copies::one_each(3, 1..=2)),
     case(&copies::PROMISE, "an event goes where nobody listens", |_| copies::none_for_nobody(1)),
     case(&nothing_left::PROMISE, "a session stays", |_| nothing_left::after_all_left(1, &[])),
     case(&no_panic::PROMISE, "a channel panics", |_| no_panic::caught(&counted(PANICS[0]), 0)),
@@ -104,6 +106,7 @@ fn what_is_just_allowed_breaks_nothing() {
     let room = Config { channel_pending_max: 12, ..Config::default() };
     assert_eq!(bounds::queues(&waited("channel", 12), &room), Ok(()));
     assert_eq!(copies::at_most(14, 7, 2), Ok(()));
+    assert_eq!(copies::one_each(2, 2..=2), Ok(()));
     assert_eq!(copies::none_for_nobody(0), Ok(()));
     assert_eq!(nothing_left::after_all_left(0, &[]), Ok(()));
     assert_eq!(no_panic::caught(&counted("waggle_events_total"), 0), Ok(()));

@@ -52,7 +52,7 @@ pub(super) async fn in_ring(town: &Town, node: usize) -> Result<(), Violation> {
 }
 
 /// Half of the nodes and the others do not reach each other, by link or datagram: neither is a majority, and takes
-/// anything of the other. Of an odd number one is in no half.
+/// anything of the other by force. Of an odd number one is in no half.
 pub(super) async fn in_halves(town: &Town, node: usize) -> Result<(), Violation> {
     let half = |step: usize| step / (town.nodes / 2);
     let machine = |step| town.machine(town.next(node, step));
@@ -72,17 +72,21 @@ pub(super) async fn in_halves(town: &Town, node: usize) -> Result<(), Violation>
     nobody_loses(town, &halves, HALVES_FOR).await
 }
 
-/// For a while none of some parties owns fewer slots than it did: also none that came back to it.
+/// For a while none of some parties owns fewer slots than it did, also none that came back to it; but for those of
+/// nodes that say themselves that they yield.
 async fn nobody_loses(town: &Town, parties: &[Vec<usize>], span: Duration) -> Result<(), Violation> {
     let (until, mut before) = (town.world.now() + span, town.rows().await);
     while town.world.now() < until {
         town.world.sleep(GLANCE).await;
         let now = town.rows().await;
         let owned = |rows: &[usize], party: &[usize]| party.iter().map(|node| rows[*node]).sum::<usize>();
-        let loser = parties.iter().find(|party| owned(&now, party) < owned(&before, party));
-        Violation::unless(loser.is_none(), "company", || {
-            format!("nobody may take slots of {loser:?}, and they owned {before:?} and own {now:?}")
-        })?;
+        for party in parties.iter().filter(|party| owned(&now, party) < owned(&before, party)) {
+            let gray = town.gray().await;
+            let robbed = party.iter().find(|node| now[**node] < before[**node] && !gray.contains(node));
+            Violation::unless(robbed.is_none(), "company", || {
+                format!("nobody may take slots of {robbed:?}, and they owned {before:?} and own {now:?}")
+            })?;
+        }
         before = now;
     }
     Ok(())

@@ -1,16 +1,40 @@
 //! Processes that end and begin.
 
 use super::{
-    LOOK,
+    Book, LOOK, PEOPLE,
     town::Town,
-    troubles::{GLANCE, LINKS_AGAIN, YIELDS_WITHIN},
+    troubles::{GLANCE, KILLED_WITHIN, LINKS_AGAIN, YIELDS_WITHIN},
 };
 use crate::world::{machine::Crash, report::Violation};
-use cluster::host::Entropy;
+use actors::command::{Command, Verb};
+use cluster::host::{Entropy, FaultPoint};
 use std::time::Duration;
 
 /// A restless node is stopped and started for so long.
 const RESTLESS_FOR: Duration = Duration::from_secs(10);
+
+/// An owner dies between an acknowledgement and its fan-out, in a channel to which nobody writes after that: everybody
+/// is shown the event all the same, as soon as senders are served again.
+pub(super) async fn before_fan_out(town: &Town, book: &Book) -> Result<(), Violation> {
+    let (world, log) = (&town.world, town.logs().pop().expect("the last one is quiet"));
+    let owner = town.owner(&log).await;
+    let (life, node) = town.node(owner).expect("all are well");
+    let before = town.everything(&log).await.len() as u64;
+    town.trouble([owner]);
+    world.crash_at(town.machine(owner), FaultPoint::BetweenAckAndFanOut, 1, Crash::Process);
+    let topic = Command::system("", Verb::SetTopic { topic: format!("last words at {:?}", world.now()) });
+    world.while_alive(life, node.context.execute(log.clone(), topic)).await;
+    world.sleep(KILLED_WITHIN).await;
+    let (tail, ledger) = (town.everything(&log).await.len() as u64, book.open());
+    // Now and then a batch of another channel springs the trap first.
+    world.count("company.last_words", tail - before);
+    let behind = (0..PEOPLE).find(|person| ledger.last_shown(*person, &log) != tail);
+    Violation::unless(behind.is_none(), "company", || {
+        format!(
+            "{KILLED_WITHIN:?} after the death of its owner listener {behind:?} is not at {tail} of {log:?}"
+        )
+    })
+}
 
 /// A node dies; when it is back the next one does, whose slots are for one that has just started.
 pub(super) async fn one_after_another(town: &Town, node: usize) {

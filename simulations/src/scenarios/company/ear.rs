@@ -18,7 +18,6 @@ use proto::{
     id::ConversationId,
     v1::{ClientFrame, Cursor, Hello, Here, Watch, client_frame::Frame as Ask, server_frame::Frame as Say},
 };
-use std::collections::BTreeMap;
 use tokio::sync::mpsc;
 
 /// Frames that may wait for the listener.
@@ -99,7 +98,7 @@ async fn attend(town: &Town, book: &Book, person: usize, life: Life, node: &Node
     let (shard, wire) = (seat.shard(), Wire { incoming, out });
     town.listens(person, Some(&node.me.id));
     node.context.host.spawn_on(shard, "session", session::run(seat, wire, WireForm::Proto, Some(login)));
-    let cursors = cursors(book, person);
+    let cursors = cursors(town, book, person);
     let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(Hello { cursors, ..Hello::default() })) };
     let hello = frame::encode_client(&hello, WireForm::Proto);
     let _ = to_server.send(Incoming::Binary(hello.into())).await;
@@ -121,14 +120,11 @@ async fn attend(town: &Town, book: &Book, person: usize, life: Life, node: &Node
 }
 
 /// How far somebody has been shown each channel.
-fn cursors(book: &Book, person: usize) -> Vec<Cursor> {
+fn cursors(town: &Town, book: &Book, person: usize) -> Vec<Cursor> {
     let ledger = book.open();
-    let own = ledger.shown.iter().filter(|((of, _), _)| *of == person);
-    let cursor = |((_, log), shown): (&(usize, LogId), &BTreeMap<u64, String>)| Cursor {
-        channel: log.channel.to_string(),
-        seq: shown.keys().next_back().copied().unwrap_or_default(),
-    };
-    own.map(cursor).collect()
+    let cursor =
+        |log: &LogId| Cursor { channel: log.channel.to_string(), seq: ledger.last_shown(person, log) };
+    town.logs().iter().map(cursor).collect()
 }
 
 /// Writes down what was shown; nothing may be missing in between.

@@ -5,7 +5,7 @@ use super::{
     town::{Town, user},
 };
 use crate::world::report::Violation;
-use actors::placement::Placement;
+use actors::{placement::Placement, router::Router, store::LogId};
 use cluster::claimant::read_rows;
 use proto::id::{UserId, WorkspaceId};
 use serde_json::Value;
@@ -52,6 +52,13 @@ impl Town {
         let rows = read_rows(&*self.store).await.expect("it is in memory");
         let owned = |number| rows.values().filter(|owner| owner.node.id == self.name(number)).count();
         (0..self.nodes).map(owned).collect()
+    }
+
+    /// Who owns a log by those rows.
+    pub(super) async fn owner(&self, log: &LogId) -> usize {
+        let rows = read_rows(&*self.store).await.expect("it is in memory");
+        let owner = &rows[&Router::slot(log)].node.id;
+        (0..self.nodes).find(|number| self.name(*number) == *owner).expect("only members own slots")
     }
 
     /// How often slots have changed hands.

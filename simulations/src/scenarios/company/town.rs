@@ -30,7 +30,7 @@ use proto::{
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::Duration,
 };
 
@@ -38,8 +38,10 @@ use std::{
 pub(super) const NODES_MIN: usize = 4;
 /// Nodes that only take users.
 pub(super) const GATES: usize = 2;
-/// Channels that are written to.
-const CHANNELS: usize = 6;
+/// Channels; people write to all but the last one.
+const CHANNELS: usize = 7;
+/// From then on operators also ask for the way of the first message.
+const LONG_AGO: Duration = Duration::from_secs(180);
 /// A machine that went down is booted again after this long.
 const REPAIRED_AFTER: Duration = Duration::from_secs(20);
 
@@ -72,6 +74,10 @@ pub(super) struct Town {
     listens: Mutex<BTreeMap<usize, NodeId>>,
     /// Log and time of a message that was acknowledged not long ago.
     latest: Mutex<Option<(LogId, u64)>>,
+    /// Of the first one.
+    first: OnceLock<(LogId, u64)>,
+    /// Its channels, once they are made.
+    logs: OnceLock<Vec<LogId>>,
 }
 
 fn name(nodes: usize, number: usize) -> NodeId {
@@ -102,7 +108,7 @@ impl Town {
         let neighbours = Neighbours::new(world, "town", Cast { members, roles, gateways, store });
         let memory = Arc::new(MemoryStore::new());
         neighbours.keep_store(&world.boot(keeper), memory.clone());
-        let (seats, hurried, troubled, listens, latest) = Default::default();
+        let (seats, hurried, troubled, listens, latest, first, logs) = Default::default();
         let (world, store) = (world.clone(), memory);
         Self {
             world,
@@ -117,6 +123,8 @@ impl Town {
             troubled,
             listens,
             latest,
+            first,
+            logs,
         }
     }
 
@@ -176,6 +184,7 @@ impl Town {
     }
     /// A message was acknowledged.
     pub(super) fn acked(&self, log: &LogId, us: u64) {
+        self.first.get_or_init(|| (log.clone(), us));
         *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = Some((log.clone(), us));
     }
 
@@ -271,13 +280,19 @@ impl Town {
             Violation::unless(why, "company", || format!("n{number} does not say why: {place}"))?;
         }
         let latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some((log, us)) = latest else { return Ok(()) };
-        let message = json!({ "message": format!("{}/{}", log.channel, ts::format(us)) });
-        // Who could tell may be gone, or cut off.
-        if let Some(Ok(told)) = self.world.while_alive(life, node.operate("cluster.trace", &message)).await {
-            let hops = told["trace"]["hops"].as_array().map_or(0, Vec::len);
-            Violation::unless(hops > 0, "company", || format!("n{number} tells no hop: {told}"))?;
-            self.world.count("company.traced", 1);
+        let is_old = self.world.now() >= LONG_AGO;
+        let first = self.first.get().filter(|_| is_old).cloned();
+        for (message, counted) in [(latest, "company.traced"), (first, "company.traced_minutes_later")] {
+            let Some((log, us)) = message else { continue };
+            let message = json!({ "message": format!("{}/{}", log.channel, ts::format(us)) });
+            // Who could tell may be gone, or cut off.
+            if let Some(Ok(told)) =
+                self.world.while_alive(life, node.operate("cluster.trace", &message)).await
+            {
+                let hops = told["trace"]["hops"].as_array().map_or(0, Vec::len);
+                Violation::unless(hops > 0, "company", || format!("n{number} tells no hop: {told}"))?;
+                self.world.count(counted, 1);
+            }
         }
         Ok(())
     }
@@ -371,6 +386,11 @@ impl Town {
             opening::open(&context, &workspace(), None, plan).await.expect("nothing is in the way");
             logs.push(LogId::new(workspace(), channel));
         }
-        logs
+        self.logs.get_or_init(|| logs).clone()
+    }
+
+    /// Its channels.
+    pub(super) fn logs(&self) -> Vec<LogId> {
+        self.logs.get().cloned().unwrap_or_default()
     }
 }

@@ -3,14 +3,16 @@
 use super::{
     Book, LOOK, cuts, deaths,
     town::{GATES, Town},
-    ways,
+    views, ways,
 };
 use crate::world::{clock::Skew, machine::Crash, report::Violation};
 use cluster::host::Entropy;
 use std::time::Duration;
 
+/// Troubles of one seed.
+pub(super) const TROUBLES: usize = 8;
 /// Whoever posts where nothing was done waits no longer for the slots of an owner that was killed.
-const KILLED_WITHIN: Duration = Duration::from_secs(3);
+pub(super) const KILLED_WITHIN: Duration = Duration::from_secs(3);
 /// Links come up again within this long after a cut.
 pub(super) const LINKS_AGAIN: Duration = Duration::from_secs(6);
 /// How often the rows of the slots are looked at: who has taken some keeps them.
@@ -30,6 +32,7 @@ const WAITS_MS: [u64; 8] = [50, 100, 250, 500, 1000, 1500, 2000, 3000];
 enum Trouble {
     Killed,
     Unpowered,
+    KilledBeforeFanOut,
     OneAfterAnother,
     Restless,
     GatewayKilled,
@@ -39,6 +42,8 @@ enum Trouble {
     Paused,
     Late,
     WrongClock,
+    FalseRumour,
+    WrongView,
     CutFromAll,
     CutFromOne,
     CutFromNodes,
@@ -50,9 +55,10 @@ enum Trouble {
 }
 
 impl Trouble {
-    const ALL: [Self; 21] = [
+    const ALL: [Self; 24] = [
         Self::Killed,
         Self::Unpowered,
+        Self::KilledBeforeFanOut,
         Self::OneAfterAnother,
         Self::Restless,
         Self::GatewayKilled,
@@ -63,6 +69,8 @@ impl Trouble {
         Self::Paused,
         Self::Late,
         Self::WrongClock,
+        Self::FalseRumour,
+        Self::WrongView,
         Self::CutFromAll,
         Self::CutFromOne,
         Self::CutFromNodes,
@@ -74,12 +82,21 @@ impl Trouble {
         Self::BadWayToStore,
     ];
 
+    /// Those of a seed. Seeds 1 to 3 have all of them, and so have 4 to 6, in another order.
+    fn of(seed: u64) -> impl Iterator<Item = Self> {
+        let (seeds, before) = ((Self::ALL.len() / TROUBLES) as u64, seed.wrapping_sub(1));
+        let (mut all, order) = (Self::ALL, Entropy::from_u64(before / seeds));
+        all.sort_by_cached_key(|_| order.next_u64());
+        all.into_iter().skip((before % seeds) as usize * TROUBLES).take(TROUBLES)
+    }
+
     /// Does it, and sees what comes of it.
-    async fn strikes(self, town: &Town, node: usize, chance: &Entropy) -> Result<(), Violation> {
+    async fn strikes(self, town: &Town, book: &Book, node: usize, chance: &Entropy) -> Result<(), Violation> {
         let (world, machine) = (&town.world, town.machine(node));
         match self {
             Self::Killed => world.crash(machine, Crash::Process),
             Self::Unpowered => world.crash(machine, Crash::Power),
+            Self::KilledBeforeFanOut => return deaths::before_fan_out(town, book).await,
             Self::OneAfterAnother => deaths::one_after_another(town, node).await,
             Self::Restless => return deaths::restless(town, node, chance).await,
             Self::GatewayKilled => {
@@ -93,6 +110,8 @@ impl Trouble {
             Self::Paused => return pause(town, node, chance).await,
             Self::Late => return run_late(town, node).await,
             Self::WrongClock => return wrong_clock(town, node, chance).await,
+            Self::FalseRumour => return views::false_rumour(town, node).await,
+            Self::WrongView => return views::wrong_view(town, chance).await,
             Self::CutFromAll => {
                 town.machines()
                     .filter(|other| *other != machine)
@@ -110,18 +129,17 @@ impl Trouble {
     }
 }
 
-/// Eight troubles. Before each all nodes are well and the slots are at rest.
+/// The troubles of a seed. Before each all nodes are well and the slots are at rest.
 pub(super) async fn weather(town: &Town, book: &Book, part: Duration) -> Result<(), Violation> {
     let (world, chance) = (&town.world, town.world.entropy("company"));
-    for _ in 0..8 {
+    for trouble in Trouble::of(world.seed()) {
         town.comes_to_rest().await?;
         let node = chance.below(town.nodes as u64) as usize;
         town.trouble([node]);
         book.open().longest_lately = Duration::ZERO;
-        let trouble = Trouble::ALL[chance.below(Trouble::ALL.len() as u64) as usize];
-        world.count(&format!("company.trouble.{trouble:?}"), 1);
+        world.count_of("fault", &format!("{trouble:?}"));
         world.tell(|| format!("{trouble:?} strikes {}", town.name(node)));
-        trouble.strikes(town, node, &chance).await?;
+        Box::pin(trouble.strikes(town, book, node, &chance)).await?;
         world.sleep(part / 4).await;
         town.look(&chance).await?;
         let (gray, troubled) = (town.gray().await, town.troubled());
@@ -132,7 +150,7 @@ pub(super) async fn weather(town: &Town, book: &Book, part: Duration) -> Result<
         let waited = u64::try_from(book.open().longest_lately.as_millis()).unwrap_or(u64::MAX);
         let upto = WAITS_MS.into_iter().find(|upto| waited <= *upto).unwrap_or(u64::MAX);
         match trouble {
-            Trouble::Killed | Trouble::Unpowered | Trouble::OneAfterAnother => {
+            Trouble::Killed | Trouble::Unpowered | Trouble::KilledBeforeFanOut | Trouble::OneAfterAnother => {
                 world.count(&format!("company.waited_for_killed_ms.{upto:05}"), 1);
                 let within = u128::from(waited) <= KILLED_WITHIN.as_millis();
                 Violation::unless(within, "company", || {
@@ -188,4 +206,17 @@ async fn wrong_clock(town: &Town, node: usize, chance: &Entropy) -> Result<(), V
     let told = town.tells_of_clock(node, chance).await;
     clock(0);
     told
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn three_seeds_have_every_trouble() {
+        for first in [1, 4, 301] {
+            let all: Vec<Trouble> = (first..first + 3).flat_map(Trouble::of).collect();
+            assert!(Trouble::ALL.iter().all(|trouble| all.contains(trouble)), "{all:?}");
+        }
+    }
 }

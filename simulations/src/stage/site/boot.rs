@@ -107,7 +107,7 @@ impl Site {
     async fn start_alone(&self, seat: &Seat, booted: &Booted) -> Result<Running, NotUp> {
         let Booted { host, machine, life } = booted;
         let store = self.opened(self.vault.open_for(host, *machine), *machine)?;
-        let cell = CellId::parse(seat.id.as_str()).expect("a node's name is a cell's name");
+        let cell = CellId::parse("paper").expect("a plain name");
         let me = Me { id: seat.id.clone(), boot: BootId(host.entropy().next_u64()), cell };
         let started = Node::start(host.clone(), store.clone(), store, self.config.clone(), me.clone()).await;
         let node = match started {

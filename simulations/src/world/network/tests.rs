@@ -125,3 +125,21 @@ fn an_idle_connection_to_a_machine_that_was_off_is_reset_at_the_next_write() {
         assert_eq!(ends.near.read_u8().await.unwrap_err().kind(), ErrorKind::ConnectionReset);
     });
 }
+
+#[test]
+fn a_connection_of_which_both_ends_have_died_is_over() {
+    connected(|world, mut ends| async move {
+        let [one, other] = ends.machines;
+        world.part(one, other);
+        ends.near.write_all(b"anybody?").await.unwrap();
+        world.sleep(Duration::from_secs(1)).await;
+        for machine in [one, other] {
+            world.crash(machine, Crash::Power);
+            world.boot(machine);
+        }
+        drop((ends.near, ends.far));
+        world.heal_all();
+        world.sleep(Duration::from_secs(1)).await;
+        assert!(world.connected(one).is_empty(), "its resets still go back and forth");
+    });
+}

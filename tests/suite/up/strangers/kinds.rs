@@ -99,13 +99,15 @@ pub(super) fn at_the_door(own: &Path, elsewhere: &Path, now: Micros) -> Result<V
     let (refused, unproved) = ("waggle_links_refused_total", "the peer could not prove who it is");
     let tls = |folder, made_us| anyhow::Ok(By::Tls(credentials(folder, "gateway", made_us)?));
     let said = hello::hello(&me()?, now);
-    let later = encode(&LinkHello { version: 9, ..said });
+    let later = encode(&LinkHello { version: 9, ..said.clone() });
+    let apart = encode(&LinkHello { cell: "cell-2".into(), ..said });
     let cases = [
         ("of another cluster", tls(elsewhere, now)?, Bytes::new(), "other_authority", "\"other_authority\""),
         ("of last year", tls(own, now - 365 * DAY_US)?, Bytes::new(), "expired", "certificate expired"),
         ("with an older TLS", By::Tcp, hello_of_tls_1_2(), "downgraded", "peer is incompatible"),
         ("without TLS", By::Tcp, Bytes::from_static(b"GET / HTTP/1.1\r\n\r\n"), "unproved", unproved),
         ("of a later build", tls(own, now)?, later, "hello", "the peer speaks version 9 of the lane"),
+        ("of another cell", tls(own, now)?, apart, "other_cell", "node.cell has to be the same on all nodes"),
         (
             "that babbles",
             tls(own, now)?,
