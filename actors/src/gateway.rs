@@ -123,6 +123,10 @@ impl Gateway {
     pub fn sessions(&self) -> usize {
         self.0.gate.inside()
     }
+    /// The node has stood still: each session looks its login up before it goes on.
+    pub async fn thaw(&self) {
+        self.tell_shards(|| ShardMessage::Thawed).await;
+    }
     /// No new sessions; those that are open are told to leave, each with its turn.
     pub async fn drain(&self, leave: &GoAway) {
         self.0.closed.store(true, Ordering::Release);

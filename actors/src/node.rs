@@ -191,10 +191,7 @@ impl Node {
         if leave.is_none() {
             take_over(&context, Slot::all().collect(), pilot.claims.is_exclusive());
         }
-        if let Some(Others { shown, .. }) = &others {
-            let doors = company::send_away_while_cut_off(host.clone(), shown.clone(), gateway.clone());
-            host.spawn_vital("doors", doors);
-        }
+        others.iter().for_each(|others| company::watch_over(&gateway, others.shown.clone()));
         host.spawn_vital("lost slots", replace_lost(context.clone(), lost, (relay.mailbox, peers)));
         let ((tells, replaced), claimed) = (watch::channel(false), claimed.claimed);
         let node = Self { context, gateway, me, claimed, root, door, leave, others, facts, tenure, replaced };

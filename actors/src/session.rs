@@ -13,6 +13,7 @@ pub mod wire;
 
 mod asking;
 mod events;
+mod login;
 mod opening;
 pub(crate) mod pings;
 mod presence;
@@ -80,6 +81,8 @@ pub enum ToSession {
     Presence,
     /// What the user's own log would tell has to be looked up.
     Unheard,
+    /// The node has stood still: what that log has told meanwhile may come behind what others tell.
+    Thawed,
     /// Time to ping.
     Tick,
     /// The node stops: the client is to leave after this long.
@@ -122,7 +125,7 @@ struct Session {
     is_whole: bool,
     /// Whether the token still stands is to be looked up.
     is_unheard: bool,
-    /// The user's own log says that they are out: the store says whether they still are.
+    /// The user's own log says that they are out, or may have said so unheard: the store says whether they are.
     is_in_doubt: bool,
     wanted: Vec<(u64, Vec<proto::v1::Cursor>)>,
     echoes: VecDeque<String>,

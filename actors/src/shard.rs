@@ -37,6 +37,8 @@ pub enum ShardMessage {
     Typing(LogId, UserId),
     /// The owner of a user's log is not heard from.
     Unheard(LogId),
+    /// The node has stood still.
+    Thawed,
     /// A session begins; answers its number here.
     Open(Listener, oneshot::Sender<u32>),
     /// A session is over; the logs that it followed.
@@ -165,6 +167,9 @@ impl Shard {
                     self.logs.get(&log).map(|entry| entry.listeners.as_slice()).unwrap_or_default();
                 let sessions = listeners.iter().filter_map(|number| self.sessions.get(number));
                 sessions.for_each(|session| session.give_transient(ToSession::Unheard));
+            }
+            ShardMessage::Thawed => {
+                self.sessions.values().for_each(|session| session.give(ToSession::Thawed))
             }
             ShardMessage::Open(listener, answer) => {
                 self.next = self.next.wrapping_add(1);

@@ -33,6 +33,10 @@ const UNHEARD_LOOK: Duration = Duration::from_secs(1);
 /// Not heard in so many looks an owner is not waited for any more. One that dies is replaced, and one that is started
 /// again has its links, within half of them: a crowd that comes meanwhile is to read nothing by itself.
 const UNHEARD_LOOKS: u32 = 4;
+/// How often a node looks whether it has stood still, and how long it takes from one look to the next when it has:
+/// after less, the looks for owners that are not heard are still in time.
+const STANDSTILL_LOOK: Duration = Duration::from_millis(500);
+const STANDSTILL_MIN: Duration = Duration::from_secs(2);
 /// How often a gateway looks whether it is cut off.
 const CUT_OFF_LOOK: Duration = Duration::from_millis(500);
 /// Sessions are sent away over this long: others have room for them, and are to notice little.
@@ -148,15 +152,35 @@ impl Leave {
     }
 }
 
+/// Begins what a gateway among others does for its sessions.
+pub(super) fn watch_over(gateway: &Gateway, shown: Shown) {
+    let host = &gateway.context().host;
+    host.spawn_vital("doors", send_away_while_cut_off(host.clone(), shown, gateway.clone()));
+    host.spawn_vital("standstills", doubt_after_standstills(host.clone(), gateway.clone()));
+}
+
 /// A gateway that is cut off from some that others reach sends its sessions to those: channels of the ones that it does
 /// not reach are of no use to its users as long as that lasts.
-pub(super) async fn send_away_while_cut_off(host: Host, shown: Shown, gateway: Gateway) {
+async fn send_away_while_cut_off(host: Host, shown: Shown, gateway: Gateway) {
     loop {
         host.sleep(CUT_OFF_LOOK).await;
         match (shown.now().is_cut_off, gateway.is_away()) {
             (true, false) => gateway.send_away(&GoAway { reason: CUT_OFF, window: AWAY_WINDOW }).await,
             (false, true) => gateway.welcome(CUT_OFF).await,
             _ => {}
+        }
+    }
+}
+
+/// A node that was frozen gets its links back in any order: its sessions might be shown what is said now before they
+/// hear that their tokens have ended meanwhile.
+async fn doubt_after_standstills(host: Host, gateway: Gateway) {
+    loop {
+        let before = host.monotonic();
+        host.sleep(STANDSTILL_LOOK).await;
+        if host.monotonic().saturating_sub(before) >= STANDSTILL_MIN {
+            metrics::counter!("waggle_standstills_total").increment(1);
+            gateway.thaw().await;
         }
     }
 }

@@ -3,7 +3,6 @@
 use super::cursors::Step;
 use super::opening::Start;
 use super::{Ending, Pending, RECONNECT_URL_TICKS, Read, Session, ToSession, pings::Beat, wire};
-use crate::auth;
 use crate::command::{Command, Done};
 use crate::delivery::Delivery;
 use crate::hops::{Hop, Span};
@@ -19,9 +18,6 @@ use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Beacon, Cursor, Event, GoAway, Lagging, MemberRow, SkipTo, Typed};
 use std::sync::Arc;
 use std::time::Duration;
-
-/// A session's token is looked up within this long, or at the next time: what it is sent waits meanwhile.
-const LOOKED_UP_WITHIN: Duration = Duration::from_millis(500);
 
 impl Session {
     pub(super) fn mail(&mut self, message: ToSession) {
@@ -43,6 +39,7 @@ impl Session {
             ToSession::Frame(frame) => self.out.push(*frame),
             ToSession::Presence => self.tell_presence(),
             ToSession::Unheard => self.is_unheard = true,
+            ToSession::Thawed => self.is_in_doubt = true,
             ToSession::Tick => self.tick(),
             ToSession::GoAway(leave) => self.go_away(leave.0, leave.1),
             ToSession::Goodbye => self.goodbye(),
@@ -299,7 +296,7 @@ impl Session {
             self.out.extend(texts.iter().map(|text| frame::text(text.as_bytes())));
         }
         self.settle_doubts().await;
-        self.look_token_up().await;
+        self.look_login_up().await;
         self.settle_asides().await;
         for channel in std::mem::take(&mut self.leaves) {
             if !self.cursors.follows(&channel) {
@@ -371,27 +368,6 @@ impl Session {
                 }
             }
             Err(error) => tracing::warn!(%error, "what a client has put aside may be followed again"),
-        }
-    }
-
-    /// The user's own log is not heard: whether the token still stands the store says, if it answers soon.
-    async fn look_token_up(&mut self) {
-        let (is_unheard, is_in_doubt) =
-            (std::mem::take(&mut self.is_unheard), std::mem::take(&mut self.is_in_doubt));
-        if !is_unheard && !is_in_doubt {
-            return;
-        }
-        let asked = async {
-            if is_in_doubt {
-                auth::still_there(self.context(), &self.login).await?;
-            }
-            auth::still_in(self.context(), &self.login).await
-        };
-        match self.context().host.timeout(LOOKED_UP_WITHIN, asked).await {
-            Ok(Err(auth::REVOKED)) => self.end(CloseCode::Revoked),
-            // Whoever was told that the user is out does not go on without knowing.
-            Ok(Err(_)) | Err(_) if is_in_doubt => self.end(CloseCode::Restarting),
-            _ => {}
         }
     }
 
