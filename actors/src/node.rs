@@ -191,7 +191,9 @@ impl Node {
         if leave.is_none() {
             take_over(&context, Slot::all().collect(), pilot.claims.is_exclusive());
         }
-        others.iter().for_each(|others| company::watch_over(&gateway, others.shown.clone()));
+        if let Some(others) = &others {
+            company::watch_over(&gateway, others.shown.clone());
+        }
         host.spawn_vital("lost slots", replace_lost(context.clone(), lost, (relay.mailbox, peers)));
         let ((tells, replaced), claimed) = (watch::channel(false), claimed.claimed);
         let node = Self { context, gateway, me, claimed, root, door, leave, others, facts, tenure, replaced };

@@ -3,6 +3,7 @@
 mod batcher;
 mod beats;
 mod beyond;
+pub(crate) mod counts;
 mod early;
 mod follow_ups;
 mod forward;
@@ -12,6 +13,7 @@ mod passive;
 mod privacy;
 pub(crate) mod rig;
 mod storeless;
+mod thaw;
 mod typing;
 mod unhappy;
 mod unsaid;

@@ -3,6 +3,7 @@
 
 mod history;
 
+use crate::core::counts::Counts;
 use crate::core::rig::{Rig, user_id};
 use actors::admin;
 use actors::api::{self, Args, Request};
@@ -24,9 +25,7 @@ use proto::v1::{Content, Event, ItemKind, TokenKind};
 use serde_json::{Value, json};
 use simulations::fold::compare::{self, Effort};
 use simulations::fold::{Fold, Inbox, Roster};
-use simulations::world::through::{Hook, Through};
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use simulations::world::through::Through;
 use tests::harness::Scratch;
 
 /// People in a random history: fewer than a thread's summary names.
@@ -183,23 +182,6 @@ fn a_page_is_two_reads_also_after_five_thousand_reactions_on_one_message() {
 fn a_page_of_the_embedded_store_is_two_reads_also_after_five_thousand_reactions() {
     let folder = Scratch::new().unwrap();
     reads_of_a_page(|host| embedded(host, &folder));
-}
-
-/// Reads of the store by name.
-#[derive(Clone, Default)]
-struct Counts(Arc<Mutex<BTreeMap<&'static str, usize>>>);
-
-impl Counts {
-    /// What was read since the last time.
-    fn take(&self) -> BTreeMap<&'static str, usize> {
-        std::mem::take(&mut *self.0.lock().unwrap())
-    }
-}
-
-impl Hook for Counts {
-    fn read(&self, name: &'static str) {
-        *self.0.lock().unwrap().entry(name).or_default() += 1;
-    }
 }
 
 /// 100 people react to one message with 50 emoji each; pages around it are read before and after.

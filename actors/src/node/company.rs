@@ -155,15 +155,15 @@ impl Leave {
 /// Begins what a gateway among others does for its sessions.
 pub(super) fn watch_over(gateway: &Gateway, shown: Shown) {
     let host = &gateway.context().host;
-    host.spawn_vital("doors", send_away_while_cut_off(host.clone(), shown, gateway.clone()));
-    host.spawn_vital("standstills", doubt_after_standstills(host.clone(), gateway.clone()));
+    host.spawn_vital("doors", send_away_while_cut_off(shown, gateway.clone()));
+    host.spawn_vital("standstills", doubt_after_standstills(gateway.clone()));
 }
 
 /// A gateway that is cut off from some that others reach sends its sessions to those: channels of the ones that it does
 /// not reach are of no use to its users as long as that lasts.
-async fn send_away_while_cut_off(host: Host, shown: Shown, gateway: Gateway) {
+async fn send_away_while_cut_off(shown: Shown, gateway: Gateway) {
     loop {
-        host.sleep(CUT_OFF_LOOK).await;
+        gateway.context().host.sleep(CUT_OFF_LOOK).await;
         match (shown.now().is_cut_off, gateway.is_away()) {
             (true, false) => gateway.send_away(&GoAway { reason: CUT_OFF, window: AWAY_WINDOW }).await,
             (false, true) => gateway.welcome(CUT_OFF).await,
@@ -174,7 +174,8 @@ async fn send_away_while_cut_off(host: Host, shown: Shown, gateway: Gateway) {
 
 /// A node that was frozen gets its links back in any order: its sessions might be shown what is said now before they
 /// hear that their tokens have ended meanwhile.
-async fn doubt_after_standstills(host: Host, gateway: Gateway) {
+async fn doubt_after_standstills(gateway: Gateway) {
+    let host = &gateway.context().host;
     loop {
         let before = host.monotonic();
         host.sleep(STANDSTILL_LOOK).await;

@@ -3,7 +3,10 @@
 
 use super::Session;
 use crate::auth::{self, REVOKED};
+use crate::context::Context;
+use crate::tickets::Login;
 use proto::close::CloseCode;
+use std::mem::take;
 use std::time::Duration;
 
 /// The token of a session whose own log is not heard is looked up within this long, or at the next time.
@@ -13,31 +16,35 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(4);
 const ASKED_AGAIN_AFTER: Duration = Duration::from_millis(200);
 
 impl Session {
-    /// Asks the store, if there is a reason to. Who is in doubt does not go on without its answer.
+    /// Asks the store, if there is a reason to, and ends the session if its answer says so.
     pub(super) async fn look_login_up(&mut self) {
-        let (is_unheard, is_in_doubt) =
-            (std::mem::take(&mut self.is_unheard), std::mem::take(&mut self.is_in_doubt));
-        let (context, login) = (self.seat.context(), &self.login);
-        let ending = if is_in_doubt {
-            let stands = async {
-                loop {
-                    let asked =
-                        futures::try_join!(auth::still_there(context, login), auth::still_in(context, login));
-                    match asked {
-                        Ok(_) => return true,
-                        Err(REVOKED) => return false,
-                        Err(_) => context.host.sleep(ASKED_AGAIN_AFTER).await,
-                    }
-                }
-            };
-            let stands = context.host.timeout(SETTLED_WITHIN, stands).await;
-            stands.map_or(Some(CloseCode::Restarting), |stands| (!stands).then_some(CloseCode::Revoked))
-        } else if is_unheard {
-            let asked = context.host.timeout(LOOKED_UP_WITHIN, auth::still_in(context, login)).await;
-            (asked == Ok(Err(REVOKED))).then_some(CloseCode::Revoked)
-        } else {
-            None
+        let ending = match (take(&mut self.is_in_doubt), take(&mut self.is_unheard)) {
+            (true, _) => settle(self.seat.context(), &self.login).await,
+            (false, true) => glance(self.seat.context(), &self.login).await,
+            (false, false) => None,
         };
-        ending.into_iter().for_each(|code| self.end(code));
+        if let Some(code) = ending {
+            self.end(code);
+        }
     }
+}
+
+/// How a session in doubt ends, if it does: it does not go on without the store's answer.
+async fn settle(context: &Context, login: &Login) -> Option<CloseCode> {
+    let settled = async {
+        loop {
+            match auth::still_stands(context, login).await {
+                Ok(()) => return None,
+                Err(REVOKED) => return Some(CloseCode::Revoked),
+                Err(_) => context.host.sleep(ASKED_AGAIN_AFTER).await,
+            }
+        }
+    };
+    context.host.timeout(SETTLED_WITHIN, settled).await.unwrap_or(Some(CloseCode::Restarting))
+}
+
+/// How a session whose own log is not heard ends, if it does: without an answer it goes on.
+async fn glance(context: &Context, login: &Login) -> Option<CloseCode> {
+    let asked = context.host.timeout(LOOKED_UP_WITHIN, auth::still_in(context, login)).await;
+    (asked == Ok(Err(REVOKED))).then_some(CloseCode::Revoked)
 }

@@ -36,7 +36,29 @@ pub struct Moves(Arc<Mutex<Past>>);
 #[derive(Debug, Default)]
 struct Past {
     table: Option<Arc<SlotTable>>,
-    kept: BTreeMap<Slot, VecDeque<Move>>,
+    kept: BTreeMap<Slot, VecDeque<Kept>>,
+}
+
+/// A move as it is remembered. It is put into words when somebody asks: thousands are noted and looked over at a
+/// failover, when a node has least time.
+#[derive(Debug)]
+struct Kept {
+    at_us: u64,
+    from: NodeId,
+    to: NodeId,
+    epoch: u64,
+    stood: Stood,
+}
+
+/// How a node stood when a slot of its changed hands.
+#[derive(Debug, PartialEq, Eq)]
+enum Stood {
+    Well,
+    StartedAgain,
+    Leaving,
+    Gone,
+    Stuck,
+    Unfit(String),
 }
 
 impl Moves {
@@ -54,18 +76,18 @@ impl Moves {
                 continue;
             }
             let (from, to) = (had.node.id.clone(), has.node.id.clone());
-            let because = because(&from, &to, cell);
+            let stood = if from == to { Stood::StartedAgain } else { Stood::of(&from, cell) };
             let kept = past.kept.entry(slot).or_default();
             if kept.len() == KEPT_EACH {
                 kept.pop_front();
             }
-            kept.push_back(Move { at_us: now_us, from, to, epoch: has.epoch, because });
+            kept.push_back(Kept { at_us: now_us, from, to, epoch: has.epoch, stood });
         }
     }
 
     /// What is remembered of a slot, in order.
     pub fn of(&self, slot: Slot) -> Vec<Move> {
-        self.past().kept.get(&slot).into_iter().flatten().cloned().collect()
+        self.past().kept.get(&slot).into_iter().flatten().map(Kept::told).collect()
     }
 
     fn past(&self) -> MutexGuard<'_, Past> {
@@ -74,28 +96,43 @@ impl Moves {
 }
 
 impl Past {
+    /// Who seemed well when a slot of theirs moved lately, and is not now, was not then.
     fn correct(&mut self, cell: &CellView, now_us: u64) {
-        let last = self.kept.values_mut().filter_map(VecDeque::back_mut);
-        for Move { at_us, from, to, because: told, .. } in last {
-            if now_us.saturating_sub(*at_us) < MISSED_WITHIN_US && *told == given(from, to) {
-                *told = because(from, to, cell);
+        if cell.leaving.is_empty() && cell.gone.is_empty() && cell.stuck.is_empty() && cell.gray.is_empty() {
+            return;
+        }
+        for last in self.kept.values_mut().filter_map(VecDeque::back_mut) {
+            if last.stood == Stood::Well && now_us.saturating_sub(last.at_us) < MISSED_WITHIN_US {
+                last.stood = Stood::of(&last.from, cell);
             }
         }
     }
 }
 
-fn given(from: &NodeId, to: &NodeId) -> String {
-    format!("the ring has it for {to}, and {from} gave it away")
+impl Stood {
+    fn of(node: &NodeId, cell: &CellView) -> Self {
+        match cell.gray.get(node) {
+            _ if cell.leaving.contains(node) => Self::Leaving,
+            _ if cell.gone.contains_key(node) => Self::Gone,
+            _ if cell.stuck.contains(node) => Self::Stuck,
+            Some(why) => Self::Unfit(why.clone()),
+            None => Self::Well,
+        }
+    }
 }
 
-fn because(from: &NodeId, to: &NodeId, cell: &CellView) -> String {
-    match cell.gray.get(from) {
-        _ if from == to => format!("{from} was started again"),
-        _ if cell.leaving.contains(from) => format!("{from} left"),
-        _ if cell.gone.contains_key(from) => format!("{from} was gone"),
-        _ if cell.stuck.contains(from) => format!("{from} was stuck in its start"),
-        Some(why) => format!("{from} was not fit: {why}"),
-        None => given(from, to),
+impl Kept {
+    fn told(&self) -> Move {
+        let Self { at_us, from, to, epoch, stood } = self;
+        let because = match stood {
+            Stood::Well => format!("the ring has it for {to}, and {from} gave it away"),
+            Stood::StartedAgain => format!("{from} was started again"),
+            Stood::Leaving => format!("{from} left"),
+            Stood::Gone => format!("{from} was gone"),
+            Stood::Stuck => format!("{from} was stuck in its start"),
+            Stood::Unfit(why) => format!("{from} was not fit: {why}"),
+        };
+        Move { at_us: *at_us, from: from.clone(), to: to.clone(), epoch: *epoch, because }
     }
 }
 

@@ -197,6 +197,11 @@ impl Rig {
         self.node.gateway.drain(&GoAway { reason: "restarting", window }).await;
     }
 
+    /// Tells the sessions that the node has stood still.
+    pub(crate) async fn thaw(&self) {
+        self.node.gateway.thaw().await;
+    }
+
     /// Runs a user's command to its end.
     pub(crate) async fn does(&self, name: &str, channel: &str, verb: Verb) -> Result<Done, Refusal> {
         self.context.execute(self.log(channel), Command::by(&user_id(name), verb)).await
@@ -227,11 +232,13 @@ impl Rig {
     }
     /// A connection that follows what its welcome says.
     pub(crate) async fn welcomed(&self, name: &str, cursors: &[(&str, u64)]) -> Client {
+        self.welcomed_as(self.login(name), cursors).await
+    }
+    pub(crate) async fn welcomed_as(&self, login: Login, cursors: &[(&str, u64)]) -> Client {
         let (to_server, from_client) = mpsc::channel(64);
         let (to_client, from_server) = mpsc::channel(8);
         let (reading, may_write) = watch::channel(true);
         let socket = Wire { incoming: from_client, out: to_client, may_write };
-        let login = self.login(name);
         let seat = self.node.gateway.seat().unwrap();
         let host = self.context.host.clone();
         host.spawn_on(seat.shard(), "session", session::run(seat, socket, WireForm::Proto, Some(login)));
