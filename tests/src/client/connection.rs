@@ -23,6 +23,9 @@ use tungstenite::{Error, Message};
 const IN_FLIGHT_DEFAULT: usize = 1;
 /// How long a server may be silent before its `welcome` says how often it pings, in ms.
 const PING_INTERVAL_DEFAULT_MS: u32 = 10_000;
+/// Read at a time. The library clears so much before each read: with its own 128 KiB that was a third of the work of
+/// 5,000 clients.
+const READ_BYTES: usize = 4096;
 
 type Socket = WebSocketStream<TcpStream>;
 
@@ -103,6 +106,7 @@ async fn open(shared: &Shared) -> Result<Socket, NotOpen> {
     let stream = TcpStream::connect(address).await.map_err(|_| NotOpen::Failed)?;
     stream.set_nodelay(true).map_err(|_| NotOpen::Failed)?;
     let config = WebSocketConfig::default()
+        .read_buffer_size(READ_BYTES)
         .max_message_size(Some(SERVER_FRAME_BYTES_MAX))
         .max_frame_size(Some(SERVER_FRAME_BYTES_MAX));
     match tokio_tungstenite::client_async_with_config(request, stream, Some(config)).await {

@@ -5,7 +5,7 @@
 //! shown an error, and everybody who listens in a crowded channel is shown everything in order.
 //!
 //! The suite runs the short form. `WAGGLE_KILLS=200 WAGGLE_SOCKETS=5000` is the long one, `WAGGLE_KILL_SEED` another
-//! run of chance; both print how long the slowest command waited after each blow.
+//! run of chance; both print how long the slowest command waited after each blow, and the last listener after a kill.
 
 use super::book::Book;
 use super::load::{Crowd, LANES, SENDERS};
@@ -15,7 +15,7 @@ use crate::native::stage::{self, Stage};
 use crate::up::owner;
 use anyhow::{Context, Result, ensure};
 use cluster::host::Entropy;
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -137,32 +137,47 @@ impl<'a> Cluster<'a> {
         self.again.extend(names.iter().cloned().zip(ready));
         Ok(())
     }
-    /// Does it, and mends it.
-    async fn strike(&mut self, blow: &Blow, (book, crowd): (&Book, &Crowd), frozen: Duration) -> Result<()> {
-        let served = || book.reach(book.acks() + ACKS_BETWEEN_MIN);
+    /// Does it, and mends it. Of a kill: how long it took until every listener had all, and a word said since.
+    async fn strike(
+        &mut self,
+        blow: &Blow,
+        (book, crowd, square): (&Book, &Crowd, &Square),
+        frozen: Duration,
+    ) -> Result<Option<Duration>> {
+        let served = async |name: &str| {
+            let acks = book.reach(book.acks() + ACKS_BETWEEN_MIN);
+            step(&format!("acks of the others without {name}"), acks).await?
+        };
         let front = &self.stage.node;
         let owner = |number: &usize| owner(front, &crowd.channels[number % crowd.channels.len()]);
         match blow {
-            Blow::Kill(number) | Blow::Stop(number) => {
-                let (name, signal) = match blow {
-                    Blow::Kill(_) => (owner(number).await?, libc::SIGKILL),
-                    _ => (name(*number), libc::SIGTERM),
+            Blow::Kill(number) => {
+                let (name, struck) = (owner(number).await?, book.now());
+                self.end(&name, libc::SIGKILL).await?;
+                let whole = async { square.whole().await.map(|()| book.now() - struck) };
+                let mended = async {
+                    served(&name).await?;
+                    self.start(&[name]).await
                 };
-                self.end(&name, signal).await?;
-                step(&format!("acks of the others without {name}"), served()).await??;
-                self.start(&[name]).await
+                return Ok(Some(try_join(whole, mended).await?.0));
+            }
+            Blow::Stop(number) => {
+                let name = name(*number);
+                self.end(&name, libc::SIGTERM).await?;
+                served(&name).await?;
+                self.start(&[name]).await?;
             }
             Blow::Freeze(number) => {
                 let name = owner(number).await?;
                 let pid = self.pid_of(&name)?;
                 send(pid, libc::SIGSTOP)?;
-                step(&format!("acks of the others without {name}"), served()).await??;
+                served(&name).await?;
                 let _ = within(frozen, std::future::pending::<()>()).await;
-                send(pid, libc::SIGCONT)
+                send(pid, libc::SIGCONT)?;
             }
             Blow::KillStore => {
                 self.end(STORE, libc::SIGKILL).await?;
-                self.start(&[STORE.to_owned()]).await
+                self.start(&[STORE.to_owned()]).await?;
             }
             Blow::KillAll => {
                 let all: Vec<String> = (0..NODES).map(name).chain([STORE.to_owned()]).collect();
@@ -172,9 +187,10 @@ impl<'a> Cluster<'a> {
                 for name in &all {
                     self.end_of(name).await?;
                 }
-                self.start(&all).await
+                self.start(&all).await?;
             }
         }
+        Ok(None)
     }
     /// Waits for the end of a process that was killed.
     async fn end_of(&mut self, name: &str) -> Result<()> {
@@ -221,15 +237,20 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
         book.longest_connected_wait();
         let before = crowd.refused();
         let frozen = Duration::from_millis(1000 + chance.below(frozen_max_ms - 1000));
-        cluster.strike(blow, (&book, &crowd), frozen).await?;
+        let whole = cluster.strike(blow, (&book, &crowd, &square), frozen).await?;
         let everyone = book.everyone(SENDERS * LANES, book.acks());
         step(&format!("an answer for everybody after {}", blow.kind()), everyone).await??;
         let (waited, connected) = (book.longest_wait(), book.longest_connected_wait());
         let refusals = crowd.refused() - before;
-        println!("{blow:?}: {waited:?}, {connected:?} of those who stayed connected, {refusals} refusals");
+        println!(
+            "{blow:?}: {waited:?}, {connected:?} if connected, {whole:?} until whole, {refusals} refusals"
+        );
         *refused.entry(blow.kind()).or_default() += refusals;
         waits.entry((blow.kind(), "anybody")).or_default().push(waited);
         waits.entry((blow.kind(), "those who stayed connected")).or_default().push(connected);
+        if let Some(whole) = whole {
+            waits.entry((blow.kind(), "a listener to be whole")).or_default().push(whole);
+        }
     }
     let said = square.judge().await?;
     let readers = judge::hear(&stage.node, crowd, &book).await?;

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tests::client::{Client, Keys, Options};
 use tests::harness::step;
@@ -26,11 +26,19 @@ const REST: Duration = Duration::from_millis(500);
 
 /// Everybody there.
 pub(super) struct Square {
-    channel: String,
+    speaker: Arc<Speaker>,
     listeners: Vec<Client>,
-    over: Arc<AtomicBool>,
-    spoken: oneshot::Receiver<Result<u64>>,
+    spoken: oneshot::Receiver<Result<()>>,
     _speaking: JoinSet<()>,
+}
+
+struct Speaker {
+    mouth: Client,
+    channel: String,
+    book: Arc<Book>,
+    /// The place of the last word.
+    tail: AtomicU64,
+    is_over: AtomicBool,
 }
 
 /// What was said there, to how many, and how often they had to connect.
@@ -58,35 +66,60 @@ impl Square {
         };
         let listeners = stream::iter(0..sockets).map(listen).buffer_unordered(AT_ONCE).try_collect().await?;
         let mouth = connected(Options { backoff_base_ms: BACKOFF_MS, ..stage.options(&speaker) }).await?;
-        let (over, mut speaking) = (Arc::new(AtomicBool::new(false)), JoinSet::new());
-        let ((tells, spoken), is_over) = (oneshot::channel(), over.clone());
-        let (book, to) = (book.clone(), channel.clone());
+        let (tail, is_over) = Default::default();
+        let speaker = Arc::new(Speaker { mouth, channel, book: book.clone(), tail, is_over });
+        let ((tells, spoken), mut speaking, speaks) = (oneshot::channel(), JoinSet::new(), speaker.clone());
         spawn(&mut speaking, async move {
-            let _ = tells.send(speak(&mouth, &to, &book, &is_over).await); // whoever asked may have failed before
+            let _ = tells.send(speaks.speak().await); // whoever asked may have failed before
         });
-        Ok(Self { channel, listeners, over, spoken, _speaking: speaking })
+        Ok(Self { speaker, listeners, spoken, _speaking: speaking })
+    }
+
+    /// Says something now, and waits until everybody has been shown that and all before it.
+    pub(super) async fn whole(&self) -> Result<()> {
+        let word = step("a word in the square", self.speaker.say()).await??;
+        level(&self.listeners, &self.speaker.channel, word).await
     }
 
     /// Everybody has been shown everything, in order.
     pub(super) async fn judge(self) -> Result<Said> {
-        let Self { channel, listeners, over, spoken, _speaking } = self;
-        over.store(true, Relaxed);
-        let tail = step("the speaker to end", spoken).await???;
-        let level = try_join_all(listeners.iter().map(|listener| listener.applied(&channel, tail)));
-        step("all listeners to come level", level).await??;
-        let beyond = listeners.iter().find(|listener| listener.cursors()[&channel] != tail);
+        let Self { speaker, listeners, spoken, _speaking } = self;
+        speaker.is_over.store(true, Relaxed);
+        step("the speaker to end", spoken).await???;
+        let (channel, tail) = (&speaker.channel, speaker.tail.load(Relaxed));
+        level(&listeners, channel, tail).await?;
+        let beyond = listeners.iter().find(|listener| listener.cursors()[channel] != tail);
         ensure!(beyond.is_none(), "a listener is beyond {tail}: {:?}", beyond.map(Client::cursors));
         let connections = listeners.iter().map(|listener| listener.stats().welcomes).sum();
         Ok(Said { tail, listeners: listeners.len(), connections })
     }
 }
 
-/// Says something now and then; the place of the last word.
-async fn speak(mouth: &Client, channel: &str, book: &Book, is_over: &AtomicBool) -> Result<u64> {
-    let (mut keys, mut tail) = (Keys::default(), 0);
-    while !is_over.load(Relaxed) {
-        tail = book.ask(mouth, channel, &What::post("hear, hear"), &keys.make()).await?.seq;
-        let _ = within(REST, std::future::pending::<()>()).await;
+async fn level(listeners: &[Client], channel: &str, seq: u64) -> Result<()> {
+    let level = async {
+        for listener in listeners {
+            listener.applied(channel, seq).await?;
+        }
+        Ok(())
+    };
+    step("all listeners to come level", level).await?
+}
+
+impl Speaker {
+    /// Says something now and then.
+    async fn speak(&self) -> Result<()> {
+        while !self.is_over.load(Relaxed) {
+            self.say().await?;
+            let _ = within(REST, std::future::pending::<()>()).await;
+        }
+        Ok(())
     }
-    Ok(tail)
+
+    /// The place of the word.
+    async fn say(&self) -> Result<u64> {
+        let (word, key) = (What::post("hear, hear"), Keys::default().make());
+        let seq = self.book.ask(&self.mouth, &self.channel, &word, &key).await?.seq;
+        self.tail.fetch_max(seq, Relaxed);
+        Ok(seq)
+    }
 }
