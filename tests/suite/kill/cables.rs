@@ -1,9 +1,11 @@
-//! Three nodes and a store on machines of their own, each with a cable, under load: the cable of an owner is pulled,
+//! Six nodes and a store on machines of their own, each with a cable, under load: the cable of an owner is pulled,
 //! what it says is lost, what it is told is lost. The others serve its channels while it lasts; nobody who is connected
-//! to them is shown an error, and nothing acknowledged is lost, doubled or moved.
+//! to them is shown an error, nothing acknowledged is lost, doubled or moved, and listeners at all nodes, the one behind
+//! the cut too, are shown everything in order. `WAGGLE_SOCKETS=5000` is the long form.
 
 use super::book::Book;
 use super::load::{Crowd, LANES, SENDERS};
+use super::square::Square;
 use super::{at_work, judge};
 use crate::native::stage::{self, Stage};
 use crate::serve::{text, waggle};
@@ -17,7 +19,7 @@ use tests::harness::lan::{self, Lan, address};
 use tests::harness::{Node, Program, Scratch, Serve, Starting, http, step};
 
 /// Machines, by number; the store's comes behind those of the nodes.
-const NODES: usize = 3;
+const NODES: usize = 6;
 const STORE: usize = NODES + 1;
 /// Acks before each blow, at least.
 const ACKS_BETWEEN_MIN: u64 = 300;
@@ -129,10 +131,9 @@ impl Cluster {
     async fn strike(&self, blow: Blow, crowd: &Crowd, book: &Book, chance: &Entropy) -> Result<bool> {
         let victim = Box::pin(step("all nodes to name the same owner", self.owner(&crowd.channels[0])));
         let victim = victim.await??;
-        let url = |machine| http::socket_url(&url(machine), "connect");
         let well_ones: Vec<usize> = (1..=NODES).filter(|machine| *machine != victim).collect();
-        let urls: Vec<String> = well_ones.iter().map(|machine| url(*machine)).collect();
-        crowd.move_to(&urls, &url(victim));
+        let urls: Vec<String> = well_ones.iter().map(|machine| socket_url(*machine)).collect();
+        crowd.move_to(&urls, &socket_url(victim));
         answered(book, "an answer for everybody at their new places").await?;
         let in_flight = at_work(crowd, book, ACKS_BETWEEN_MIN, chance).await?;
 
@@ -167,6 +168,10 @@ async fn answered(book: &Book, what: &str) -> Result<()> {
 /// URL of a node's own.
 fn url(machine: usize) -> String {
     format!("http://{}:8065/", address(machine))
+}
+
+fn socket_url(machine: usize) -> String {
+    http::socket_url(&url(machine), "connect")
 }
 
 /// A node's configuration.
@@ -208,18 +213,22 @@ async fn a_cluster_whose_cables_are_pulled_loses_doubles_and_moves_nothing() -> 
     let cluster = Box::pin(Cluster::start()).await?;
     Box::pin(well(&cluster.stage.node)).await?;
     let book = Arc::new(Book::open(&cluster.stage).await?);
+    let square = Square::gather(&cluster.stage, &book).await?;
     let crowd = Crowd::gather(&cluster.stage, book.clone(), &chance).await?;
     let mut in_flight = 0;
     for blow in Blow::ALL {
+        square.move_to(&(1..=NODES).map(socket_url).collect::<Vec<_>>());
+        square.whole().await?;
         in_flight += usize::from(Box::pin(cluster.strike(blow, &crowd, &book, &chance)).await?);
     }
+    let said = square.judge().await?;
     let readers = judge::hear(&cluster.stage.node, crowd, &book).await?;
     let data = cluster.stage.node.data.clone();
     for node in [vec![cluster.stage.node], cluster.others].into_iter().flatten() {
         ensure!(node.ended().await? == 0, "a node did not drain");
     }
     let verdict = judge::judge(&data.path().join(name(STORE)), &book, &readers).await?;
-    println!("{in_flight} of {} blows with posts on their way\n{verdict:?}", Blow::ALL.len());
+    println!("{in_flight} of {} blows with posts on their way\n{verdict:?}\n{said:?}", Blow::ALL.len());
     ensure!(in_flight > 0, "no blow met a post on its way");
     Ok(())
 }

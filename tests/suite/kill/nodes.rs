@@ -32,8 +32,6 @@ const FAR_WAY: Way = Way { is_open: true, delay: Duration::from_millis(10), lost
 const KILLS_DEFAULT: usize = 20;
 /// Between so many kills comes a stop and a freeze; half as often in the long form, whose freezes are long.
 const OTHERS_EVERY: usize = 5;
-/// Listeners of the short form.
-const SOCKETS_DEFAULT: usize = 120;
 /// Acks before and after each blow, at least: a thousand between two.
 const ACKS_BETWEEN_MIN: u64 = 500;
 /// A node is frozen for one second to so many, more in the long form.
@@ -218,14 +216,13 @@ fn print_waits(waits: &BTreeMap<(&str, &str), Vec<Duration>>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_moves_nothing() -> Result<()> {
     let kills = number("WAGGLE_KILLS").map_or(KILLS_DEFAULT, |n: u64| n as usize);
-    let sockets = number("WAGGLE_SOCKETS").map_or(SOCKETS_DEFAULT, |n: u64| n as usize);
     let frozen_max_ms = if kills > KILLS_DEFAULT { FROZEN_LONG_MAX_MS } else { FROZEN_MAX_MS };
     let chance = Entropy::from_u64(number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cluster");
     let serve = Serve { program: Program::Up(NODES), ..stage::plain(&[DRAIN_WINDOW]) };
     let env = serve.env.clone();
     let stage = Stage::open(serve).await?;
     let book = Arc::new(Book::open(&stage).await?);
-    let square = Square::gather(&stage, &book, sockets).await?;
+    let square = Square::gather(&stage, &book).await?;
     let crowd = Crowd::gather(&stage, book.clone(), &chance).await?;
     let mut cluster = Cluster::of(&stage, env).await?;
     let (mut in_flight, mut waits) = (0, BTreeMap::<_, Vec<Duration>>::new());

@@ -3,7 +3,7 @@
 use super::book::Book;
 use super::load::spawn;
 use super::what::What;
-use super::within;
+use super::{number, within};
 use crate::native::stage::{Person, Stage, connected};
 use anyhow::{Result, ensure};
 use futures::future::try_join_all;
@@ -18,6 +18,8 @@ use tokio::task::JoinSet;
 
 /// People who listen, each at many sockets.
 const PEOPLE: usize = 40;
+/// Listeners, unless `WAGGLE_SOCKETS` says how many.
+const SOCKETS_DEFAULT: usize = 120;
 /// Sockets that connect at a time.
 const AT_ONCE: usize = 50;
 /// Whoever lost its connection waits for up to so long, in ms.
@@ -51,8 +53,9 @@ pub(super) struct Said {
 }
 
 impl Square {
-    /// Connects so many listeners; somebody begins to speak.
-    pub(super) async fn gather(stage: &Stage, book: &Arc<Book>, sockets: usize) -> Result<Self> {
+    /// Connects the listeners; somebody begins to speak.
+    pub(super) async fn gather(stage: &Stage, book: &Arc<Book>) -> Result<Self> {
+        let sockets = number("WAGGLE_SOCKETS").map_or(SOCKETS_DEFAULT, |n: u64| n as usize);
         let people: Vec<Person> =
             try_join_all((0..PEOPLE).map(async |n| stage.person(&format!("listener{n}")).await)).await?;
         let speaker = stage.person("speaker").await?;
@@ -73,6 +76,14 @@ impl Square {
             let _ = tells.send(speaks.speak().await); // whoever asked may have failed before
         });
         Ok(Self { speaker, listeners, spoken, _speaking: speaking })
+    }
+
+    /// Has the listeners come back at these addresses, in turn.
+    pub(super) fn move_to(&self, urls: &[String]) {
+        for (listener, url) in self.listeners.iter().zip(urls.iter().cycle()) {
+            listener.move_to(url);
+            listener.cut();
+        }
     }
 
     /// Says something now, and waits until everybody has been shown that and all before it.
