@@ -1,24 +1,25 @@
 //! The front of a cluster on one machine: one address and one operator's socket, passed on to nodes that are ready.
 
 mod calls;
+mod places;
 
 use super::plan::host_and_port;
 use crate::boot::NodeReady;
 use cluster::host::Host;
 use futures::future::{BoxFuture, FutureExt, join_all};
+use places::{Balance, Open, Place};
 use std::{
     io,
-    path::PathBuf,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicUsize, Ordering},
+        atomic::{AtomicUsize, Ordering},
     },
     time::Duration,
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional},
     net::{TcpListener, TcpStream, UnixListener, UnixStream},
-    sync::{OwnedSemaphorePermit, Semaphore, watch},
+    sync::{OwnedSemaphorePermit, Semaphore},
 };
 
 /// Connections passed on at the same time, each with two open files; one more is closed.
@@ -38,24 +39,6 @@ const READY: &[u8] = b"GET /readyz HTTP/1.1\r\nhost: front\r\n\r\n";
 /// What it answers.
 const IS_READY: &[u8] = b"HTTP/1.1 200";
 
-/// A node behind the front.
-struct Place {
-    name: String,
-    address: String,
-    operator: PathBuf,
-    is_ready: AtomicBool,
-    /// How often in a row it did not answer.
-    misses: watch::Sender<u32>,
-}
-
-impl Place {
-    fn is(&self, is_ready: bool) {
-        if self.is_ready.swap(is_ready, Ordering::Relaxed) != is_ready {
-            tracing::info!(node = self.name, is_ready, "front");
-        }
-    }
-}
-
 /// Who is behind the front, and whose turn it is.
 pub(super) struct Front {
     host: Host,
@@ -69,12 +52,8 @@ pub(super) struct Front {
 impl Front {
     /// A front for these nodes.
     pub(super) fn new(host: &Host, nodes: &[NodeReady]) -> Self {
-        let place = |node: &NodeReady| Place {
-            name: node.node.clone(),
-            address: host_and_port(&node.base_url).unwrap_or_default().to_owned(),
-            operator: node.operator.clone().into(),
-            is_ready: AtomicBool::new(false),
-            misses: watch::Sender::new(0),
+        let place = |node: &NodeReady| {
+            Place::new(&node.node, host_and_port(&node.base_url).unwrap_or_default(), node.operator.as_ref())
         };
         let (turn, room) = (AtomicUsize::new(0), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
         let kept = Arc::new(Semaphore::new(KEPT_BYTES_MAX));
@@ -143,13 +122,8 @@ impl Front {
         line
     }
 
-    /// Nodes that are ready, in turn, then the others: one of them may be ready by now.
-    fn candidates(&self) -> Vec<&Place> {
-        let first = self.turn.fetch_add(1, Ordering::Relaxed);
-        let count = self.places.len();
-        let mut places: Vec<&Place> = (0..count).map(|at| &self.places[(first + at) % count]).collect();
-        places.sort_by_key(|place| !place.is_ready.load(Ordering::Relaxed));
-        places
+    fn candidates(&self, balance: Balance) -> Vec<&Place> {
+        balance.order(&self.places, self.turn.fetch_add(1, Ordering::Relaxed))
     }
 
     /// Completes when a node does not answer, and another one does: where none answers in time it is this machine that
@@ -166,17 +140,19 @@ impl Front {
     }
 
     /// A connection to a node that takes one, and which node.
-    async fn to_gateway(&self) -> Option<(&Place, TcpStream)> {
-        for place in self.candidates() {
+    async fn to_gateway(&self, balance: Balance) -> Option<(Open<'_>, TcpStream)> {
+        for place in self.candidates(balance) {
+            // Counted while it is made: a crowd that comes at once would all find the same node emptiest.
+            let open = place.open();
             if let Ok(Ok(node)) = self.host.timeout(ANSWER_WITHIN, connect(&place.address)).await {
-                return Some((place, node));
+                return Some((open, node));
             }
         }
         None
     }
 
     async fn to_operator(&self) -> Option<UnixStream> {
-        for place in self.candidates() {
+        for place in self.candidates(Balance::RoundRobin) {
             if let Ok(node) = UnixStream::connect(&place.operator).await {
                 return Some(node);
             }

@@ -1,7 +1,7 @@
 //! Clients' calls, passed on to nodes. What a node that dies or stands still had under way another one is asked, under
 //! the same `Idempotency-Key`: it is done once, and its client sees a pause.
 
-use super::{Front, Place};
+use super::{Balance, Front, Open};
 use crate::gateway::{api::IDEMPOTENCY_KEY, linger::linger, route::Route, stall::Stall, timer::HeadTimer};
 use bytes::Bytes;
 use futures::future::{Either, select};
@@ -73,7 +73,7 @@ enum Unanswered {
 
 /// A connection to a node.
 struct Line<'a> {
-    place: &'a Place,
+    open: Open<'a>,
     sender: SendRequest<Said<Full<Bytes>, Incoming>>,
     over: oneshot::Receiver<Beyond>,
 }
@@ -84,7 +84,7 @@ struct Client<'a> {
     line: Mutex<Option<Line<'a>>>,
     answered: Arc<AtomicBool>,
     /// The node's side, when both have agreed to speak something else than HTTP.
-    beyond: Mutex<Option<Beyond>>,
+    beyond: Mutex<Option<(Beyond, Open<'a>)>>,
 }
 
 /// Serves a client's connection to its end.
@@ -105,7 +105,7 @@ pub(super) async fn serve(front: Arc<Front>, stream: TcpStream) {
     let parts = connection.into_parts();
     let mut stream = parts.io.into_inner().into_inner();
     let beyond = client.beyond.lock().await.take().filter(|_| ended.is_ok());
-    let Some((mut node, said)) = beyond else {
+    let Some(((mut node, said), _open)) = beyond else {
         let _ = front.host.timeout(ENDS_WITHIN, linger(&mut stream)).await;
         return;
     };
@@ -203,12 +203,12 @@ impl<'a> Client<'a> {
             matches!(Route::of(call.uri().path()), Route::Api(_) | Route::Webhook(_) | Route::Respond(_));
         let mut last = self.line.lock().await;
         let usable =
-            |line: &Line<'_>| line.place.is_ready.load(Ordering::Relaxed) && !line.sender.is_closed();
+            |line: &Line<'_>| line.open.place.is_ready.load(Ordering::Relaxed) && !line.sender.is_closed();
         let mut line = match last.take().filter(usable) {
             Some(line) => line,
-            None => self.dial().await.ok_or(Unanswered::Nobody)?,
+            None => self.dial(Balance::RoundRobin).await.ok_or(Unanswered::Nobody)?,
         };
-        let (is_kept, place) = (matches!(call.body(), Said::Left(_)), line.place);
+        let (is_kept, place) = (matches!(call.body(), Said::Left(_)), line.open.place);
         let asked = async {
             line.sender.ready().await?;
             kept(line.sender.send_request(call).await?).await
@@ -227,7 +227,7 @@ impl<'a> Client<'a> {
             Either::Left((Err(_), _)) => return Err(Unanswered::Lost),
             Either::Right(_) => return Err(Unanswered::Stuck),
         };
-        let takes_work = line.place.is_ready.load(Ordering::Relaxed);
+        let takes_work = line.open.place.is_ready.load(Ordering::Relaxed);
         *last = Some(line);
         if is_work && !takes_work && answer.status() == StatusCode::SERVICE_UNAVAILABLE {
             return Err(Unanswered::Nobody);
@@ -236,8 +236,8 @@ impl<'a> Client<'a> {
     }
 
     /// A new connection to a node, one that is ready if there is one.
-    async fn dial(&self) -> Option<Line<'a>> {
-        let (place, stream) = self.front.to_gateway().await?;
+    async fn dial(&self, balance: Balance) -> Option<Line<'a>> {
+        let (open, stream) = self.front.to_gateway(balance).await?;
         let (sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.ok()?;
         let (tell, over) = oneshot::channel();
         self.front.host.spawn("front line", async move {
@@ -245,21 +245,22 @@ impl<'a> Client<'a> {
                 let _ = tell.send((parts.io.into_inner(), parts.read_buf));
             }
         });
-        Some(Line { place, sender, over })
+        Some(Line { open, sender, over })
     }
 
     /// Has a node agree to another protocol on a connection of its own.
     async fn upgrade(&self, request: Request<Incoming>) -> Answer {
         let unavailable = || refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable");
-        let Some(mut line) = self.dial().await else { return unavailable() };
+        let Some(mut line) = self.dial(Balance::LeastConnections).await else { return unavailable() };
         let asked = line.sender.send_request(request.map(Said::Right));
-        let Either::Left((answer, _)) = select(pin!(asked), pin!(self.front.left_behind(line.place))).await
+        let Either::Left((answer, _)) =
+            select(pin!(asked), pin!(self.front.left_behind(line.open.place))).await
         else {
             return unavailable();
         };
         match answer {
             Ok(answer) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
-                *self.beyond.lock().await = line.over.await.ok();
+                *self.beyond.lock().await = line.over.await.ok().map(|beyond| (beyond, line.open));
                 answer.map(|_| Said::Left(Full::default()))
             }
             Ok(answer) => answer.map(Said::Right),
