@@ -1,7 +1,7 @@
 //! Six nodes and a store on machines of their own, each with a cable, under load: the cable of an owner is pulled,
 //! what it says is lost, what it is told is lost. The others serve its channels while it lasts; nobody who is connected
-//! to them is shown an error, nothing acknowledged is lost, doubled or moved, and listeners at all nodes, the one behind
-//! the cut too, are shown everything in order. `WAGGLE_SOCKETS=5000` is the long form.
+//! to them is shown an error, nothing acknowledged is lost, doubled or moved, and listeners at all nodes, the one
+//! behind the cut too, are shown everything in order. `WAGGLE_SOCKETS=5000` is the long form.
 
 use super::book::Book;
 use super::load::{Crowd, LANES, SENDERS};
