@@ -134,14 +134,16 @@ pub async fn still_in(context: &Context, login: &Login) -> Result<(), Refusal> {
     if row.as_ref().is_some_and(is_revoked) { Err(REVOKED) } else { Ok(()) }
 }
 
-/// Looks again at the token and at the user behind a login, in one read with all others who do: every session of a
-/// node may have to at once. Refusals as [`still_in`]'s.
+/// Looks again at the token and at the user behind a login, in one read with all others who show a token: every session
+/// of a node may have to at once. Refusals as [`still_in`]'s.
 pub async fn still_stands(context: &Context, login: &Login) -> Result<(), Refusal> {
-    let (token, user) = if login.token_hash.is_empty() {
-        (None, context.store.user(&login.workspace, &login.user).await.map_err(refusal)?)
-    } else {
-        let arrival = context.arrivals.look_up(login.token_hash.clone()).await.map_err(refusal)?;
-        arrival.map_or((None, None), |Arrival { token, user, .. }| (Some(token), user))
+    let arrival = match login.token_hash.as_str() {
+        "" => None,
+        hash => context.arrivals.look_up(hash.to_owned()).await.map_err(refusal)?,
+    };
+    let (token, user) = match arrival {
+        Some(Arrival { token, user, .. }) => (Some(token), user),
+        None => (None, context.store.user(&login.workspace, &login.user).await.map_err(refusal)?),
     };
     let has_ended = token.as_ref().is_some_and(is_revoked) || user.is_some_and(|user| user.deactivated);
     if has_ended { Err(REVOKED) } else { Ok(()) }

@@ -3,7 +3,6 @@
 mod batcher;
 mod beats;
 mod beyond;
-pub(crate) mod counts;
 mod early;
 mod follow_ups;
 mod forward;

@@ -3,7 +3,6 @@
 
 mod history;
 
-use crate::core::counts::Counts;
 use crate::core::rig::{Rig, user_id};
 use actors::admin;
 use actors::api::{self, Args, Request};
@@ -25,7 +24,7 @@ use proto::v1::{Content, Event, ItemKind, TokenKind};
 use serde_json::{Value, json};
 use simulations::fold::compare::{self, Effort};
 use simulations::fold::{Fold, Inbox, Roster};
-use simulations::world::through::Through;
+use simulations::world::through::{Reads, Through};
 use tests::harness::Scratch;
 
 /// People in a random history: fewer than a thread's summary names.
@@ -186,7 +185,7 @@ fn a_page_of_the_embedded_store_is_two_reads_also_after_five_thousand_reactions(
 
 /// 100 people react to one message with 50 emoji each; pages around it are read before and after.
 fn reads_of_a_page<S: Store + Claims>(open: impl FnOnce(&Host) -> S) {
-    let counts = Counts::default();
+    let counts = Reads::default();
     Rig::run_on(
         Rig::config(),
         |host| Through::new(open(host), counts.clone()),
@@ -252,7 +251,7 @@ async fn token(rig: &Rig, user: &str) -> String {
 
 /// Pages of history and of the thread through the Web API; asserts what each reads of what is said. Reads that ask
 /// who may read (the token, the conversation, the membership) are not the page's.
-async fn page(rig: &Rig, token: &str, channel: &str, counts: &Counts) -> Value {
+async fn page(rig: &Rig, token: &str, channel: &str, counts: &Reads) -> Value {
     let mut messages = Value::Null;
     let thread_ts = rig.store.log(&rig.log(channel), 0, 1000).await.unwrap().events[8].us;
     let history = json!({ "channel": channel, "limit": 100 });
@@ -269,7 +268,7 @@ async fn page(rig: &Rig, token: &str, channel: &str, counts: &Counts) -> Value {
         let asked = ["token", "user", "conversation", "member", "workspaces"];
         let mut reads = counts.take();
         reads.retain(|name, _| !asked.contains(name));
-        assert!(reads.values().sum::<usize>() <= most, "{method} read {reads:?}");
+        assert!(reads.values().sum::<u64>() <= most, "{method} read {reads:?}");
         messages = answer["messages"].clone();
     }
     messages

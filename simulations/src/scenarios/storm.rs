@@ -13,7 +13,7 @@ use crate::{
     world::{World, machine::Hardware, report::Violation},
 };
 use actors::store::batcher::ARRIVALS;
-use cell::{Cell, Reads};
+use cell::Cell;
 use cluster::host::Host;
 use crowd::Crowd;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -109,14 +109,14 @@ async fn storm(
 ) -> Result<BTreeMap<&'static str, u64>, Violation> {
     let (world, began) = (&cell.world, cell.world.now());
     crowd.cut();
-    let before = cell.reads();
+    cell.reads.take();
     if left == Left::Store {
         cell.restart().await;
     }
     cell.speak(crowd).await;
     arrive(cell, crowd, people);
     level(cell, crowd).await?;
-    let (took, reads) = (world.now() - began, Reads::since(&cell.reads(), &before));
+    let (took, reads) = (world.now() - began, cell.reads.take());
     let name = if left == Left::Nodes { "warm" } else { "cold" };
     reads.iter().for_each(|(kind, count)| world.count(&format!("storm.{name}.{kind}"), *count));
     world.count(&format!("storm.{name}_ms"), took.as_millis() as u64);

@@ -15,9 +15,9 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     SlotRow, TokenRow, UserRow, WorkspaceRow,
 };
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 /// What is done to the calls of a store.
@@ -52,6 +52,29 @@ pub trait Hook: Clone + Send + Sync + 'static {
     /// Whether another node may hold the same store.
     fn is_shared(&self) -> bool {
         false
+    }
+}
+
+/// Counts reads by their names.
+#[derive(Clone, Default)]
+pub struct Reads(Arc<Mutex<BTreeMap<&'static str, u64>>>);
+
+impl Reads {
+    /// What was read since the last time.
+    pub fn take(&self) -> BTreeMap<&'static str, u64> {
+        std::mem::take(&mut *self.counts())
+    }
+    fn counts(&self) -> MutexGuard<'_, BTreeMap<&'static str, u64>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Hook for Reads {
+    fn read(&self, name: &'static str) {
+        // Retention writes.
+        if !name.starts_with("retain") {
+            *self.counts().entry(name).or_default() += 1;
+        }
     }
 }
 

@@ -1,17 +1,19 @@
 //! What the sessions of a node that has stood still cost the store.
 
-use super::counts::Counts;
 use super::rig::{Rig, user_id};
+use actors::auth::still_stands;
 use actors::command::{Command, Verb};
 use actors::context::Context;
 use actors::tickets::Login;
+use proto::refusal::Refusal;
 use proto::v1::TokenKind;
+use simulations::world::through::Reads;
 
-const SESSIONS: usize = 400;
+const SESSIONS: u64 = 400;
 
 #[test]
 fn sessions_of_a_node_that_thaws_look_their_logins_up_together_and_go_on() {
-    let counts = Counts::default();
+    let counts = Reads::default();
     Rig::run_behind(Rig::config(), &counts, async |rig| {
         let channel = rig.channel("general", &["ann"]).await;
         let issue = Verb::IssueToken { hash: "h".into(), kind: TokenKind::User, scopes: Vec::new() };
@@ -29,6 +31,21 @@ fn sessions_of_a_node_that_thaws_look_their_logins_up_together_and_go_on() {
         }
         let reads = counts.take();
         assert!(reads.contains_key("arrivals"), "nobody has looked: {reads:?}");
-        assert!(reads.values().sum::<usize>() <= SESSIONS / 4, "{reads:?}");
+        assert!(reads.values().sum::<u64>() <= SESSIONS / 4, "{reads:?}");
+    });
+}
+
+#[test]
+fn a_deactivated_user_does_not_stand_whatever_is_known_of_the_token() {
+    Rig::run(async |rig| {
+        let logins = ["", "without a row"].map(|hash| Login { token_hash: hash.into(), ..rig.login("ann") });
+        for (is_over, expected) in [(false, Ok(())), (true, Err(Refusal::Named("token_revoked")))] {
+            let fields = vec![("deactivated".to_owned(), is_over.to_string())];
+            let change = Command::system("", Verb::ChangeUser { user: user_id("ann"), fields });
+            rig.context.execute(Context::workspace(&rig.workspace), change).await.unwrap();
+            for login in &logins {
+                assert_eq!(still_stands(&rig.context, login).await, expected, "{:?}", login.token_hash);
+            }
+        }
     });
 }

@@ -6,7 +6,7 @@ use crate::{
     world::{
         World,
         machine::{Crash, Hardware, MachineId},
-        through::{Hook, Through},
+        through::{Reads, Through},
     },
 };
 use actors::{
@@ -49,38 +49,11 @@ const AT_ONCE: usize = 64;
 const TOLD_WITHIN: Duration = Duration::from_secs(20);
 const TOLD_EACH: Duration = Duration::from_millis(2);
 
-/// How often each kind of read was asked for.
-#[derive(Clone, Default)]
-pub(super) struct Reads(Arc<Mutex<BTreeMap<&'static str, u64>>>);
-
-impl Reads {
-    fn open(&self) -> MutexGuard<'_, BTreeMap<&'static str, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-    /// What came between two counts.
-    pub(super) fn since(
-        now: &BTreeMap<&'static str, u64>,
-        before: &BTreeMap<&'static str, u64>,
-    ) -> BTreeMap<&'static str, u64> {
-        let more = now.iter().map(|(kind, count)| (*kind, count - before.get(kind).unwrap_or(&0)));
-        more.filter(|(_, count)| *count > 0).collect()
-    }
-}
-
-impl Hook for Reads {
-    fn read(&self, name: &'static str) {
-        // Retention writes.
-        if !name.starts_with("retain") {
-            *self.open().entry(name).or_default() += 1;
-        }
-    }
-}
-
 pub(super) struct Cell {
     pub(super) world: World,
     neighbours: Neighbours,
     nodes: Mutex<Vec<Node>>,
-    reads: Reads,
+    pub(super) reads: Reads,
     /// Where each conversation ends, as those who spoke there were told.
     tails: Mutex<BTreeMap<ChannelId, u64>>,
 }
@@ -133,10 +106,6 @@ impl Cell {
     }
     fn context(&self, number: usize) -> Context {
         self.nodes()[number % NODES].context.clone()
-    }
-    /// What the store was asked so far.
-    pub(super) fn reads(&self) -> BTreeMap<&'static str, u64> {
-        self.reads.open().clone()
     }
     /// Where conversations end.
     pub(super) fn tails(&self) -> BTreeMap<ChannelId, u64> {
