@@ -98,7 +98,8 @@ impl Moves {
 impl Past {
     /// Who seemed well when a slot of theirs moved lately, and is not now, was not then.
     fn correct(&mut self, cell: &CellView, now_us: u64) {
-        if cell.leaving.is_empty() && cell.gone.is_empty() && cell.stuck.is_empty() && cell.gray.is_empty() {
+        let mut known = cell.members.iter().chain(cell.lives.keys()).chain(cell.gone.keys());
+        if known.all(|node| Stood::of(node, cell) == Stood::Well) {
             return;
         }
         for last in self.kept.values_mut().filter_map(VecDeque::back_mut) {

@@ -93,11 +93,8 @@ impl Crowd {
     /// Has the senders and the first reader come back at these addresses, in turn, and the other reader at its own.
     pub(super) fn move_to(&self, urls: &[String], other: &str) {
         let (first, rest) = self.readers.split_at(1);
-        let moves = self.senders.iter().chain(first).zip(urls.iter().map(String::as_str).cycle());
-        for (client, url) in moves.chain(rest.iter().map(|client| (client, other))) {
-            client.move_to(url);
-            client.cut();
-        }
+        move_to(self.senders.iter().chain(first), urls);
+        move_to(rest, &[other.to_owned()]);
     }
 
     /// Commands that were sent and wait for their answer now.
@@ -132,6 +129,14 @@ impl Crowd {
         let level = join_all(level.collect::<Vec<_>>());
         step("all clients to come level", level).await?.into_iter().collect::<Result<Vec<()>, _>>()?;
         Ok(())
+    }
+}
+
+/// Has clients come back at these addresses, in turn.
+pub(super) fn move_to<'a>(clients: impl IntoIterator<Item = &'a Client>, urls: &[String]) {
+    for (client, url) in clients.into_iter().zip(urls.iter().cycle()) {
+        client.move_to(url);
+        client.cut();
     }
 }
 

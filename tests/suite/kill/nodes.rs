@@ -239,9 +239,8 @@ async fn a_cluster_whose_nodes_are_killed_stopped_and_frozen_loses_doubles_and_m
         step(&format!("an answer for everybody after {}", blow.kind()), everyone).await??;
         let (waited, connected) = (book.longest_wait(), book.longest_connected_wait());
         let refusals = crowd.refused() - before;
-        println!(
-            "{blow:?}: {waited:?}, {connected:?} if connected, {whole:?} until whole, {refusals} refusals"
-        );
+        let until_whole = whole.map(|whole| format!("{whole:?} until whole, ")).unwrap_or_default();
+        println!("{blow:?}: {waited:?}, {connected:?} if connected, {until_whole}{refusals} refusals");
         *refused.entry(blow.kind()).or_default() += refusals;
         waits.entry((blow.kind(), "anybody")).or_default().push(waited);
         waits.entry((blow.kind(), "those who stayed connected")).or_default().push(connected);

@@ -1,7 +1,7 @@
 //! A channel with very many listeners, in which one person speaks now and then.
 
 use super::book::Book;
-use super::load::spawn;
+use super::load::{move_to, spawn};
 use super::what::What;
 use super::{number, within};
 use crate::native::stage::{Person, Stage, connected};
@@ -80,10 +80,7 @@ impl Square {
 
     /// Has the listeners come back at these addresses, in turn.
     pub(super) fn move_to(&self, urls: &[String]) {
-        for (listener, url) in self.listeners.iter().zip(urls.iter().cycle()) {
-            listener.move_to(url);
-            listener.cut();
-        }
+        move_to(&self.listeners, urls);
     }
 
     /// Says something now, and waits until everybody has been shown that and all before it.

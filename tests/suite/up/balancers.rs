@@ -174,3 +174,22 @@ async fn nginx_as_it_ships_loses_no_call_with_a_node() -> Result<()> {
     let (_nginx, base) = balancer("nginx", &args.map(str::to_owned), door).await?;
     through(&stage, &base, &[Blow::Kill]).await
 }
+
+#[tokio::test]
+async fn the_front_gives_a_socket_to_the_node_with_fewest_whatever_it_is_asked_in_between() -> Result<()> {
+    const SOCKETS: u64 = 24;
+    let stage = Stage::open(super::up()).await?;
+    let ann = stage.person("ann").await?;
+    let mut sockets = Vec::new();
+    for _ in 0..SOCKETS {
+        sockets.push(stage::connected(stage.options(&ann)).await?);
+        // Of two nodes that take turns, one would get all sockets and the other all calls.
+        stage.node.ok("auth.test", &ann.token, json!({})).await?;
+    }
+    let (_, status) = super::cluster(&stage.node, &["status", "--json"]).await?;
+    let nodes = serde_json::from_str::<serde_json::Value>(&status)?["nodes"].take();
+    let sessions = nodes.as_array().into_iter().flatten().filter_map(|node| node["sessions"].as_u64());
+    // The connection of a call counts, too, until the front has seen its end.
+    ensure!(sessions.max().is_some_and(|most| most.abs_diff(SOCKETS / 2) <= 2), "{status}");
+    Ok(())
+}
