@@ -8,6 +8,7 @@
 
 mod carry;
 mod namesake;
+mod peers;
 pub mod tls;
 pub mod udp;
 
@@ -27,6 +28,7 @@ use cluster::{
     node::{BootId, CellId, Node, NodeId},
 };
 use futures::future::BoxFuture;
+use peers::Peer;
 use proto::{ts::Micros, v1::LinkHello};
 use std::{
     collections::BTreeMap,
@@ -219,20 +221,16 @@ struct Shared<T: Transport> {
 struct State<A> {
     inbox: Inbox,
     connections: BTreeMap<NodeId, Connection>,
-    /// Peers that are dialled from here, and what ends that.
-    dialled: BTreeMap<NodeId, (A, CancellationToken)>,
+    /// Those to which a link is kept.
+    peers: BTreeMap<NodeId, Peer<A>>,
     made: u64,
 }
 
 impl<T: Transport> StreamLinks<T> {
     /// Starts to accept peers, as this life of a node.
     pub fn start(host: &Host, node: Node, config: LinkConfig, transport: T) -> Self {
-        let state = State {
-            inbox: Inbox::default(),
-            connections: BTreeMap::new(),
-            dialled: BTreeMap::new(),
-            made: 0,
-        };
+        let state =
+            State { inbox: Inbox::default(), connections: BTreeMap::new(), peers: BTreeMap::new(), made: 0 };
         let shared = Arc::new(Shared {
             transport,
             host: host.clone(),
@@ -245,38 +243,6 @@ impl<T: Transport> StreamLinks<T> {
         });
         host.spawn_vital("links accept", accept(Closes(shared.clone())));
         Self(shared)
-    }
-
-    /// Keeps a link to a peer at this address until it is forgotten or met at another one. Nodes with lower names dial
-    /// this one by themselves.
-    pub fn meet(&self, peer: &NodeId, address: T::Address) {
-        let mut state = self.0.state();
-        let known = state.dialled.get(peer).is_some_and(|(known, _)| *known == address);
-        if *peer <= self.0.node.id || known || self.0.closing.is_cancelled() {
-            return;
-        }
-        let ends = self.0.closing.child_token();
-        if let Some((_, earlier)) = state.dialled.insert(peer.clone(), (address.clone(), ends.clone())) {
-            earlier.cancel();
-        }
-        drop(state);
-        let (shared, peer) = (self.0.clone(), peer.clone());
-        self.0.host.spawn_vital("links dial", async move {
-            ends.run_until_cancelled(dial(&shared, &peer, &address)).await;
-        });
-    }
-
-    /// Ends the link to a peer and dials it no more.
-    pub fn forget(&self, peer: &NodeId) {
-        let mut state = self.0.state();
-        if let Some((_, ends)) = state.dialled.remove(peer) {
-            ends.cancel();
-        }
-        let number = state.connections.get(peer).map(|connection| connection.number);
-        drop(state);
-        if let Some(number) = number {
-            self.0.down(peer, number, DownReason::Closed);
-        }
     }
 
     /// Whether a link to this peer is up.
@@ -331,25 +297,6 @@ async fn welcome<T: Transport>(shared: &Shared<T>, knock: Knock<T::Stream>, plac
     }
 }
 
-/// Keeps one connection to a peer.
-async fn dial<T: Transport>(shared: &Shared<T>, peer: &NodeId, address: &T::Address) {
-    let mut pause = shared.config.reconnect_min;
-    loop {
-        let greeting = async { greet(shared, shared.transport.connect(address).await?, Some(peer)).await };
-        let greeted = shared.host.timeout(shared.config.reconnect_max, greeting).await;
-        match greeted.unwrap_or(Err(MeetError::Silent)) {
-            Ok(Some(greeted)) => {
-                carry(shared, greeted).await;
-                pause = shared.config.reconnect_min;
-            }
-            Ok(None) => {} // who asks dials, and is dialled by mistake at most
-            Err(error) => refused(Some(peer), &error),
-        }
-        shared.host.sleep(pause).await;
-        pause = (pause * 2).min(shared.config.reconnect_max);
-    }
-}
-
 /// A connection did not become a link.
 fn refused(peer: Option<&NodeId>, error: &MeetError) {
     let reason = error.word();
@@ -393,6 +340,7 @@ impl<T: Transport> Shared<T> {
             replaced.wake.notify_one();
         }
         state.inbox.up(peer, life.boot, roles);
+        state.peers.get_mut(peer).into_iter().for_each(Peer::is_back);
         drop(state);
         tracing::info!(%peer, boot = %life.boot, %roles, "link up");
         self.heard.notify_one();
@@ -423,6 +371,9 @@ impl<T: Transport> Shared<T> {
         match reason {
             DownReason::Broken(_) => tracing::warn!(%peer, %reason, "link down"),
             _ => tracing::info!(%peer, %reason, "link down"),
+        }
+        if reason == DownReason::Closed && *peer < self.node.id {
+            state.peers.get(peer).into_iter().for_each(Peer::stir);
         }
         state.inbox.down(peer, reason);
         self.heard.notify_one();
@@ -464,6 +415,10 @@ impl<T: Transport> Links for StreamLinks<T> {
                 heard.await;
             }
         })
+    }
+
+    fn refuses(&self, peer: &NodeId) -> bool {
+        self.0.state().peers.get(peer).is_some_and(|peer| peer.refuses(self.0.now()))
     }
 }
 

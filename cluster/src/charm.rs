@@ -297,7 +297,8 @@ impl Charm {
         let up_for = self.host.monotonic().saturating_sub(self.started);
         // Links refuse a node of another cell: however well gossip hears it, it serves nobody here.
         let is_doubtful = |seat: &Seat| seat.is_suspected || seat.identity.cell != self.me.cell;
-        let suspects = |node: &NodeId| view.members.get(node).is_none_or(is_doubtful);
+        let suspects =
+            |node: &NodeId| view.members.get(node).is_none_or(is_doubtful) || self.board.refuses(node);
         let signs = Signs { links: &links, suspects: &suspects, met: &self.met, up_for, said: &said };
         let gone = signs.gone(self.known.owners().chain(&*self.members).filter(|node| **node != self.me.id));
         let leaving = by_all.iter().filter(|(_, sight)| sight.is_leaving).map(|(node, _)| node.clone());

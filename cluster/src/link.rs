@@ -198,4 +198,9 @@ pub trait Links: Send + Sync + 'static {
     /// The next event, urgent frames first; `None` when this node's links are closed for good. One task calls
     /// it.
     fn next(&self) -> BoxFuture<'_, Option<LinkEvent>>;
+    /// Whether a connection to a peer without a link was refused a moment ago: its machine is up, and its process is
+    /// not. Never of one that is frozen, cut off or without power, nor where a transport cannot tell.
+    fn refuses(&self, _peer: &NodeId) -> bool {
+        false
+    }
 }

@@ -161,6 +161,11 @@ impl Switchboard {
         self.offers().up.iter().map(|(peer, linked)| (peer.clone(), linked.boot)).collect()
     }
 
+    /// As [`Links::refuses`].
+    pub fn refuses(&self, peer: &NodeId) -> bool {
+        self.0.links.refuses(peer)
+    }
+
     /// Calls a service of a peer. It is on its way, behind what was sent before in this class, when this returns: the
     /// future only waits for the answer, for `limit` at most.
     pub fn call(

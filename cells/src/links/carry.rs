@@ -72,6 +72,7 @@ pub(super) async fn greet<T: Transport>(
         return Err(MeetError::Impostor { proved, said: peer.id });
     }
     if said.asks {
+        shared.asked_by(&peer.id);
         let answer = hello::answer(shared.hello(), shared.other_life(&peer));
         let answered = shared.host.timeout(shared.config.silence_max(), say(&mut stream, &answer)).await;
         return answered.unwrap_or(Err(MeetError::Silent)).map(|()| None);

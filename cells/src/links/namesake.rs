@@ -1,7 +1,7 @@
 //! Whether another process goes by a node's name. Two that did would take each other's links and slots in turn.
 
 use super::{
-    MeetError, Met, Proved, StreamLinks, Transport,
+    MeetError, Met, Proved, Shared, StreamLinks, Transport,
     carry::{hear, say},
 };
 use cluster::link::{
@@ -29,11 +29,7 @@ impl<T: Transport> StreamLinks<T> {
     /// # Errors
     /// Nobody there, or somebody who gives no answer: it is not known.
     pub async fn ask_holder(&self, address: &T::Address) -> Result<Option<Life>, MeetError> {
-        let asking = async {
-            let Asked { mut stream, mut decoder, .. } = self.ask(address).await?;
-            Ok(hello::holder(&hear(&mut stream, &mut decoder).await?))
-        };
-        self.0.host.timeout(ANSWERED_WITHIN, asking).await.unwrap_or(Err(MeetError::Silent))
+        self.0.ask_holder(address).await
     }
 
     /// Which other life goes by this node's name at an address: where the transport proves who is there, it has shown a
@@ -43,7 +39,7 @@ impl<T: Transport> StreamLinks<T> {
     /// Nobody there, or somebody else.
     pub async fn meet_namesake(&self, address: &T::Address) -> Result<Option<Life>, MeetError> {
         let (host, me) = (&self.0.host, &self.0.node);
-        let asked = host.timeout(ANSWERED_WITHIN, self.ask(address)).await;
+        let asked = host.timeout(ANSWERED_WITHIN, self.0.ask(address)).await;
         let Asked { proved, said, .. } = asked.unwrap_or(Err(MeetError::Silent))?;
         let peer = hello::peer(&said)?;
         let found = proved.map_or(peer.id, |proved| proved.node);
@@ -53,18 +49,28 @@ impl<T: Transport> StreamLinks<T> {
         Ok((peer.boot != me.boot).then_some(Life { started_us: said.started_us, boot: peer.boot }))
     }
 
-    /// Says who asks, and hears who is there.
-    pub(super) async fn ask(&self, address: &T::Address) -> Result<Asked<T::Stream>, MeetError> {
-        let shared = &self.0;
-        let Met { mut stream, proved } = shared.transport.connect(address).await?;
-        let mut decoder = Decoder::new(&shared.config);
-        say(&mut stream, &LinkHello { asks: true, ..shared.hello() }).await?;
-        let said = hear(&mut stream, &mut decoder).await?;
-        Ok(Asked { proved, said, stream, decoder })
-    }
-
     /// Whether this life stays where another one has its name.
     pub fn outlives(&self, other: &Life) -> bool {
         Life { started_us: self.0.started_us, boot: self.0.node.boot } > *other
+    }
+}
+
+impl<T: Transport> Shared<T> {
+    /// As [`StreamLinks::ask_holder`].
+    pub(super) async fn ask_holder(&self, address: &T::Address) -> Result<Option<Life>, MeetError> {
+        let asking = async {
+            let Asked { mut stream, mut decoder, .. } = self.ask(address).await?;
+            Ok(hello::holder(&hear(&mut stream, &mut decoder).await?))
+        };
+        self.host.timeout(ANSWERED_WITHIN, asking).await.unwrap_or(Err(MeetError::Silent))
+    }
+
+    /// Says who asks, and hears who is there.
+    pub(super) async fn ask(&self, address: &T::Address) -> Result<Asked<T::Stream>, MeetError> {
+        let Met { mut stream, proved } = self.transport.connect(address).await?;
+        let mut decoder = Decoder::new(&self.config);
+        say(&mut stream, &LinkHello { asks: true, ..self.hello() }).await?;
+        let said = hear(&mut stream, &mut decoder).await?;
+        Ok(Asked { proved, said, stream, decoder })
     }
 }

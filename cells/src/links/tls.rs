@@ -131,7 +131,7 @@ impl StreamLinks<TlsTransport> {
     /// When the certificate ends that is shown at an address now. Nothing where no node of the cluster answers, or
     /// where this one is not believed.
     pub async fn shown_until(&self, address: &String) -> Option<Micros> {
-        match self.ask(address).await {
+        match self.0.ask(address).await {
             Ok(asked) => ends_us(shown(asked.stream.get_ref().1).ok()?).ok(),
             Err(MeetError::Unproved(Unproved::Tls(rustls::Error::InvalidCertificate(
                 CertificateError::ExpiredContext { not_after, .. },

@@ -1,5 +1,5 @@
-//! Who is taken for gone: a node whose link is silent and whom gossip suspects. Pure. Why both, with the figures:
-//! "Who is taken for gone" in ARCHITECTURE.md.
+//! Who is taken for gone: a node without a link whom gossip suspects, or whose machine refuses connections. Pure.
+//! Why two signs, with the figures: "Who is taken for gone" in ARCHITECTURE.md.
 
 use super::sight::Said;
 use crate::node::{BootId, NodeId};
@@ -17,7 +17,7 @@ const LINKED_WITHIN: Duration = Duration::from_secs(1);
 pub(super) struct Signs<'a> {
     /// Peers whose links are up.
     pub(super) links: &'a BTreeMap<NodeId, BootId>,
-    /// Whether gossip suspects a node, or does not know it.
+    /// Whether gossip suspects a node or does not know it, or nobody listens at its address.
     pub(super) suspects: &'a dyn Fn(&NodeId) -> bool,
     /// Peers to which there was a link since this node's start.
     pub(super) met: &'a BTreeSet<NodeId>,

@@ -13,6 +13,8 @@ use std::time::Duration;
 pub(super) const TROUBLES: usize = 8;
 /// Whoever posts where nothing was done waits no longer for the slots of an owner that was killed.
 pub(super) const KILLED_WITHIN: Duration = Duration::from_secs(3);
+/// The same where its machine lives on and refuses connections: nobody has to wait for gossip.
+const REFUSED_WITHIN: Duration = Duration::from_millis(500);
 /// Links come up again within this long after a cut.
 pub(super) const LINKS_AGAIN: Duration = Duration::from_secs(6);
 /// How often the rows of the slots are looked at: who has taken some keeps them.
@@ -152,8 +154,8 @@ pub(super) async fn weather(town: &Town, book: &Book, part: Duration) -> Result<
         match trouble {
             Trouble::Killed | Trouble::Unpowered | Trouble::KilledBeforeFanOut | Trouble::OneAfterAnother => {
                 world.count(&format!("company.waited_for_killed_ms.{upto:05}"), 1);
-                let within = u128::from(waited) <= KILLED_WITHIN.as_millis();
-                Violation::unless(within, "company", || {
+                let bound = if matches!(trouble, Trouble::Killed) { REFUSED_WITHIN } else { KILLED_WITHIN };
+                Violation::unless(u128::from(waited) <= bound.as_millis(), "company", || {
                     format!("a post waited {waited} ms for a dead owner")
                 })?;
             }

@@ -167,3 +167,51 @@ fn a_peer_that_falls_silent_is_down_within_the_time_that_heartbeats_may_be_missi
     });
     assert_eq!(report.violation, None);
 }
+
+/// Whether those with a lower and a higher name know that the one between them is dead, a moment after its death.
+fn refusals_after(crash: Crash, is_known: bool) {
+    let report = World::simulate(1, Telling::Silent, move |world| async move {
+        let rig = Rig::new(&world, LinkConfig::default(), crash);
+        let refusals = || [0, 2].map(|at| rig.links(at).refuses(&id(1)));
+        world.sleep(Duration::from_secs(5)).await;
+        assert_eq!(refusals(), [false; 2]);
+        world.crash(rig.machine(1), crash);
+        world.sleep(rig.config.reconnect_min * 2).await;
+        assert_eq!(refusals(), [is_known; 2]);
+        rig.boot(1, 2);
+        world.sleep(Duration::from_secs(1)).await;
+        assert_eq!(refusals(), [false; 2], "it is back");
+        Ok(())
+    });
+    assert_eq!(report.violation, None);
+}
+
+#[test]
+fn a_killed_process_is_known_by_its_refusals_to_who_dials_it_and_to_whom_it_dialled() {
+    refusals_after(Crash::Process, true);
+}
+
+#[test]
+fn a_machine_without_power_refuses_nothing() {
+    refusals_after(Crash::Power, false);
+}
+
+#[test]
+fn a_node_that_is_back_is_dialled_at_once_however_long_the_pauses_have_grown() {
+    for away_ms in [3300, 4000, 9500] {
+        let report = World::simulate(1, Telling::Silent, move |world| async move {
+            let rig = Rig::new(&world, LinkConfig::default(), Crash::Process);
+            world.crash(rig.machine(2), Crash::Process);
+            world.sleep(Duration::from_millis(away_ms)).await;
+            rig.boot(2, 2);
+            let (links, back) = (rig.links(2), world.now());
+            for _ in 0..2 {
+                assert!(matches!(links.next().await, Some(LinkEvent::Up { .. })));
+            }
+            let after = world.now() - back;
+            assert!(after <= rig.config.reconnect_min * 3, "{after:?} after {away_ms} ms");
+            Ok(())
+        });
+        assert_eq!(report.violation, None);
+    }
+}
