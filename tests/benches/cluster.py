@@ -200,12 +200,13 @@ def kills(repeats, _scale):
     return samples
 
 
-def at_rest(_repeats, _scale):
+def at_rest(repeats, _scale):
     """CPU of six nodes and a store that have nothing to do."""
     samples = Samples("idle-cluster")
     with Cluster(6, settings=PLAIN) as cluster:
         time.sleep(20)
-        samples.add(percent_of_a_core=round(100 * idle(cluster, 30), 2))
+        for _ in range(repeats):
+            samples.add(percent_of_a_core=round(100 * idle(cluster, 30), 2))
     return samples
 
 
