@@ -340,7 +340,9 @@ impl<T: Transport> Shared<T> {
             replaced.wake.notify_one();
         }
         state.inbox.up(peer, life.boot, roles);
-        state.peers.get_mut(peer).into_iter().for_each(Peer::is_back);
+        if let Some(known) = state.peers.get_mut(peer) {
+            known.forget_refusal();
+        }
         drop(state);
         tracing::info!(%peer, boot = %life.boot, %roles, "link up");
         self.heard.notify_one();
@@ -372,8 +374,8 @@ impl<T: Transport> Shared<T> {
             DownReason::Broken(_) => tracing::warn!(%peer, %reason, "link down"),
             _ => tracing::info!(%peer, %reason, "link down"),
         }
-        if reason == DownReason::Closed && *peer < self.node.id {
-            state.peers.get(peer).into_iter().for_each(Peer::stir);
+        if reason == DownReason::Closed && !self.dials(peer) {
+            state.stir(peer);
         }
         state.inbox.down(peer, reason);
         self.heard.notify_one();

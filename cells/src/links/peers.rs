@@ -3,7 +3,7 @@
 //! nobody listens there, and a dialler that is probed knows that its pauses are of no use any more.
 
 use super::{
-    MeetError, Shared, StreamLinks, Transport,
+    MeetError, Shared, State, StreamLinks, Transport,
     carry::{carry, greet},
     refused,
 };
@@ -30,14 +30,20 @@ pub(super) struct Peer<A> {
 }
 
 impl<A> Peer<A> {
-    pub(super) fn stir(&self) {
-        self.stirred.notify_one();
-    }
-    pub(super) fn is_back(&mut self) {
+    pub(super) fn forget_refusal(&mut self) {
         self.refused_at = None;
     }
     pub(super) fn refuses(&self, now: Duration) -> bool {
         self.refused_at.is_some_and(|at| now.saturating_sub(at) < REFUSAL_HOLDS)
+    }
+}
+
+impl<A> State<A> {
+    /// Has the task that dials or probes a peer go on at once.
+    pub(super) fn stir(&self, peer: &NodeId) {
+        if let Some(known) = self.peers.get(peer) {
+            known.stirred.notify_one();
+        }
     }
 }
 
@@ -58,7 +64,7 @@ impl<T: Transport> StreamLinks<T> {
         drop(state);
         let keeper = Keeper { shared: self.0.clone(), peer: peer.clone(), address, stirred };
         self.0.host.spawn_vital("links peer", async move {
-            match keeper.peer > keeper.shared.node.id {
+            match keeper.shared.dials(&keeper.peer) {
                 true => ends.run_until_cancelled(keeper.dial()).await,
                 false => ends.run_until_cancelled(keeper.probe()).await,
             };
@@ -80,10 +86,15 @@ impl<T: Transport> StreamLinks<T> {
 }
 
 impl<T: Transport> Shared<T> {
+    /// Whether it is this node that dials a peer.
+    pub(super) fn dials(&self, peer: &NodeId) -> bool {
+        self.node.id < *peer
+    }
+
     /// A peer has asked something, so it is there: one that waits to be dialled need not wait any longer.
     pub(super) fn asked_by(&self, peer: &NodeId) {
-        if *peer > self.node.id {
-            self.state().peers.get(peer).into_iter().for_each(Peer::stir);
+        if self.dials(peer) {
+            self.state().stir(peer);
         }
     }
 }
