@@ -6,7 +6,6 @@ use super::what::What;
 use super::{number, within};
 use crate::native::stage::{Person, Stage, connected};
 use anyhow::{Result, ensure};
-use futures::future::try_join_all;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -18,6 +17,8 @@ use tokio::task::JoinSet;
 
 /// People who listen, each at many sockets.
 const PEOPLE: usize = 40;
+/// People who are made at a time: the operator's socket takes 32 connections, and closes one more.
+const MADE_AT_ONCE: usize = 16;
 /// Listeners, unless `WAGGLE_SOCKETS` says how many.
 const SOCKETS_DEFAULT: usize = 120;
 /// Sockets that connect at a time.
@@ -56,8 +57,8 @@ impl Square {
     /// Connects the listeners; somebody begins to speak.
     pub(super) async fn gather(stage: &Stage, book: &Arc<Book>) -> Result<Self> {
         let sockets = number("WAGGLE_SOCKETS").map_or(SOCKETS_DEFAULT, |n: u64| n as usize);
-        let people: Vec<Person> =
-            try_join_all((0..PEOPLE).map(async |n| stage.person(&format!("listener{n}")).await)).await?;
+        let people = stream::iter(0..PEOPLE).map(async |n| stage.person(&format!("listener{n}")).await);
+        let people: Vec<Person> = people.buffered(MADE_AT_ONCE).try_collect().await?;
         let speaker = stage.person("speaker").await?;
         let all: Vec<&Person> = people.iter().chain([&speaker]).collect();
         let channel = stage.channel("square", &all).await?;
