@@ -1,0 +1,1 @@
+//! The store engine for Cassandra and ScyllaDB.
