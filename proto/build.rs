@@ -31,6 +31,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
             ".waggle.v1.Answer",
             ".waggle.v1.Notice",
             ".waggle.v1.Piece",
+            ".waggle.v1.BridgeForward",
         ])
         .file_descriptor_set_path(out.join("descriptor.bin"))
         .compile_fds(set)?;

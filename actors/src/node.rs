@@ -8,6 +8,7 @@
 
 mod clock;
 pub mod clustered;
+mod gray;
 mod inspect;
 mod takeover;
 pub(crate) mod timers;
@@ -314,6 +315,7 @@ fn new_context(
 /// Registers the RPC services for node statistics, trace spans, and the Socket Mode connections of apps.
 fn register_services(handles: &ClusterHandles, stats: &NodeStats, gateway: &Gateway) {
     let (rpc, router) = (&handles.board, gateway.context().router.clone());
+    rpc.traffic().classify(&[APP_CONNECTION_SERVICE], "apps");
     rpc.register(NODE_STATS_SERVICE, Roles::ALL, Arc::new(stats.clone()));
     rpc.register(TRACE_SERVICE, Roles::ALL, Arc::new(TraceService { router }));
     if let Some(lines) = AppConnectionService::of(gateway) {

@@ -242,7 +242,7 @@ impl Charm {
         let (host, claims, routes, store_health) =
             (self.host.clone(), self.claims.clone(), self.routes.clone(), self.store_health.clone());
         let rows = TablePoller { host, claims, routes, store_health, members: self.stored_members.clone() };
-        self.host.spawn_critical("slot rows", rows.run());
+        self.host.spawn_critical("slot rows", rows.run(self.rpc.evidence().clone()));
         loop {
             let due = self.host.monotonic() + TICK;
             let asked = match select(pin!(self.drain_requests.recv()), pin!(self.host.sleep(TICK))).await {

@@ -6,6 +6,7 @@
 
 pub mod charm;
 mod compat;
+pub mod gray;
 pub mod host;
 pub mod membership;
 pub mod node;

@@ -5,6 +5,7 @@
 
 pub mod availability;
 pub mod bounds;
+pub mod cell_isolation;
 pub mod cluster_recovery;
 pub mod convergence;
 pub mod corruption_detection;
@@ -65,6 +66,7 @@ pub const ALL: &[&Invariant] = &[
     &scheduled_messages::INVARIANT,
     &bounds::INVARIANT,
     &fan_out::INVARIANT,
+    &cell_isolation::INVARIANT,
     &deletion::INVARIANT,
     &convergence::INVARIANT,
     &request_outcomes::INVARIANT,

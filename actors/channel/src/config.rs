@@ -91,6 +91,14 @@ pub struct Config {
     /// Maximum number of (app, method) pairs whose calls a node counts. Beyond that, the least recently used
     /// counters may be reset.
     pub api_rates_max: usize,
+    /// Whether a gray cell is drained automatically. At most one cell is, and orders of operators take precedence.
+    /// Set it on all nodes.
+    pub auto_drain: bool,
+    /// A cell is drained automatically after it has been gray for this time, in ms.
+    pub auto_drain_after_ms: u64,
+    /// An automatic drain ends after the cell has been healthy for this time, in ms. The time doubles with each
+    /// relapse within an hour, at most four times.
+    pub auto_undrain_after_ms: u64,
 }
 
 impl Default for Config {
@@ -130,6 +138,9 @@ impl Default for Config {
             rate_burst: 60,
             api_rate_factor: 1000,
             api_rates_max: 100_000,
+            auto_drain: false,
+            auto_drain_after_ms: 10_000,
+            auto_undrain_after_ms: 300_000,
         }
     }
 }

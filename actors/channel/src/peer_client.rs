@@ -5,11 +5,13 @@
 //! May lose: one-way messages; a gateway resubscribes after its link was down.
 //! Never does: resend a call; the router decides that.
 
+use crate::bridge_service::{BRIDGE, forward_bytes};
 use crate::channel::subscribers::GatewaySink;
 use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_store::peer_codec::PeerError;
 use bytes::Bytes;
-use cluster::node::{BootId, NodeId};
+use cluster::gray::evidence::EvidenceRecorder;
+use cluster::node::{BootId, CellId, NodeId};
 use cluster::ownership::slots::Slot;
 use cluster::transport::link::Priority;
 use cluster::transport::rpc::{CallError, Rpc};
@@ -22,6 +24,8 @@ use std::time::Duration;
 pub const CHANNELS: u32 = 1;
 /// A response that takes longer than this counts as lost. Calls to a hanging store time out sooner.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A link counts as late if it was late in this many recent seconds.
+const LATE_SECONDS_MIN: u32 = 3;
 
 /// A handle to another node. Cheap to clone.
 #[derive(Clone)]
@@ -51,6 +55,22 @@ impl Peer {
     /// Sends events that are already encoded. Returns false if they could not be queued.
     pub fn deliver(&self, events: Bytes) -> bool {
         self.rpc.notify(&self.node, Priority::Normal, CHANNELS, events).is_ok()
+    }
+    /// Like [`Self::deliver`], and asks the node to pass the events on to these gateways of its cell.
+    pub(crate) fn forward<'a>(&self, gateways: impl Iterator<Item = &'a NodeId>, events: Bytes) -> bool {
+        self.rpc.notify(&self.node, Priority::Normal, BRIDGE, forward_bytes(gateways, events)).is_ok()
+    }
+    /// Returns the node's cell if it is connected and in another cell than this node.
+    pub(crate) fn other_cell(&self) -> Option<CellId> {
+        self.rpc.traffic().other_cell(&self.node)
+    }
+    /// Returns the counter of the event copies that are sent to the node.
+    pub(crate) fn event_copies(&self) -> metrics::Counter {
+        self.rpc.traffic().event_copies(&self.node)
+    }
+    /// Returns whether round trips to the node were repeatedly late in the last seconds.
+    pub(crate) fn was_late(&self) -> bool {
+        self.rpc.evidence().late_seconds(&self.node) >= LATE_SECONDS_MIN
     }
 }
 
@@ -123,9 +143,19 @@ impl Peers {
     }
     /// Sends each subscribed gateway the tails that have advanced, and any pending request to resubscribe.
     pub fn beacon(&self) {
-        let sinks: Vec<GatewaySink> = self.gateways().values().map(|known| known.sink.clone()).collect();
-        sinks.iter().for_each(GatewaySink::beacon);
+        for sink in self.sinks() {
+            sink.beacon();
+            sink.after_beacon();
+        }
         self.send_resubscribe_requests();
+    }
+    /// Returns the sinks of all subscribed gateways.
+    pub(crate) fn sinks(&self) -> Vec<GatewaySink> {
+        self.gateways().values().map(|known| known.sink.clone()).collect()
+    }
+    /// Returns the recorder of this node's evidence about gray cells.
+    pub(crate) fn evidence(&self) -> &EvidenceRecorder {
+        self.0.rpc.evidence()
     }
     /// Asks all gateways to resubscribe to these slots, whose actors have ended and lost their subscriptions. A request
     /// that cannot be sent now goes with a later beacon.

@@ -3,6 +3,7 @@
 
 pub mod activation;
 mod deadline;
+mod evidence;
 mod forward;
 mod presence;
 mod retry_budget;

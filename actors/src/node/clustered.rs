@@ -2,6 +2,7 @@
 
 use super::inspect::ClusterAccess;
 use super::takeover::take_over;
+use actors_channel::bridge_service::BridgeService;
 use actors_channel::channel::append::Appender;
 use actors_channel::peer_client::{CHANNELS, Peers};
 use actors_channel::relay_message::RelayMessage;
@@ -107,6 +108,8 @@ impl ClusterHandles {
         rpc.register(CHANNELS, roles, Arc::new(channels));
         rpc.register(TICKETS, Roles::of(&[Role::Gateway]), Arc::new(context.tickets.clone()));
         rpc.register(CELL_SERVICE, roles, Arc::new(charm.report_service()));
+        BridgeService::register(&rpc, peers.clone(), relay.mailbox.clone());
+        super::gray::spawn(context, &others);
         host.spawn_critical("charm", charm.run());
         host.spawn_critical("slots changed", handle_slot_changes(context.clone(), relay.mailbox.clone()));
         let me = context.router.me().clone();

@@ -18,7 +18,7 @@ use cluster::transport::link::Priority;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::{Rpc, Service};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join_all, ready};
+use futures::future::{BoxFuture, join, join_all, ready};
 use prost::Message;
 use proto::refusal::Refusal;
 use proto::v1::{FactsAnswer, FactsCall};
@@ -120,6 +120,10 @@ impl NodeStats {
             handed,
             now_us: self.host.now_us(),
             disk_full: self.store.is_disk_full(),
+            evidence: self
+                .gateway
+                .as_ref()
+                .and_then(|gateway| Some(gateway.context().router.evidence()?.encode())),
         }
     }
 }
@@ -146,7 +150,14 @@ impl Node {
         match verb {
             "cluster.status" => Ok(with("nodes", self.status().await)),
             "cluster.ring" => Ok(with("nodes", json!(self.overview().ring()))),
-            "cluster.health" => Ok(with("troubles", json!(self.health_issues().await))),
+            "cluster.health" => {
+                let gray = super::gray::gray_cells(&self.context, self.cluster.as_ref());
+                let (mut troubles, gray) = Box::pin(join(self.health_issues(), gray)).await;
+                troubles.extend(gray.iter().map(ToString::to_string));
+                let mut answer = with("troubles", json!(troubles));
+                answer["gray_cells"] = json!(gray);
+                Ok(answer)
+            }
             "cluster.placement" => {
                 let (workspace, log) = actors_admin::log_of(&self.context, args).await?;
                 let mut answer = with("placement", json!(self.overview().slot(Router::slot(&log))));

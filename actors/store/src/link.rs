@@ -29,6 +29,7 @@ pub struct StoreLink {
 impl StoreLink {
     /// Creates a transport that calls `node` through `board`.
     pub fn new(rpc: Rpc, node: NodeId) -> Self {
+        rpc.traffic().classify(&[STORE], "store");
         Self { rpc, node }
     }
 }
@@ -67,6 +68,7 @@ impl StoreServer {
     pub fn register<S: Store + Claims>(rpc: &Rpc, store: Arc<S>) {
         let service = StoreService::new(store.clone(), store);
         let offered = Self { service, writers: Mutex::default() };
+        rpc.traffic().classify(&[STORE], "store");
         rpc.register(STORE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(offered));
     }
     fn writers(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {

@@ -339,12 +339,12 @@ impl<T: Transport> Shared<T> {
 
     /// Registers a connection to this incarnation of a peer. Returns the connection's number and its writer's wake-up
     /// signal.
-    fn up(&self, peer: &NodeId, incarnation: Incarnation, roles: Roles) -> (u64, Arc<Notify>) {
+    fn up(&self, peer: &NodeId, incarnation: Incarnation, cell: CellId, roles: Roles) -> (u64, Arc<Notify>) {
         let mut state = self.state();
         state.connections_made += 1;
         let (number, wake) = (state.connections_made, Arc::new(Notify::new()));
         let lane = LinkState::new(self.config, self.now());
-        let connection = Connection { number, incarnation, lane, wake: wake.clone() };
+        let connection = Connection { number, incarnation, cell, lane, wake: wake.clone() };
         if let Some(replaced) = state.connections.insert(peer.clone(), connection) {
             replaced.wake.notify_one();
         }
@@ -431,6 +431,10 @@ impl<T: Transport> Links for StreamLinks<T> {
 
     fn refuses(&self, peer: &NodeId) -> bool {
         self.0.state().peers.get(peer).is_some_and(|peer| peer.refuses(self.0.now()))
+    }
+
+    fn cells(&self, peer: &NodeId) -> Option<(CellId, CellId)> {
+        Some((self.0.node.cell.clone(), self.0.state().connections.get(peer)?.cell.clone()))
     }
 }
 

@@ -45,7 +45,9 @@ impl Charm {
         let leaving = by_all.iter().filter(|(_, report)| report.is_leaving).map(|(node, _)| node.clone());
         let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
         let store_takes = self.store_health.latency();
-        let bad = self.link_quality.tick(self.host.monotonic(), self.rpc.take_late(), &links);
+        let late = self.rpc.take_late();
+        self.record_evidence(&late, loop_lag);
+        let bad = self.link_quality.tick(self.host.monotonic(), late, &links);
         let good = health::healthy_links(&self.me.id, (&links, &bad), &by_all);
         let storeless = self.store_health.unreachable_for(self.host.monotonic());
         let storeless_since = storeless.map(|(_, since)| since);
@@ -102,6 +104,13 @@ impl Charm {
         let gateways = others.chain([(&self.me.id, own_url)]);
         let gateways = gateways.filter(|(node, url)| !url.is_empty() && cell.is_eligible(node));
         cell.gateways = gateways.map(|(node, url)| (node.clone(), url.clone())).collect();
+    }
+
+    /// Records the state of the links to other members, as evidence about gray cells.
+    fn record_evidence(&self, late: &BTreeSet<NodeId>, loop_lag: Duration) {
+        let mut linked = self.rpc.traffic().cells();
+        linked.retain(|peer, _| self.members.contains(peer));
+        self.rpc.evidence().record_tick(&self.me.cell, linked, late, loop_lag);
     }
 
     /// Returns why this node is degraded, if it is. The reports are from slot-owning peers and from gateways.

@@ -1,6 +1,7 @@
 //! Polls the slot table continuously, a few partitions at a time, because slot updates from peers may be lost. Every
 //! node issues the same reads regardless of its load, so their latency also measures the node's path to the store.
 
+use crate::gray::evidence::EvidenceRecorder;
 use crate::host::Host;
 use crate::node::NodeId;
 use crate::ownership::claimant::{ClaimantError, PARTITIONS, read_partitions};
@@ -96,8 +97,8 @@ pub(super) struct TablePoller {
 pub(super) type SharedMembers = Arc<ArcSwap<BTreeSet<NodeId>>>;
 
 impl TablePoller {
-    /// Polls the table. Never returns.
-    pub(super) async fn run(self) {
+    /// Polls the table, and records each read as evidence about gray cells. Never returns.
+    pub(super) async fn run(self, evidence: Arc<EvidenceRecorder>) {
         let mut was_readable = true;
         for first in (0..PARTITIONS).step_by(PARTITIONS_PER_READ.into()).cycle() {
             self.host.sleep(POLL_INTERVAL).await;
@@ -108,6 +109,7 @@ impl TablePoller {
             self.store_health.record_request(began, self.host.now_us());
             let read = self.read(first).await;
             let took = self.host.monotonic().saturating_sub(began);
+            evidence.record_store_read(read.is_ok(), took);
             match read.is_ok() {
                 true => {
                     self.store_health.record_response();
@@ -179,7 +181,7 @@ mod tests {
         let (claims, members) = (Arc::new(flaky.clone()), SharedMembers::default());
         let rows =
             TablePoller { host: host.clone(), claims, routes, store_health: store_health.clone(), members };
-        host.spawn("rows", rows.run());
+        host.spawn("rows", rows.run(Arc::new(EvidenceRecorder::new(host.clone()))));
         let passes = async |fails, secs| {
             flaky.0.store(fails, Relaxed);
             host.sleep(Duration::from_secs(secs)).await;

@@ -18,7 +18,7 @@ pub mod roles;
 mod rtt;
 pub mod state;
 
-use crate::node::{BootId, NodeId};
+use crate::node::{BootId, CellId, NodeId};
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use roles::Roles;
@@ -202,5 +202,9 @@ pub trait Links: Send + Sync + 'static {
     /// tell.
     fn refuses(&self, _peer: &NodeId) -> bool {
         false
+    }
+    /// Returns the cell of this node and that of a connected peer. `None` if the transport cannot tell.
+    fn cells(&self, _peer: &NodeId) -> Option<(CellId, CellId)> {
+        None
     }
 }

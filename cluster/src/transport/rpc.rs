@@ -8,7 +8,9 @@
 
 pub mod breaker;
 pub mod fragments;
+pub mod traffic;
 
+use crate::gray::evidence::EvidenceRecorder;
 use crate::host::Host;
 use crate::node::{BootId, NodeId};
 use crate::transport::link::roles::Roles;
@@ -27,6 +29,7 @@ use std::{
     time::Duration,
 };
 use tokio::sync::{Semaphore, oneshot};
+use traffic::CellTraffic;
 
 /// The maximum number of concurrent calls from one peer. Further calls are rejected as busy.
 pub const CONCURRENT_CALLS_MAX: usize = 4096;
@@ -100,6 +103,8 @@ struct Shared {
     waiting: Mutex<BTreeMap<u64, PendingCall>>,
     registry: Mutex<Registry>,
     breakers: Breakers,
+    traffic: CellTraffic,
+    evidence: Arc<EvidenceRecorder>,
 }
 
 /// The registered services and the connected peers.
@@ -136,8 +141,11 @@ impl Rpc {
     /// Starts RPC over `links`, which must have no other reader. It runs until the links close.
     pub fn start(host: &Host, links: Arc<dyn Links>) -> Self {
         let numbers = AtomicU64::new(host.entropy().next_u64() >> 1);
-        let (waiting, registry, breakers) = Default::default();
-        let rpc = Self(Arc::new(Shared { host: host.clone(), links, numbers, waiting, registry, breakers }));
+        let (waiting, registry, breakers, traffic) = Default::default();
+        let evidence = Arc::new(EvidenceRecorder::new(host.clone()));
+        let shared =
+            Shared { host: host.clone(), links, numbers, waiting, registry, breakers, traffic, evidence };
+        let rpc = Self(Arc::new(shared));
         let hearing = LinkReader { rpc: rpc.clone(), peers: BTreeMap::new() };
         host.spawn_critical("switchboard", hearing.run());
         rpc
@@ -161,6 +169,16 @@ impl Rpc {
         self.registry().up.iter().map(|(peer, linked)| (peer.clone(), linked.boot)).collect()
     }
 
+    /// Returns the counters of this node's traffic per pair of cells.
+    pub fn traffic(&self) -> &CellTraffic {
+        &self.0.traffic
+    }
+
+    /// Returns the recorder of this node's evidence about gray cells.
+    pub fn evidence(&self) -> &Arc<EvidenceRecorder> {
+        &self.0.evidence
+    }
+
     /// See [`Links::refuses`].
     pub fn refuses(&self, peer: &NodeId) -> bool {
         self.0.links.refuses(peer)
@@ -181,9 +199,9 @@ impl Rpc {
         // Register the call before sending it, because the response may arrive immediately.
         self.waiting().insert(number, PendingCall { peer: peer.clone(), answer });
         let sent = match self.0.breakers.allows(peer, service, self.0.host.monotonic()) {
-            true => {
-                self.send(peer, class, What::Call(Call { number, service, body })).map_err(CallError::from)
-            }
+            true => self
+                .send(peer, class, service, What::Call(Call { number, service, body }))
+                .map_err(CallError::from),
             false => Err(CallError::Hangs),
         };
         if sent == Err(CallError::NotSent(LinkError::Down)) {
@@ -207,13 +225,16 @@ impl Rpc {
 
     /// Sends a one-way message to a peer's service. `Ok` guarantees the order within the priority, but not delivery.
     pub fn notify(&self, peer: &NodeId, class: Priority, service: u32, body: Bytes) -> Result<(), LinkError> {
-        self.send(peer, class, What::Notice(Notice { service, body }))
+        self.send(peer, class, service, What::Notice(Notice { service, body }))
     }
 
-    fn send(&self, peer: &NodeId, class: Priority, what: What) -> Result<(), LinkError> {
+    fn send(&self, peer: &NodeId, class: Priority, service: u32, what: What) -> Result<(), LinkError> {
+        let mut bytes = 0;
         for payload in encode(what, || self.number())? {
+            bytes += payload.len();
             self.0.links.send(peer, class, payload)?;
         }
+        self.0.traffic.count(peer, service, bytes);
         Ok(())
     }
 
@@ -339,6 +360,7 @@ impl LinkReader {
                     let (assembly, permits) =
                         (Default::default(), Arc::new(Semaphore::new(CONCURRENT_CALLS_MAX)));
                     self.peers.insert(peer.clone(), Peer { assembly, permits, roles });
+                    self.rpc.0.traffic.set_link(&peer, self.rpc.0.links.cells(&peer));
                     let (mut registry, linked) = (self.rpc.registry(), LinkedPeer { boot, roles });
                     registry.services.values().for_each(|offer| offer.service.peer(&peer, Some(linked)));
                     registry.lost.entry(peer.clone()).and_modify(|loss| loss.is_back = true);
@@ -347,6 +369,7 @@ impl LinkReader {
                 }
                 LinkEvent::Down { peer, .. } => {
                     self.peers.remove(&peer);
+                    self.rpc.0.traffic.set_link(&peer, None);
                     self.rpc.fail_pending_calls(&peer);
                     let mut registry = self.rpc.registry();
                     registry.up.remove(&peer);
@@ -391,12 +414,12 @@ impl LinkReader {
         // A response that cannot be sent is lost: its link is failing or its queue is full. If it is too large for any
         // link, the caller is notified.
         let answer = move |what| {
-            let Err(error) = rpc.send(&to, class, what) else { return };
+            let Err(error) = rpc.send(&to, class, service, what) else { return };
             metrics::counter!("waggle_answers_lost_total").increment(1);
             tracing::warn!(peer = %to, %error, "cannot send an RPC response");
             if matches!(error, LinkError::TooLarge { .. }) {
                 let lost = Answer { number, end: CallEnd::Unknown.into(), body: Bytes::new() };
-                let _ = rpc.send(&to, class, What::Answer(lost));
+                let _ = rpc.send(&to, class, service, What::Answer(lost));
             }
         };
         match (self.rpc.service(service, from, roles), guard) {

@@ -1,13 +1,16 @@
-//! Invariant: a message is sent once to each gateway node that has subscribers, and never to one that has none.
+//! Invariant: a message is sent once to each gateway node that has subscribers, and never to one that has none. It
+//! crosses to each other cell with subscribers once.
 
 use super::Invariant;
+use super::cell_isolation::Crossings;
 use crate::world::report::Violation;
 use std::ops::RangeInclusive;
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
     name: "one copy a gateway",
-    says: "A message is sent once to each gateway node that has subscribers, and never to one that has none.",
+    says: "A message is sent once to each gateway node that has subscribers, and never to one that has none. It \
+           crosses to each other cell with subscribers once.",
 };
 
 /// Checks that each event was copied to at most `gateways` gateways.
@@ -22,6 +25,21 @@ pub fn one_each(copies: u64, listening: RangeInclusive<usize>) -> Result<(), Vio
     let is_right = usize::try_from(copies).is_ok_and(|copies| listening.contains(&copies));
     INVARIANT
         .check(is_right, || format!("{copies} copies of an event with subscribers on {listening:?} nodes"))
+}
+
+/// Checks the copies that crossed between cells for `events` events of an owner in the cell `home`. `listening` are the
+/// cells with subscribers.
+pub fn one_per_cell(
+    crossed: &Crossings,
+    events: u64,
+    home: &str,
+    listening: &[&str],
+) -> Result<(), Violation> {
+    let others = listening.iter().filter(|cell| **cell != home);
+    let expected: Crossings = others.map(|cell| ((home.to_owned(), (*cell).to_owned()), events)).collect();
+    INVARIANT.check(*crossed == expected, || {
+        format!("{events} events in {home}, with subscribers in {listening:?}, crossed as {crossed:?}")
+    })
 }
 
 /// Checks that messages posted after all clients left were not copied.

@@ -45,6 +45,15 @@ impl MetricsRecorder {
         cells.iter().filter(|(key, _)| has(key)).map(|(_, cell)| cell.0.load(Relaxed)).sum()
     }
 
+    /// Returns each series of a metric: its labels by name, and its value.
+    pub fn series(&self, name: &str) -> BTreeMap<BTreeMap<String, String>, u64> {
+        let labels =
+            |key: &Key| key.labels().map(|label| (label.key().into(), label.value().into())).collect();
+        let cells = self.cells();
+        let of_name = cells.iter().filter(|(key, _)| key.name() == name);
+        of_name.map(|(key, cell)| (labels(key), cell.0.load(Relaxed))).collect()
+    }
+
     /// Returns all metrics by name, summed over their labels.
     pub fn all(&self) -> BTreeMap<String, u64> {
         let mut all = BTreeMap::new();

@@ -2,11 +2,14 @@
 //!
 //! A beacon is a periodic announcement of the tails that have advanced. It lets a gateway detect missed events.
 
+mod bridge;
+
 use crate::peer_client::Peer;
 use crate::peer_protocol::{PeerNotice, deliver_bytes};
 use crate::relay_message::RelayMessage;
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
+use bridge::BridgeState;
 use bytes::Bytes;
 use proto::id::UserId;
 use proto::v1::Presence;
@@ -33,6 +36,10 @@ pub struct GatewaySink {
     /// Set when the gateway has disconnected or reconnected. Pending subscriptions that use this sink are then
     /// rejected.
     is_closed: Arc<AtomicBool>,
+    /// Present if the gateway is in another cell.
+    bridge: Option<Arc<BridgeState>>,
+    /// Counts the event copies that are put on the link to the gateway.
+    copies: metrics::Counter,
 }
 
 #[derive(Clone, Debug)]
@@ -63,10 +70,12 @@ impl GatewaySink {
     }
     /// Creates a sink to another node's relay.
     pub fn remote(peer: Peer) -> Self {
-        Self::with_target(peer.node().as_str().into(), SinkTarget::Remote(peer))
+        let (bridge, copies) = (peer.other_cell().map(BridgeState::new).map(Arc::new), peer.event_copies());
+        Self { bridge, copies, ..Self::with_target(peer.node().as_str().into(), SinkTarget::Remote(peer)) }
     }
     fn with_target(name: Arc<str>, target: SinkTarget) -> Self {
-        Self { name, target, pending_tails: PendingTails::default(), is_closed: Arc::default() }
+        let (pending_tails, is_closed) = Default::default();
+        Self { name, target, pending_tails, is_closed, bridge: None, copies: metrics::Counter::noop() }
     }
     /// Returns the gateway's name.
     pub fn name(&self) -> &Arc<str> {
@@ -96,8 +105,9 @@ impl GatewaySink {
             SinkTarget::Local(relay) => relay.try_send(RelayMessage::Deliver(batch.events.clone())).is_ok(),
             SinkTarget::Remote(peer) => peer.deliver(batch.bytes()),
         };
-        if !fits {
-            metrics::counter!("waggle_relay_overflow_total").increment(1);
+        match fits {
+            true => self.copies.increment(batch.events.len() as u64),
+            false => metrics::counter!("waggle_relay_overflow_total").increment(1),
         }
     }
     /// Sends the relay the tails that have advanced since the last beacon.
@@ -176,7 +186,7 @@ impl Subscribers {
     /// Sends one copy of the events to each gateway, and returns the number of gateways (invariant I9).
     pub fn fan_out(&self, log: &LogId, events: &Arc<[Arc<Delivery>]>, tail: u64) -> usize {
         let (sinks, batch) = (self.sinks(), EncodedBatch { events, bytes: OnceCell::new() });
-        sinks.iter().for_each(|sink| sink.deliver(log, &batch, tail));
+        bridge::fan_out(&sinks, log, &batch, tail);
         metrics::counter!("waggle_fanout_copies_total").increment((sinks.len() * events.len()) as u64);
         sinks.len()
     }

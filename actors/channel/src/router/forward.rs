@@ -6,6 +6,7 @@
 //! the owner has applied nothing.
 
 use super::deadline::Deadline;
+use super::evidence::AttemptTimer;
 use super::{Router, back_off};
 use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
@@ -59,11 +60,13 @@ struct ReroutingReply {
     log: LogId,
     command: Command,
     reply: ReplyTo,
+    timer: AttemptTimer,
 }
 
 impl Reply for ReroutingReply {
     fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>) {
-        let Self { router, peers, log, command, reply } = *self;
+        let Self { router, peers, log, command, reply, timer } = *self;
+        timer.finish_local(&router, Router::slot(&log), &result);
         let tried = match router.classify_local(Router::slot(&log), result.clone()) {
             AttemptOutcome::Final(result) => return reply.answer(result),
             tried => ready(tried).boxed(),
@@ -94,6 +97,7 @@ impl Router {
             log: log.clone(),
             command,
             reply,
+            timer: AttemptTimer::start(self, Self::slot(log)),
         })
     }
 
@@ -187,6 +191,7 @@ impl Router {
 
     /// Makes one attempt at the channel's current owner.
     fn attempt(&self, peers: &Peers, log: &LogId, command: &Command) -> BoxFuture<'static, AttemptOutcome> {
+        let timer = AttemptTimer::start(self, Self::slot(log));
         match self.0.appender.routes.route(Self::slot(log)) {
             Route::Unowned => async { AttemptOutcome::NotApplied }.boxed(),
             Route::Local { .. } => {
@@ -195,6 +200,7 @@ impl Router {
                 let (router, slot) = (self.clone(), Self::slot(log));
                 answer
                     .map(move |answer| {
+                        answer.iter().for_each(|result| timer.finish_local(&router, slot, result));
                         answer.map_or(AttemptOutcome::Lost, |result| router.classify_local(slot, result))
                     })
                     .boxed()
@@ -203,7 +209,12 @@ impl Router {
                 let (log, command) = (log.clone(), command.clone());
                 let answer = peers.call(&node, &PeerCall::Do { log, epoch, hops: 0, command });
                 let router = self.clone();
-                async move { router.classify_remote(answer.await) }.boxed()
+                async move {
+                    let answer = answer.await;
+                    timer.finish_remote(&router, &answer);
+                    router.classify_remote(answer)
+                }
+                .boxed()
             }
         }
     }

@@ -1,7 +1,7 @@
 //! One connection between two nodes, from the hello exchange until it closes.
 
 use super::{HandshakeError, PeerIdentity, PeerStream, Shared, Transport};
-use cluster::node::{Node, NodeId};
+use cluster::node::{CellId, Node, NodeId};
 use cluster::transport::link::codec::{Decoder, encode};
 use cluster::transport::link::hello::Incarnation;
 use cluster::transport::link::roles::Roles;
@@ -24,6 +24,7 @@ const SPARE_CAPACITY_MIN: usize = 16 * 1024;
 pub(super) struct Connection {
     pub(super) number: u64,
     pub(super) incarnation: Incarnation,
+    pub(super) cell: CellId,
     pub(super) lane: LinkState,
     pub(super) wake: Arc<Notify>,
 }
@@ -41,6 +42,7 @@ impl Connection {
 pub(super) struct EstablishedStream<S> {
     peer: NodeId,
     incarnation: Incarnation,
+    cell: CellId,
     roles: Roles,
     stream: S,
     decoder: Decoder,
@@ -80,13 +82,13 @@ pub(super) async fn exchange_hellos<T: Transport>(
     if let Some(later) = shared.other_incarnation(&peer).filter(|other| *other > incarnation) {
         return Err(HandshakeError::Outlived { peer: peer.id, boot: incarnation.boot, later: later.boot });
     }
-    Ok(Some(EstablishedStream { peer: peer.id, incarnation, roles, stream, decoder }))
+    Ok(Some(EstablishedStream { peer: peer.id, incarnation, cell: peer.cell, roles, stream, decoder }))
 }
 
 /// Sends and receives batches until the connection ends.
 pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: EstablishedStream<T::Stream>) {
-    let EstablishedStream { peer, incarnation, roles, stream, decoder } = greeted;
-    let (number, wake) = shared.up(&peer, incarnation, roles);
+    let EstablishedStream { peer, incarnation, cell, roles, stream, decoder } = greeted;
+    let (number, wake) = shared.up(&peer, incarnation, cell, roles);
     let (read, write) = split(stream);
     let driver = ConnectionDriver { shared, peer: &peer, number };
     let reading = pin!(driver.read(read, decoder));

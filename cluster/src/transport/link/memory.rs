@@ -1,7 +1,7 @@
 //! In-process links: the reference implementation for [`crate::transport::link::contract`]. Delivery takes no time, and
 //! nothing is lost unless a link is cut. All messages are encoded and decoded as on a real connection.
 
-use crate::node::{Node, NodeId};
+use crate::node::{CellId, Node, NodeId};
 use crate::transport::link::codec::{Decoder, encode};
 use crate::transport::link::inbox::LinkInbox;
 use crate::transport::link::roles::Roles;
@@ -185,6 +185,9 @@ impl Links for MemoryLinks {
         side.lane.push(class, payload)?;
         network.pump(&own.0, &own.1);
         Ok(())
+    }
+    fn cells(&self, peer: &NodeId) -> Option<(CellId, CellId)> {
+        Some((self.node.cell.clone(), self.network.lock().ends.get(peer)?.node.cell.clone()))
     }
     fn next(&self) -> BoxFuture<'_, Option<LinkEvent>> {
         Box::pin(async move {

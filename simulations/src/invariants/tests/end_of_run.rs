@@ -3,7 +3,8 @@
 use super::sample_run::{C1, C2, content, set_content};
 use super::{Case, case};
 use crate::invariants::{
-    bounds, convergence, corruption_detection, fan_out, no_leaks, no_panic, one_owner, send_order,
+    bounds, cell_isolation, convergence, corruption_detection, fan_out, no_leaks, no_panic, one_owner,
+    send_order,
 };
 use crate::world::recorder::MetricsRecorder;
 use actors_channel::config::Config;
@@ -64,6 +65,12 @@ pub const CASES: &[Case] = &[
     case(&fan_out::INVARIANT, "a gateway without subscribers gets a copy", |_| fan_out::one_each(3, 1..=2)),
     case(&fan_out::INVARIANT, "an event with no subscribers is copied", |_| {
         fan_out::none_without_subscribers(1)
+    }),
+    case(&fan_out::INVARIANT, "an event crosses to one cell twice", |_| {
+        fan_out::one_per_cell(&[(("a".into(), "b".into()), 2)].into(), 1, "a", &["a", "b"])
+    }),
+    case(&cell_isolation::INVARIANT, "a message leaves its cell", |_| {
+        cell_isolation::check(&BTreeMap::new(), &[(("a".into(), "b".into()), 1)].into())
     }),
     case(&no_leaks::INVARIANT, "a session leaks", |_| no_leaks::after_all_left(1, &[])),
     case(&no_panic::INVARIANT, "a channel panics", |_| no_panic::caught(&counted(PANICS[0]), 0)),
