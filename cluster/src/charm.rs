@@ -5,12 +5,14 @@
 //! leaving node hands over its slots (handover, F2) and takes none. A returning node gets its ring share back. A
 //! degraded node reports itself and gives up its slots. A node that learns of a change notifies all peers.
 //! May lose: slot updates; the next tick or a refused claim recovers them.
-//! Never does: take a slot from a connected node without its consent, or depend on what a channel is.
+//! Never does: take a slot from a connected node without its consent or a drain, or depend on what a channel is.
 
 mod balance;
+mod cell_map;
 mod failure_detector;
 mod health;
 mod injected_bugs;
+mod layout_sync;
 mod link_quality;
 pub mod moves;
 mod observation;
@@ -18,12 +20,14 @@ pub mod peer_report;
 mod plan_cache;
 mod stuck_members;
 mod table_poller;
+mod view_handle;
 
 use crate::host::Host;
 use crate::membership::gossip::Gossip;
 use crate::node::{Node, NodeId};
-use crate::ownership::claimant::{CLAIMS_PER_CALL, CellView, plan, plan_drain};
+use crate::ownership::claimant::{CLAIMS_PER_CALL, CellView};
 use crate::ownership::claims::{Claim, ClaimOutcome, Claims};
+use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::fence::ClaimDenied;
 use crate::ownership::router::Router;
 use crate::ownership::slots::Slot;
@@ -33,8 +37,10 @@ use crate::transport::link::Priority;
 use crate::transport::rpc::Rpc;
 use arc_swap::ArcSwap;
 use balance::Rebalancer;
+use cell_map::CellMap;
 use futures::future::{Either, select};
 use health::HealthMonitor;
+use layout_sync::LayoutSync;
 use link_quality::LinkQuality;
 use moves::MoveHistory;
 use peer_report::{CELL_SERVICE, PeerReport, PeerReportService};
@@ -48,6 +54,7 @@ use std::{
 use stuck_members::StuckMembers;
 use table_poller::{SharedMembers, StoreHealth, TablePoller};
 use tokio::sync::{mpsc, oneshot};
+pub use view_handle::CellViewHandle;
 
 #[doc(hidden)]
 pub use crate::compat::charm::*;
@@ -60,6 +67,8 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 const SLOTS_PER_UPDATE: usize = 512;
 /// Slots handed over per batch, so that their channels load on the new owner before the next batch follows.
 const HANDOVER_BATCH: usize = 64;
+/// Slots taken per tick from live owners while a drain is in force. One node takes half of all slots within 2 s.
+const DRAIN_BATCH: usize = 128;
 
 /// The ring manager of one node.
 pub struct Charm {
@@ -78,8 +87,10 @@ pub struct Charm {
     last_report: LastReport,
     /// Latency and availability of this node's store reads.
     store_health: StoreHealth,
-    /// The cell view of the last tick.
-    cell_view: Arc<ArcSwap<CellView>>,
+    /// The view of the last tick.
+    view: Arc<ArcSwap<ClusterView>>,
+    layout: LayoutSync,
+    cell_map: CellMap,
     moves: MoveHistory,
     drain_requests: mpsc::Receiver<oneshot::Sender<DrainStatus>>,
     drain_handle: DrainHandle,
@@ -100,32 +111,7 @@ pub struct Charm {
 /// A table and a cell view that need no repair. Planning is skipped until one of them changes.
 struct SettledState {
     table: Arc<SlotTable>,
-    cell: Arc<CellView>,
-}
-
-/// A handle to the manager's latest cell view. Cheap to clone.
-#[derive(Clone)]
-pub struct CellViewHandle {
-    cell: Arc<ArcSwap<CellView>>,
-    moves: MoveHistory,
-}
-
-impl From<CellView> for CellViewHandle {
-    /// Wraps a cell view that never changes.
-    fn from(cell: CellView) -> Self {
-        Self { cell: Arc::new(ArcSwap::from_pointee(cell)), moves: MoveHistory::default() }
-    }
-}
-
-impl CellViewHandle {
-    /// Returns the view of the last tick.
-    pub fn now(&self) -> Arc<CellView> {
-        self.cell.load_full()
-    }
-    /// Returns the history of slot moves.
-    pub fn moves(&self) -> &MoveHistory {
-        &self.moves
-    }
+    view: Arc<ClusterView>,
 }
 
 /// The slots that a leaving node has not yet handed over.
@@ -159,6 +145,8 @@ struct LastReport {
     at: Duration,
     /// The link-up count when this node last sent its slots to all peers.
     link_ups: u64,
+    /// The version of the layout that this node last sent to all peers.
+    layout_version: u64,
 }
 
 /// The dependencies of a [`Charm`].
@@ -189,8 +177,10 @@ impl Charm {
         let (last_report, store_health, (departs, asked)) =
             (LastReport::default(), StoreHealth::default(), mpsc::channel(1));
         let (departure, is_leaving) = (DrainHandle(departs), false);
-        let cell = CellView::starting(members.clone());
-        let (known, shown) = (PlanCache::new(&cell), Arc::new(ArcSwap::from_pointee(cell)));
+        let (nodes, cells) = (CellView::starting(members.clone()), [(me.id.clone(), me.cell.clone())]);
+        let view = ClusterView::new(Arc::new(nodes), Arc::default(), cells.into());
+        let layout =
+            LayoutSync { host: host.clone(), claims: claims.clone(), known: report_service.layout().clone() };
         let members = Arc::new(members);
         Self {
             host,
@@ -205,13 +195,15 @@ impl Charm {
             started,
             last_report,
             store_health,
-            cell_view: shown,
+            view: Arc::new(ArcSwap::from_pointee(view)),
+            layout,
+            cell_map: CellMap::default(),
             moves: MoveHistory::default(),
             drain_requests: asked,
             drain_handle: departure,
             is_leaving,
             balance: Rebalancer::default(),
-            plan_cache: known,
+            plan_cache: PlanCache::default(),
             settled: None,
             health: HealthMonitor::default(),
             link_quality: LinkQuality::default(),
@@ -224,7 +216,11 @@ impl Charm {
 
     /// Returns a handle to the cell view, which each tick updates.
     pub fn view_handle(&self) -> CellViewHandle {
-        CellViewHandle { cell: self.cell_view.clone(), moves: self.moves.clone() }
+        CellViewHandle {
+            view: self.view.clone(),
+            moves: self.moves.clone(),
+            layout: Some(self.layout.clone()),
+        }
     }
 
     /// Returns a handle that drains this node.
@@ -243,6 +239,8 @@ impl Charm {
             (self.host.clone(), self.claims.clone(), self.routes.clone(), self.store_health.clone());
         let rows = TablePoller { host, claims, routes, store_health, members: self.stored_members.clone() };
         self.host.spawn_critical("slot rows", rows.run());
+        self.host
+            .spawn_critical("layout", self.layout.clone().run(self.me.clone(), self.stored_members.clone()));
         loop {
             let due = self.host.monotonic() + TICK;
             let asked = match select(pin!(self.drain_requests.recv()), pin!(self.host.sleep(TICK))).await {
@@ -252,23 +250,23 @@ impl Charm {
             self.is_leaving |= asked.is_some();
             let loop_lag = self.host.monotonic().saturating_sub(due);
             self.refresh_plan_cache();
-            let (cell, report) = self.observe(loop_lag);
-            let cell = Arc::new(cell);
-            self.plan_cache.update_ring(&cell);
-            self.moves.record(&self.routes.table().now(), &cell, self.host.now_us());
-            self.cell_view.store(cell.clone());
+            let (view, report) = self.observe(loop_lag);
+            let view = Arc::new(view);
+            self.moves.record_in_cluster(&self.routes.table().now(), &view, self.host.now_us());
+            self.view.store(view.clone());
+            self.send_layout(&view);
             self.send_report(report);
             match self.is_leaving {
-                true => self.hand_over(&cell).await,
+                true => self.hand_over(&view).await,
                 false => {
-                    self.repair(&cell).await;
-                    self.rebalance(&cell).await;
+                    self.repair(&view).await;
+                    self.rebalance(&view).await;
                 }
             }
             if let Some(asked) = asked {
                 let left = DrainStatus {
                     slots: self.owned_slots().len(),
-                    has_taker: cell.has_other_candidate(&self.me),
+                    has_taker: view.nodes().has_other_candidate(&self.me),
                 };
                 let _ = asked.send(left); // the caller may have timed out
             }
@@ -288,6 +286,16 @@ impl Charm {
         table.owned_by(&self.me).filter_map(|(slot, _)| Some((slot, table.owner(slot)?.clone()))).collect()
     }
 
+    /// Sends the layout to all peers if it has changed or a link has come up. Peers thus act on an order before their
+    /// next poll, and even if they cannot reach the store.
+    fn send_layout(&mut self, view: &ClusterView) {
+        let (version, last) = (view.layout().version(), &self.last_report);
+        if version > 0 && (version, self.rpc.link_up_count()) != (last.layout_version, last.link_ups) {
+            self.broadcast(peer_report::encode_layout(view.layout()));
+            self.last_report.layout_version = version;
+        }
+    }
+
     /// Sends this node's report to all peers.
     fn send_report(&mut self, report: PeerReport) {
         let now = self.host.monotonic();
@@ -304,7 +312,8 @@ impl Charm {
             own.chunks(SLOTS_PER_UPDATE)
                 .for_each(|some| self.broadcast(peer_report::encode_slot_updates(some)));
         }
-        self.last_report = LastReport { report, at: now, link_ups };
+        self.last_report =
+            LastReport { report, at: now, link_ups, layout_version: self.last_report.layout_version };
     }
 
     fn broadcast(&self, notice: bytes::Bytes) {
@@ -315,24 +324,23 @@ impl Charm {
     }
 
     /// Claims the slots that the takeover rule (F1) allows.
-    async fn repair(&mut self, cell: &Arc<CellView>) {
+    async fn repair(&mut self, view: &Arc<ClusterView>) {
         let table = self.routes.table().now().clone();
         let as_before =
-            |quiet: &SettledState| Arc::ptr_eq(&quiet.table, &table) && quiet.cell.has_same_placement(cell);
+            |quiet: &SettledState| Arc::ptr_eq(&quiet.table, &table) && quiet.view.has_same_placement(view);
         if self.settled.as_ref().is_some_and(as_before) {
             return;
         }
-        let rows = Slot::all().filter_map(|slot| Some((slot, table.owner(slot)?.clone()))).collect();
-        let mut wanted = plan(&rows, &self.me, cell, self.plan_cache.ring());
+        let mut wanted = view.plan(&table, &self.me);
         if let Some((slot, denied)) = wanted.denied.iter().find(|(_, denied)| is_worth_logging(denied)) {
             tracing::debug!(%slot, %denied, "not claiming a slot of a dead node");
         }
         // A node that lags now may be on time at the next tick, with the same inputs.
         let is_late = wanted.denied.iter().any(|(_, denied)| matches!(denied, ClaimDenied::LoopLag { .. }));
-        wanted.yielded.truncate(HANDOVER_BATCH);
+        wanted.yielded.truncate(if view.layout().drains().is_empty() { HANDOVER_BATCH } else { DRAIN_BATCH });
         let mut claims = wanted.claims.into_iter().chain(wanted.yielded).peekable();
         let is_quiet = claims.peek().is_none() && !is_late;
-        self.settled = is_quiet.then(|| SettledState { table, cell: cell.clone() });
+        self.settled = is_quiet.then(|| SettledState { table, view: view.clone() });
         while claims.peek().is_some() {
             let slots = self.claim(claims.by_ref().take(CLAIMS_PER_CALL).collect()).await;
             if slots > 0 {
@@ -342,11 +350,11 @@ impl Charm {
     }
 
     /// Hands a batch of this node's slots to their owners on the ring, if rebalancing is due.
-    async fn rebalance(&mut self, cell: &CellView) {
+    async fn rebalance(&mut self, view: &ClusterView) {
         self.refresh_plan_cache();
         let (me, now) = (self.me.clone(), self.host.monotonic());
-        let mut moves = self.balance.moves(&me, (cell, self.plan_cache.ring()), now);
-        injected_bugs::slots_never_rest(self, cell, &mut moves);
+        let mut moves = self.balance.moves(&me, view, now);
+        injected_bugs::slots_never_rest(self, view.nodes(), &mut moves);
         if !moves.is_empty() {
             let slots = self.claim(moves).await;
             tracing::debug!(slots, "handed slots over to their owners on the ring");
@@ -354,8 +362,8 @@ impl Charm {
     }
 
     /// Hands all of this node's slots to their owners on the ring without this node.
-    async fn hand_over(&self, cell: &CellView) {
-        let mut moves = plan_drain(&self.owned_slots(), &self.me, cell).into_iter().peekable();
+    async fn hand_over(&self, view: &ClusterView) {
+        let mut moves = view.plan_departure(&self.owned_slots(), &self.me).into_iter().peekable();
         while moves.peek().is_some() {
             self.claim(moves.by_ref().take(HANDOVER_BATCH).collect()).await;
         }

@@ -2,7 +2,9 @@
 
 pub mod claimant;
 pub mod claims;
+pub mod cluster_view;
 pub mod fence;
+pub mod layout;
 pub mod ring;
 pub mod router;
 pub mod slots;

@@ -221,6 +221,23 @@ bugs! {
     /// A failed channel is not restarted until the next request for it.
     NoEagerRestart: "no-eager-restart" breaks "liveness",
 
+    /// The ring spreads each block over the nodes of all cells.
+    RingIgnoresCells: "ring-ignores-cells" breaks "cells",
+    /// A drain takes slots only from owners that are connected.
+    DrainNeedsOwner: "drain-needs-owner" breaks "drain",
+    /// A node that has nothing to claim does not plan again when a drain is ordered.
+    PlanIgnoresDrain: "plan-ignores-drain" breaks "drain",
+    /// An order is sent to peers but not stored.
+    OrderNotStored: "order-not-stored" breaks "drain",
+    /// The last cell may be drained.
+    LastCellDrained: "last-cell-drained" breaks "drain",
+    /// Drained members still count towards the majority.
+    DrainedCellVotes: "drained-cell-votes" breaks "F1, drain",
+    /// Two nodes of one cell suffice to declare a node of another cell dead.
+    CellConfirmsItself: "cell-confirms-itself" breaks "F1, cells",
+    /// A node gives up its slots because of a slow link to another cell.
+    YieldsToOtherCell: "yields-to-other-cell" breaks "cells",
+
     /// A live session stays open after its token was revoked.
     RevokedStaysOpen: "revoked-stays-open" breaks "tokens",
     /// A revoked token still logs in.

@@ -164,4 +164,5 @@ contract! {
         each_claim_of_a_batch_stands_alone,
         a_partition_lists_its_slots_only,
         nodes_join_the_cell_and_leave_it;
+        the_layout_changes_only_from_its_preceding_version;
 }

@@ -12,14 +12,15 @@ use crate::{
 use cluster::node::NodeId;
 use cluster::ownership::claims;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
+use cluster::ownership::layout;
 use cluster::ownership::slots::Slot;
 use futures::future::{BoxFuture, FutureExt, ready};
 use log::Logs;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{
-    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
-    SlotRow, TokenRow, UserRow, WorkspaceRow,
+    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, LayoutRow, MarkRow, MemberRow,
+    MessageRow, SlotRow, TokenRow, UserRow, WorkspaceRow,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -37,6 +38,7 @@ struct State {
     views: Views,
     slots: BTreeMap<Slot, SlotRow>,
     members: BTreeSet<NodeId>,
+    layout: LayoutRow,
 }
 
 impl State {
@@ -287,6 +289,19 @@ impl Claims for MemoryStore {
             claims.into_iter().map(one).collect()
         });
         ready(Ok(outcomes)).boxed()
+    }
+    fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
+        ready(Ok(self.with(|state| state.layout.clone()))).boxed()
+    }
+    fn replace_layout(&self, row: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
+        let is_replaced = self.with(|state| {
+            let is_next = layout::follows(&state.layout, &row);
+            if is_next {
+                state.layout = row;
+            }
+            is_next
+        });
+        ready(Ok(is_replaced)).boxed()
     }
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
         let members = self.with(|state| {

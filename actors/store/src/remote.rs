@@ -32,6 +32,7 @@ use proto::v1::{
     StoreGetTokens, StoreGetUser, StoreGetUsers, StoreGetWaking, StoreGetWorkspaces, StoreRefusal,
     StoreRefusalKind, StoreRetainLog, StoreRetainViews, TokenRow, UserRow, WorkspaceRow, store_answer,
 };
+use proto::v1::{LayoutRow, StoreGetLayout, StoreLayoutReplaced};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -365,6 +366,13 @@ impl Claims for RemoteStore {
         async move { check_row_count(requested, outcomes.await?) }
             .map(|rows| rows.map_err(claims_error))
             .boxed()
+    }
+    fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
+        self.call(Call::Layout(StoreGetLayout {})).map(|row| row.map_err(claims_error)).boxed()
+    }
+    fn replace_layout(&self, row: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
+        let outcome = self.call::<StoreLayoutReplaced>(Call::ReplaceLayout(row));
+        outcome.map(|outcome| Ok(outcome.map_err(claims_error)?.is_replaced)).boxed()
     }
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
         let members = self.call(Call::Enrol(enrolment_message(change)));

@@ -20,6 +20,7 @@ use proto::v1::{
     Head, StoreAnswer, StoreCall, StoreEnrol, StoreGetLastActive, StoreRefusal, StoreRefusalKind,
     store_answer,
 };
+use proto::v1::{LayoutRow, StoreLayoutReplaced};
 use std::sync::Arc;
 
 /// Serves a store and its slot table to other nodes.
@@ -70,6 +71,8 @@ impl StoreService {
             Call::RetainViews(of) => respond(store.retain_views(&log(of.log)?, of.before_us)),
             Call::Claim(of) => respond_to_claims(claims.claim(each(of.claims, claim)?)),
             Call::Enrol(of) => respond_to_claims(claims.enrol(enrolment(of)?)),
+            Call::ReplaceLayout(row) => respond_to_claims(replace_layout(&**claims, row)),
+            Call::Layout(_) => respond_to_claims(claims.layout()),
 
             Call::Head(of) => respond(store.head(&log(of.log)?)),
             Call::Heads(of) => respond(store.heads(each(of.logs, TryInto::try_into)?)),
@@ -148,10 +151,18 @@ fn last_active(
     Ok(store.last_active(&slots, after, limit))
 }
 
+fn replace_layout(
+    claims: &dyn Claims,
+    row: LayoutRow,
+) -> BoxFuture<'static, Result<StoreLayoutReplaced, ClaimsError>> {
+    claims.replace_layout(row).map(|outcome| Ok(StoreLayoutReplaced { is_replaced: outcome? })).boxed()
+}
+
 /// Returns whether a call modifies the store.
 fn is_write(call: &Call) -> bool {
     match call {
         Call::Enrol(StoreEnrol { joins, leaves }) => !joins.is_empty() || !leaves.is_empty(),
+        Call::ReplaceLayout(_) => true,
         _ => matches!(call, Call::Append(_) | Call::RetainLog(_) | Call::RetainViews(_) | Call::Claim(_)),
     }
 }

@@ -13,7 +13,7 @@ use cells_transport::links::udp::UdpDatagrams;
 use cluster::host::Host;
 use cluster::membership::gossip::Gossip;
 use cluster::membership::swim::{Address, AddressError, Identity, Swim, SwimConfig};
-use cluster::node::{BootId, Node, NodeId};
+use cluster::node::{BootId, CellId, Node, NodeId};
 use cluster::transport::link::LinkConfig;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::Rpc;
@@ -49,6 +49,19 @@ pub enum JoinError {
         given: Roles,
         /// The roles in the configuration.
         wanted: Roles,
+    },
+    /// The certificate was issued for another cell.
+    #[error(
+        "the certificate of {node} names cell {given}, but node.cell is {wanted}; correct the setting, or issue a \
+         new certificate with `waggle admin cluster cert {node} --cell {wanted}`"
+    )]
+    Cell {
+        /// The node's name.
+        node: NodeId,
+        /// The cell in the certificate.
+        given: CellId,
+        /// The cell in the configuration.
+        wanted: CellId,
     },
     /// The certificate contains no node name.
     #[error(transparent)]
@@ -112,7 +125,12 @@ pub(super) async fn join(
     config: &config::Cluster,
     shares_url: bool,
 ) -> Result<ClusterMembership, JoinError> {
-    let source = CredentialSource { folder: config.credentials.clone(), node: me.id.clone(), roles };
+    let source = CredentialSource {
+        folder: config.credentials.clone(),
+        node: me.id.clone(),
+        cell: me.cell.clone(),
+        roles,
+    };
     let (stamps, loaded) = (source.modified_times(), source.read()?);
     let (tcp, udp) = listen(host, &config.listen).await?;
     let address = match config.advertise.as_str() {

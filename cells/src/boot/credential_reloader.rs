@@ -13,7 +13,7 @@ use cells_transport::links::tls::TlsTransport;
 use cluster::host::Host;
 use cluster::membership::gossip::Gossip;
 use cluster::membership::swim::seal::Key;
-use cluster::node::NodeId;
+use cluster::node::{CellId, NodeId};
 use cluster::transport::link::roles::Roles;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -25,6 +25,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 pub(super) struct CredentialSource {
     pub(super) folder: PathBuf,
     pub(super) node: NodeId,
+    /// The cell that the certificate must name, if it names one.
+    pub(super) cell: CellId,
     /// The roles that the certificate must grant.
     pub(super) roles: Roles,
 }
@@ -37,12 +39,15 @@ pub(super) struct LoadedCredentials {
 }
 
 impl CredentialSource {
-    /// Reads the credentials and checks their roles.
+    /// Reads the credentials and checks their roles and cell.
     pub(super) fn read(&self) -> Result<LoadedCredentials, JoinError> {
         let credentials = folder::read(&self.folder, &self.node)?;
         let given = credentials.roles()?;
         if !given.has_all(self.roles) {
             return Err(JoinError::Roles { node: self.node.clone(), given, wanted: self.roles });
+        }
+        if let Some(given) = credentials.cell()?.filter(|given| *given != self.cell) {
+            return Err(JoinError::Cell { node: self.node.clone(), given, wanted: self.cell.clone() });
         }
         Ok(LoadedCredentials { credentials, keys: folder::gossip_keys(&self.folder)? })
     }
@@ -137,7 +142,7 @@ mod tests {
     use cells_transport::links::tls::TlsTransport;
     use cells_transport::links::udp::UdpDatagrams;
     use cluster::membership::swim::{Address, Identity, Swim, SwimConfig};
-    use cluster::node::{BootId, CellId, Node};
+    use cluster::node::{BootId, Node};
     use cluster::transport::link::LinkConfig;
     use cluster::transport::link::roles::Role;
     use proto::ts::Micros;
@@ -195,7 +200,12 @@ mod tests {
             };
             make("gateway", 90);
             let roles = Roles::of(&[Role::Gateway]);
-            let source = CredentialSource { folder: folder.path().to_owned(), node: node.clone(), roles };
+            let source = CredentialSource {
+                folder: folder.path().to_owned(),
+                node: node.clone(),
+                cell: CellId::parse("a").unwrap(),
+                roles,
+            };
             let (mut reloader, address) = start(&host, source).await;
             let links = reloader.links.clone();
             let days = async || {

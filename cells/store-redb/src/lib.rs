@@ -47,6 +47,7 @@ use futures::future::BoxFuture;
 use keys::Key;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
+use proto::v1::LayoutRow;
 use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     SlotRow, TokenRow, UserRow, WorkspaceRow,
@@ -455,6 +456,19 @@ impl Claims for RedbStore {
         done.map(|done| match done {
             Ok(WriteOutcome::Claimed(outcomes)) => Ok(outcomes),
             Ok(other) => unreachable!("unexpected result for claims: {other:?}"),
+            Err(error) => Err(ClaimsError(error.to_string())),
+        })
+        .boxed()
+    }
+    fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
+        let row = Self::read(self, "layout", slots::layout);
+        row.map(|row| row.map_err(|error| ClaimsError(error.to_string()))).boxed()
+    }
+    fn replace_layout(&self, row: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
+        let done = self.submit("replace_layout", WriteOp::ReplaceLayout(row));
+        done.map(|done| match done {
+            Ok(WriteOutcome::LayoutReplaced(is_replaced)) => Ok(is_replaced),
+            Ok(other) => unreachable!("unexpected result for a layout: {other:?}"),
             Err(error) => Err(ClaimsError(error.to_string())),
         })
         .boxed()

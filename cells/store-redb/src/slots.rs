@@ -9,8 +9,9 @@ use crate::tables::{Definition, Tables, damaged, defs, get, open, put, read_tabl
 use cluster::node::NodeId;
 use cluster::ownership::claims;
 use cluster::ownership::claims::{Claim, ClaimOutcome, MembershipChange, SLOTS_PER_PARTITION};
+use cluster::ownership::layout::follows;
 use cluster::ownership::slots::Slot;
-use proto::v1::{CellRow, PartitionRow, SlotOwner, SlotRow};
+use proto::v1::{CellRow, LayoutRow, PartitionRow, SlotOwner, SlotRow};
 use redb::{ReadTransaction, ReadableTable, TableError, WriteTransaction};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,10 +30,19 @@ pub fn read(snapshot: &ReadTransaction, partition: u16) -> Result<Vec<(Slot, Slo
 
 /// Returns the cell's members. The set is empty if no node has joined.
 pub fn members(snapshot: &ReadTransaction) -> Result<BTreeSet<NodeId>, EngineError> {
+    nodes(&read_cell(snapshot)?)
+}
+
+/// Returns the layout, which is empty if it was never written.
+pub fn layout(snapshot: &ReadTransaction) -> Result<LayoutRow, EngineError> {
+    Ok(read_cell(snapshot)?.layout.unwrap_or_default())
+}
+
+fn read_cell(snapshot: &ReadTransaction) -> Result<CellRow, EngineError> {
     match snapshot.open_table(defs::cell) {
-        Ok(table) => nodes(&cell(&table)?),
+        Ok(table) => cell(&table),
         // A store from an older build lacks this table until its first write.
-        Err(TableError::TableDoesNotExist(_)) => Ok(BTreeSet::new()),
+        Err(TableError::TableDoesNotExist(_)) => Ok(CellRow::default()),
         Err(error) => Err(error.into()),
     }
 }
@@ -71,10 +81,20 @@ impl Tables<'_> {
     pub fn found_cell(&mut self, named: &BTreeSet<NodeId>) -> Result<BTreeSet<NodeId>, EngineError> {
         let mut row = cell(&self.cell)?;
         if row.named != names(named) {
-            row = CellRow { members: names(named), named: names(named) };
+            row = CellRow { members: names(named), named: names(named), ..row };
             put(&mut self.cell, &Key::default(), &row)?;
         }
         nodes(&row)
+    }
+
+    /// Stores the layout if it follows the stored one, and returns whether it did.
+    pub fn replace_layout(&mut self, next: &LayoutRow) -> Result<bool, EngineError> {
+        let mut row = cell(&self.cell)?;
+        let is_next = follows(&row.layout.replace(next.clone()).unwrap_or_default(), next);
+        if is_next {
+            put(&mut self.cell, &Key::default(), &row)?;
+        }
+        Ok(is_next)
     }
 
     /// Applies claims in order. Each succeeds or fails independently.

@@ -15,6 +15,7 @@ use cluster::ownership::claims::{Claim, ClaimOutcome, MembershipChange};
 use futures::FutureExt;
 use prost::Message;
 use proto::ts::Micros;
+use proto::v1::LayoutRow;
 use redb::ReadTransaction;
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
@@ -37,6 +38,8 @@ pub enum WriteOp {
     Claim(Vec<Claim>),
     /// See [`cluster::ownership::claims::Claims::enrol`].
     Enrol(MembershipChange),
+    /// See [`cluster::ownership::claims::Claims::replace_layout`].
+    ReplaceLayout(LayoutRow),
     /// See [`super::RedbStore::apply_configured_members`].
     FoundCell(BTreeSet<NodeId>),
     /// One retention step for a log.
@@ -56,6 +59,8 @@ pub enum WriteOutcome {
     Claimed(Vec<ClaimOutcome>),
     /// The cell's members.
     Enrolled(BTreeSet<NodeId>),
+    /// Whether the layout was replaced.
+    LayoutReplaced(bool),
     /// The result of a retention step or of closing.
     Retained(RetentionStep),
 }
@@ -96,7 +101,7 @@ impl WriteOp {
         match self {
             Self::Append(append) => append.events.len(),
             Self::Claim(claims) => claims.len(),
-            Self::Enrol(_) | Self::FoundCell(_) => 1,
+            Self::Enrol(_) | Self::FoundCell(_) | Self::ReplaceLayout(_) => 1,
             Self::RetainLog(..) | Self::RetainViews(..) => RETAIN_WEIGHT,
             Self::Close => 0,
         }
@@ -123,6 +128,10 @@ impl WriteOp {
                 (WriteOutcome::Claimed(outcomes), applied)
             }
             Self::Enrol(change) => (WriteOutcome::Enrolled(tables.enrol(change)?), true),
+            Self::ReplaceLayout(row) => {
+                let is_replaced = tables.replace_layout(row)?;
+                (WriteOutcome::LayoutReplaced(is_replaced), is_replaced)
+            }
             Self::FoundCell(named) => (WriteOutcome::Enrolled(tables.found_cell(named)?), true),
             Self::RetainLog(log, before_us, keep) => {
                 let retained = tables.retain_log(log, *before_us, *keep)?;

@@ -1,14 +1,15 @@
 //! Node identity: certificates issued by the cluster's own certificate authority (CA).
 //!
 //! A certificate names one node and its roles as URIs in its subject alternative names: `waggle://node/NAME` and
-//! `waggle://role/ROLE`. The CA's key is needed only to issue certificates, so nodes do not need it.
+//! `waggle://role/ROLE`. It may also name the node's cell, as `waggle://cell/CELL`. The CA's key is needed only to
+//! issue certificates, so nodes do not need it.
 
 pub mod folder;
 mod issue;
 
 pub use issue::{CertificateAuthority, IssuedCertificate};
 
-use cluster::node::{NameError, NodeId};
+use cluster::node::{CellId, NameError, NodeId};
 use cluster::transport::link::roles::Roles;
 use proto::ts::Micros;
 use rustls::{
@@ -24,6 +25,7 @@ use std::{sync::Arc, time::Duration};
 /// The DNS name in every node certificate. TLS verifies this name, and the node's own name is checked afterwards.
 pub const NODES: &str = "nodes.waggle.internal";
 const NODE_URI: &str = "waggle://node/";
+const CELL_URI: &str = "waggle://cell/";
 const ROLE_URI: &str = "waggle://role/";
 /// Operators are warned about a certificate that expires within this time.
 const EXPIRY_WARNING: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -93,6 +95,10 @@ impl Credentials {
     pub fn roles(&self) -> Result<Roles, CertificateError> {
         roles_of(&self.certificate)
     }
+    /// Returns the cell that the certificate names, if any.
+    pub fn cell(&self) -> Result<Option<CellId>, CertificateError> {
+        cell_of(&self.certificate)
+    }
     /// Returns the certificate's expiry time.
     pub fn expires_us(&self) -> Result<Micros, CertificateError> {
         expires_us(&self.certificate)
@@ -106,6 +112,11 @@ pub fn node_of(certificate: &CertificateDer<'_>) -> Result<NodeId, CertificateEr
         [node] => Ok(NodeId::parse(node)?),
         several => Err(CertificateError::Names(several.len())),
     }
+}
+
+/// Returns the cell that a certificate names, if any. Does not verify the certificate.
+pub fn cell_of(certificate: &CertificateDer<'_>) -> Result<Option<CellId>, CertificateError> {
+    Ok(uri_names(certificate, CELL_URI)?.first().map(|cell| CellId::parse(cell)).transpose()?)
 }
 
 /// Returns the roles that a certificate grants.

@@ -75,6 +75,11 @@ pub trait Transport: Send + Sync + 'static {
     ) -> impl Future<Output = Result<PeerStream<Self::Stream>, HandshakeError>> + Send;
     /// Returns the next inbound connection, or `None` once the transport is closed.
     fn accept(&self) -> impl Future<Output = Option<PendingAccept<Self::Stream>>> + Send;
+    /// Checks that the peer on this stream may be in the cell that its hello names. A transport without certificates
+    /// accepts any cell.
+    fn check_cell(&self, _stream: &Self::Stream, _me: &Node, _peer: &Node) -> Result<(), HandshakeError> {
+        Ok(())
+    }
 }
 
 /// The reason a connection did not become a link. At most a hello was sent on it.
@@ -108,9 +113,10 @@ pub enum HandshakeError {
         /// The node that responded.
         found: NodeId,
     },
-    /// The peer belongs to another cell. It would be assigned slots under a name that it does not recognise as its own.
+    /// The peer belongs to another cell, and neither side's certificate names a cell.
     #[error(
-        "{peer} is in cell {theirs}, but this node is in {ours}: node.cell must be the same on all nodes"
+        "{peer} is in cell {theirs}, but this node is in {ours}: node.cell must be the same on all nodes \
+         whose certificates name no cell (see `waggle admin cluster cert --cell`)"
     )]
     OtherCell {
         /// The peer's name.
@@ -119,6 +125,16 @@ pub enum HandshakeError {
         theirs: CellId,
         /// The cell in this node's configuration.
         ours: CellId,
+    },
+    /// The peer's certificate was issued for another cell.
+    #[error("the certificate of {peer} names cell {proved}, but its hello names {said}")]
+    ForeignCertificate {
+        /// The peer's name.
+        peer: NodeId,
+        /// The cell in the certificate.
+        proved: CellId,
+        /// The cell in the hello.
+        said: CellId,
     },
     /// The peer is this process itself, or a second process with its name.
     #[error("the peer has this node's own name {0}; node names must be unique")]
@@ -194,7 +210,7 @@ impl HandshakeError {
             Self::Hello(_) => "hello",
             Self::Impostor { .. } => "impostor",
             Self::OtherNode { .. } => "other_node",
-            Self::OtherCell { .. } => "other_cell",
+            Self::OtherCell { .. } | Self::ForeignCertificate { .. } => "other_cell",
             Self::Namesake(_) => "namesake",
             Self::Outlived { .. } => "outlived",
             Self::Silent => "silent",

@@ -1,14 +1,14 @@
 //! Decides when this node hands slots to their owners on the ring, for example after a node has returned.
 //!
 //! A move forces the slot's channels to reload. Slots therefore move in small batches, and only after the cell has been
-//! stable for [`HOLD_MIN`] and this node has held the slot equally long (the handover rule, F2).
+//! stable for [`HOLD_MIN`] and this node has held the slot equally long (the handover rule, F2). An operator's
+//! order to rebalance skips both waits.
 
 use super::HANDOVER_BATCH;
 use crate::node::{BootId, Node, NodeId};
-use crate::ownership::claimant::{CellView, plan_move};
 use crate::ownership::claims::Claim;
-use crate::ownership::fence::{HOLD_MIN, MoveReason};
-use crate::ownership::ring::Ring;
+use crate::ownership::cluster_view::ClusterView;
+use crate::ownership::fence::HOLD_MIN;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::Owner;
 use std::{
@@ -25,6 +25,7 @@ struct PlacementInputs {
     leaving: BTreeSet<NodeId>,
     /// Members that are degraded or stuck. Non-members are left out because they never take slots.
     unhealthy: BTreeSet<NodeId>,
+    layout_version: u64,
 }
 
 /// Tracks how long the cell has been stable and how long each slot has been held.
@@ -32,6 +33,10 @@ struct PlacementInputs {
 pub(super) struct Rebalancer {
     inputs: PlacementInputs,
     stable_since: Duration,
+    /// The number of orders to rebalance in the last layout seen.
+    rebalances: u64,
+    /// Whether such an order is still being carried out.
+    is_ordered: bool,
     /// The slots of this node, each with the time at which it was acquired.
     held: BTreeMap<Slot, (Owner, Duration)>,
 }
@@ -47,26 +52,33 @@ impl Rebalancer {
         self.held = own.map(since).collect();
     }
 
-    /// Returns the moves to make now. `ring` must be the ring of `cell`.
-    pub(super) fn moves(&mut self, me: &Node, (cell, ring): (&CellView, &Ring), now: Duration) -> Vec<Claim> {
+    /// Returns the moves to make now.
+    pub(super) fn moves(&mut self, me: &Node, view: &ClusterView, now: Duration) -> Vec<Claim> {
+        let (cell, layout) = (view.nodes(), view.layout());
+        // The first layout that a node reads also counts the orders from before its start.
+        self.is_ordered |= self.inputs.layout_version > 0 && layout.rebalances() > self.rebalances;
+        self.rebalances = layout.rebalances();
         let degraded = cell.gray.keys().filter(|node| cell.members.contains(*node));
         let inputs = PlacementInputs {
             linked: cell.lives.clone(),
             dead: cell.gone.keys().cloned().collect(),
             leaving: cell.leaving.clone(),
             unhealthy: degraded.chain(&cell.stuck).cloned().collect(),
+            layout_version: layout.version(),
         };
         if inputs != self.inputs {
             (self.inputs, self.stable_since) = (inputs, now);
         }
-        if now.saturating_sub(self.stable_since) < HOLD_MIN {
+        if now.saturating_sub(self.stable_since) < HOLD_MIN && !self.is_ordered {
             return Vec::new();
         }
         let moved = |(slot, (owner, since)): (&Slot, &(Owner, Duration))| {
-            let why = (MoveReason::Balance, now.saturating_sub(*since));
-            plan_move(*slot, owner, me, (cell, ring), why)
+            let held = if self.is_ordered { HOLD_MIN } else { now.saturating_sub(*since) };
+            view.plan_rebalance(*slot, owner, me, held)
         };
-        self.held.iter().filter_map(moved).take(HANDOVER_BATCH).collect()
+        let moves: Vec<Claim> = self.held.iter().filter_map(moved).take(HANDOVER_BATCH).collect();
+        self.is_ordered &= !moves.is_empty();
+        moves
     }
 }
 
@@ -74,6 +86,7 @@ impl Rebalancer {
 mod tests {
     use super::*;
     use crate::node::CellId;
+    use crate::ownership::claimant::CellView;
     use std::sync::Arc;
 
     fn node(name: &str) -> Node {
@@ -95,7 +108,7 @@ mod tests {
     fn at(balance: &mut Rebalancer, own: &BTreeMap<Slot, Owner>, up: &[&str], second: u32) -> Vec<Claim> {
         let cell = cell(up);
         balance.update_owned(own.iter().map(|(slot, owner)| (*slot, owner.clone())), second * SECOND);
-        balance.moves(&node("a"), (&cell, &cell.ring()), second * SECOND)
+        balance.moves(&node("a"), &ClusterView::single(cell), second * SECOND)
     }
     const SECOND: Duration = Duration::from_secs(1);
 

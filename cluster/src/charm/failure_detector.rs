@@ -2,7 +2,7 @@
 //! connections. Pure. `docs/design/failure-detection.md` explains, with measurements, why two signals are required.
 
 use super::peer_report::PeerReports;
-use crate::node::{BootId, NodeId};
+use crate::node::{BootId, CellId, NodeId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -26,13 +26,29 @@ pub(super) struct FailureSignals<'a> {
     pub(super) up_for: Duration,
     /// Reports from peers that may own slots.
     pub(super) reports: &'a PeerReports,
+    /// This node's cell.
+    pub(super) cell: &'a CellId,
+    /// The cell of each known node.
+    pub(super) cells: &'a BTreeMap<NodeId, CellId>,
 }
 
 impl FailureSignals<'_> {
     /// Returns the dead nodes among `others`, each with whether a second observer confirms it.
     pub(super) fn dead<'a>(&self, others: impl Iterator<Item = &'a NodeId>) -> BTreeMap<NodeId, bool> {
-        let agrees = |node: &NodeId| self.reports.values().any(|report| report.gone.contains(node));
-        others.filter(|node| self.is_dead(node)).map(|node| (node.clone(), agrees(node))).collect()
+        others.filter(|node| self.is_dead(node)).map(|node| (node.clone(), self.is_confirmed(node))).collect()
+    }
+
+    /// Returns whether a second observer declares the node dead.
+    ///
+    /// The nodes of one cell share their network faults. A node of another cell is therefore confirmed dead only from
+    /// outside this cell, unless no third cell reports at all.
+    fn is_confirmed(&self, node: &NodeId) -> bool {
+        let elsewhere = |node: &NodeId| self.cells.get(node).filter(|cell| *cell != self.cell);
+        let is_in_third_cell = |observer: &NodeId| matches!((elsewhere(observer), elsewhere(node)), (Some(observer), Some(node)) if observer != node);
+        let needs_outsider =
+            self.reports.keys().any(is_in_third_cell) && !crate::planted!(CellConfirmsItself);
+        let mut observers = self.reports.iter().filter(|(_, report)| report.gone.contains(node));
+        observers.any(|(observer, _)| !needs_outsider || elsewhere(observer).is_some())
     }
 
     fn is_dead(&self, node: &NodeId) -> bool {

@@ -8,10 +8,11 @@
 use super::failure_detector::FailureSignals;
 use super::peer_report::{PeerReport, PeerReports};
 use crate::node::{BootId, CellId, Node, NodeId};
-use crate::ownership::claimant::{CellView, plan};
+use crate::ownership::claimant::CellView;
+use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::fence::{Freshness, freshness};
 use crate::ownership::slots::Slot;
-use crate::ownership::table::Owner;
+use crate::ownership::table::{Owner, Table};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fmt::Write,
@@ -102,6 +103,8 @@ impl Case {
             ever_linked: &met,
             up_for,
             reports: &reports,
+            cell: &CellId::parse("c").unwrap(),
+            cells: &BTreeMap::new(),
         }
         .dead(others.iter());
         let degraded = ids(self.degraded).into_iter().map(|node| (node, "late".to_owned())).collect();
@@ -116,7 +119,9 @@ impl Case {
         let owner =
             |slot| (slot, Owner { node: Arc::new(first_incarnation(ring.owner(slot).unwrap())), epoch: 1 });
         let rows: BTreeMap<Slot, Owner> = Slot::all().map(owner).collect();
-        let plan = plan(&rows, &me, &view, &view.ring());
+        let table = Table::new();
+        table.apply(&rows.clone().into_iter().collect::<Vec<_>>());
+        let plan = ClusterView::single(view).plan(&table.now(), &me);
         let of = |slot: Slot| &rows[&slot].node.id;
         let claims = plan.claims.iter().map(|claim| format!("claim: from {}, immediately", of(claim.slot)));
         let yielded = plan.yielded.iter().map(|claim| format!("claim: from {}, in batches", of(claim.slot)));

@@ -2,6 +2,7 @@
 
 use crate::node::NodeId;
 use crate::ownership::claimant::CellView;
+use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::SlotTable;
 use serde::Serialize;
@@ -62,6 +63,7 @@ enum PreviousOwnerState {
     Healthy,
     Restarted,
     Leaving,
+    Drained,
     Dead,
     Stuck,
     Degraded(String),
@@ -70,6 +72,21 @@ enum PreviousOwnerState {
 impl MoveHistory {
     /// Records the moves between the previous table and `table`, using `cell` to explain them.
     pub fn record(&self, table: &Arc<SlotTable>, cell: &CellView, now_us: u64) {
+        self.record_moves(table, cell, &|_, _| false, now_us);
+    }
+
+    /// Like [`Self::record`], and also explains moves by drains.
+    pub fn record_in_cluster(&self, table: &Arc<SlotTable>, view: &ClusterView, now_us: u64) {
+        self.record_moves(table, view.nodes(), &|node, slot| view.is_drained_for(node, slot), now_us);
+    }
+
+    fn record_moves(
+        &self,
+        table: &Arc<SlotTable>,
+        cell: &CellView,
+        is_drained_for: &dyn Fn(&NodeId, Slot) -> bool,
+        now_us: u64,
+    ) {
         let mut past = self.state();
         past.correct(cell, now_us);
         let Some(before) = past.table.replace(table.clone()) else { return };
@@ -82,8 +99,11 @@ impl MoveHistory {
                 continue;
             }
             let (from, to) = (had.node.id.clone(), has.node.id.clone());
-            let owner_state =
-                if from == to { PreviousOwnerState::Restarted } else { PreviousOwnerState::of(&from, cell) };
+            let owner_state = match from == to {
+                true => PreviousOwnerState::Restarted,
+                false if is_drained_for(&from, slot) => PreviousOwnerState::Drained,
+                false => PreviousOwnerState::of(&from, cell),
+            };
             let records = past.records.entry(slot).or_default();
             if records.len() == MOVES_PER_SLOT {
                 records.pop_front();
@@ -138,6 +158,7 @@ impl MoveRecord {
             PreviousOwnerState::Healthy => format!("{from} handed it over to {to}, its owner on the ring"),
             PreviousOwnerState::Restarted => format!("{from} restarted"),
             PreviousOwnerState::Leaving => format!("{from} left"),
+            PreviousOwnerState::Drained => format!("{from} was drained"),
             PreviousOwnerState::Dead => format!("{from} was dead"),
             PreviousOwnerState::Stuck => format!("{from} was stuck in startup"),
             PreviousOwnerState::Degraded(why) => format!("{from} was degraded: {why}"),

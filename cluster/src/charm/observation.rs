@@ -4,21 +4,23 @@ use super::Charm;
 use super::failure_detector::FailureSignals;
 use super::health::{self, DegradedReason, PeerComparison};
 use super::peer_report::{self, PeerReport, PeerReports};
-use crate::membership::gossip::Member;
-use crate::node::{BootId, NodeId};
+use crate::node::{BootId, CellId, NodeId};
 use crate::ownership::claimant::CellView;
+use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::fence::CONFIRMED_FOR;
+use crate::ownership::layout::Layout;
 use crate::transport::link::roles::{Role, Roles};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 impl Charm {
-    /// Returns this node's view of the cell, and the report to send to peers.
-    pub(super) fn observe(&mut self, loop_lag: Duration) -> (CellView, PeerReport) {
+    /// Returns this node's view of the cluster, and the report to send to peers.
+    pub(super) fn observe(&mut self, loop_lag: Duration) -> (ClusterView, PeerReport) {
         self.members = self.stored_members.load_full();
-        let view = self.gossip.view();
-        let links = self.rpc.peers();
+        let (links, layout) = (self.rpc.peers(), self.layout.known.now());
+        let gateways = links.keys().filter(|peer| self.rpc.roles(peer).has(Role::Gateway));
+        self.cell_map.update((&self.me, &self.members), gateways, (&self.gossip.view(), &layout));
         let reports_by = |roles| {
             let mut reports = self.reports.reports_by(roles);
             reports.retain(|speaker, _| links.contains_key(speaker));
@@ -28,25 +30,13 @@ impl Charm {
         let (reports, by_all) = (reports_by(Roles::of(&[Role::Channels])), reports_by(Roles::ALL));
         let by_gateways = reports_by(Roles::of(&[Role::Gateway]));
         self.ever_linked.extend(links.keys().cloned());
-        let up_for = self.host.monotonic().saturating_sub(self.started);
-        // Links reject a node of another cell, so it serves no clients here even if gossip reaches it.
-        let is_doubtful = |member: &Member| member.is_suspected || member.identity.cell != self.me.cell;
-        let suspects =
-            |node: &NodeId| view.members.get(node).is_none_or(is_doubtful) || self.rpc.refuses(node);
-        let signs = FailureSignals {
-            links: &links,
-            suspects: &suspects,
-            ever_linked: &self.ever_linked,
-            up_for,
-            reports: &reports,
-        };
-        let gone =
-            signs.dead(self.plan_cache.owners().chain(&*self.members).filter(|node| **node != self.me.id));
+        let gone = self.dead_nodes(&links, &reports);
         let leaving = by_all.iter().filter(|(_, report)| report.is_leaving).map(|(node, _)| node.clone());
         let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
         let store_takes = self.store_health.latency();
         let bad = self.link_quality.tick(self.host.monotonic(), self.rpc.take_late(), &links);
-        let good = health::healthy_links(&self.me.id, (&links, &bad), &by_all);
+        let mut good = health::healthy_links(&self.me.id, (&links, &bad), &by_all);
+        good.extend(self.excused_links(&links, &layout));
         let storeless = self.store_health.unreachable_for(self.host.monotonic());
         let storeless_since = storeless.map(|(_, since)| since);
         let reason = self.assess_health((loop_lag, store_takes), &good, (&reports, &by_gateways));
@@ -60,27 +50,70 @@ impl Charm {
             loop_lag,
             ..CellView::starting(BTreeSet::clone(&self.members))
         };
-        cell.gray = cell.accepted_degraded(health::with_relayed_reports(
-            (&self.me.id, &cell.lives),
-            ailing.clone(),
-            (&reports, &by_all),
-        ));
+        // Drained members own nothing, so they do not use up the number of members that may be degraded.
+        let voters = self.members.iter().filter(|node| !self.is_drained(node, &layout)).cloned().collect();
+        cell.gray = CellView { gone: cell.gone.clone(), ..CellView::starting(voters) }.accepted_degraded(
+            health::with_relayed_reports((&self.me.id, &cell.lives), ailing.clone(), (&reports, &by_all)),
+        );
         cell.storeless =
             peer_report::store_unreachable_since(storeless_since.map(|since| (&self.me.id, since)), &reports);
         // Nodes notice a store outage at different times.
         let is_storeless = storeless.is_some_and(|(lasts, _)| lasts >= CONFIRMED_FOR);
         cell.is_storeless_alone = is_storeless && peer_report::most_reach_store(&reports);
         let gateway = self.endpoint.url();
-        self.observe_gateways(&mut cell, &gateway, reason.as_ref(), &by_gateways);
+        self.observe_gateways(&mut cell, &gateway, reason.as_ref(), (&by_gateways, &layout));
         // A peer without a link to a stuck node cannot distinguish it from one that only this peer cannot reach.
         let gone: BTreeSet<NodeId> = cell.gone.keys().chain(&cell.stuck).cloned().collect();
         let reaches = cell.lives.keys().filter(|peer| !bad.contains(*peer)).cloned().collect();
         let missed = self.ever_linked.intersection(&gone).cloned().collect();
         let is_leaving = self.is_leaving;
         (
-            cell,
+            self.view.load().next(Arc::new(cell), layout, self.cell_map.cells().clone()),
             PeerReport { gone, missed, is_leaving, ailing, reaches, gateway, store_takes, storeless_since },
         )
+    }
+
+    /// Returns the owners and members that this node declares dead, each with whether a second observer confirms it.
+    fn dead_nodes(&self, links: &BTreeMap<NodeId, BootId>, reports: &PeerReports) -> BTreeMap<NodeId, bool> {
+        let gossip = self.gossip.view();
+        let suspects = |node: &NodeId| {
+            gossip.members.get(node).is_none_or(|member| member.is_suspected)
+                || self.rpc.refuses(node)
+                || self.is_shut_out(node)
+        };
+        let signs = FailureSignals {
+            links,
+            suspects: &suspects,
+            ever_linked: &self.ever_linked,
+            up_for: self.host.monotonic().saturating_sub(self.started),
+            reports,
+            cell: &self.me.cell,
+            cells: self.cell_map.cells(),
+        };
+        signs.dead(self.plan_cache.owners().chain(&*self.members).filter(|node| **node != self.me.id))
+    }
+
+    /// Returns whether gossip places a node in another cell that the node has not registered. Links reject a node whose
+    /// certificate does not allow its cell, so it serves no clients even though gossip reaches it.
+    fn is_shut_out(&self, node: &NodeId) -> bool {
+        let cell = self.cell_map.cells().get(node).filter(|cell| **cell != self.me.cell);
+        cell.is_some() && self.layout.known.now().cells().get(node) != cell
+    }
+
+    fn is_drained(&self, node: &NodeId, layout: &Layout) -> bool {
+        layout.is_drained(node, self.cell_map.cells().get(node))
+    }
+
+    /// Returns the peers for which this node does not step back, however bad the link is: drained nodes, which serve
+    /// nothing, and connected nodes of other cells, whose packet loss must not move this cell's slots.
+    fn excused_links(&self, links: &BTreeMap<NodeId, BootId>, layout: &Layout) -> BTreeMap<NodeId, BootId> {
+        let is_excused = |(node, cell): &(&NodeId, &CellId)| {
+            let is_elsewhere = **cell != self.me.cell && !crate::planted!(YieldsToOtherCell);
+            let is_linked_elsewhere = is_elsewhere && links.contains_key(*node);
+            !self.stores.contains(*node) && (is_linked_elsewhere || self.is_drained(node, layout))
+        };
+        let boot = |node: &NodeId| links.get(node).copied().unwrap_or(BootId(0));
+        self.cell_map.cells().iter().filter(is_excused).map(|(node, _)| (node.clone(), boot(node))).collect()
     }
 
     /// Records in the view which gateways accept clients, and whether this node should leave its clients to them.
@@ -89,12 +122,14 @@ impl Charm {
         cell: &mut CellView,
         own_url: &Arc<str>,
         reason: Option<&DegradedReason>,
-        by_gateways: &PeerReports,
+        (by_gateways, layout): (&PeerReports, &Layout),
     ) {
         let others = by_gateways.iter().map(|(peer, report)| (peer, &report.gateway));
         // If gateways have no URLs of their own, there is no way to tell which of them accept clients.
         let takes_users = |(peer, url): (&NodeId, &Arc<str>)| {
-            cell.is_eligible(peer) && (own_url.is_empty() || !url.is_empty())
+            cell.is_eligible(peer)
+                && !self.is_drained(peer, layout)
+                && (own_url.is_empty() || !url.is_empty())
         };
         cell.is_cut_off = cell.gray.contains_key(&self.me.id)
             && matches!(reason, Some(DegradedReason::CutOff(_)))
@@ -118,6 +153,7 @@ impl Charm {
             me,
             members,
             stores,
+            cells: self.cell_map.cells(),
             links,
             store_latency: store_takes,
             by_members: reports,

@@ -1,7 +1,9 @@
 //! The messages that the nodes of a cell exchange: reports on the state of the cell, and updates on slot owners.
 
+use super::layout_sync::SharedLayout;
 use crate::node::NodeId;
 use crate::ownership::claimant::DegradedReport;
+use crate::ownership::layout::Layout;
 use crate::ownership::router::Router;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::Owner;
@@ -34,6 +36,7 @@ pub struct PeerReportService(Arc<Shared>);
 
 struct Shared {
     routes: Router,
+    layout: SharedLayout,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
@@ -165,6 +168,11 @@ pub fn encode_slot_updates(updates: &[(Slot, Owner)]) -> Bytes {
     encoded(What::Slots(CellSlots { slots: updates.iter().map(slot).collect() }))
 }
 
+/// Encodes the sender's copy of the stored layout.
+pub(super) fn encode_layout(layout: &Layout) -> Bytes {
+    encoded(What::Layout(layout.to_row()))
+}
+
 fn encoded(what: What) -> Bytes {
     CellNotice { what: Some(what) }.encode_to_vec().into()
 }
@@ -172,7 +180,11 @@ fn encoded(what: What) -> Bytes {
 impl PeerReportService {
     /// Creates a service without reports. Slot updates are applied to the table of `routes`.
     pub fn new(routes: Router) -> Self {
-        Self(Arc::new(Shared { routes, peers: Mutex::default() }))
+        Self(Arc::new(Shared { routes, layout: SharedLayout::default(), peers: Mutex::default() }))
+    }
+    /// Returns the layout that members' copies update.
+    pub(super) fn layout(&self) -> &SharedLayout {
+        &self.0.layout
     }
     /// Returns the latest report of each peer that has one of `roles`.
     pub fn reports_by(&self, roles: Roles) -> PeerReports {
@@ -212,6 +224,11 @@ impl Service for PeerReportService {
             Ok(Some(What::Slots(CellSlots { slots }))) => {
                 drop(peers);
                 self.apply_slot_updates(slots);
+            }
+            Ok(Some(What::Layout(row))) => {
+                if peer.roles.has(Role::Channels) && row.version > self.0.layout.now().version() {
+                    self.0.layout.learn(Layout::from_row(&row));
+                }
             }
             Ok(None) => tracing::debug!(peer = %from, "ignored a cell message from a newer build"),
             Err(error) => tracing::warn!(peer = %from, %error, "cannot decode a cell message"),

@@ -19,7 +19,7 @@ use std::{
 const PARTITIONS_PER_READ: u16 = 4;
 const _: () = assert!(PARTITIONS.is_multiple_of(PARTITIONS_PER_READ));
 /// The delay between two reads. If reads took no time, the whole table would be read every ten seconds.
-const POLL_INTERVAL: Duration =
+pub(super) const POLL_INTERVAL: Duration =
     Duration::from_millis(10_000 * PARTITIONS_PER_READ as u64 / PARTITIONS as u64);
 /// The number of recent reads from which latency is computed: ten seconds' worth.
 const SAMPLES: usize = 16;

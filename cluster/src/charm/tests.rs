@@ -87,7 +87,7 @@ impl Cell {
     /// Returns the manager's view after the reports sent so far have arrived.
     async fn observe(&self, charm: &mut Charm) -> CellView {
         self.host.sleep(TICK).await;
-        charm.observe(Duration::ZERO).0
+        CellView::clone(charm.observe(Duration::ZERO).0.nodes())
     }
 }
 

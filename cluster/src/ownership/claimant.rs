@@ -119,7 +119,7 @@ impl CellView {
         self.members.iter().filter(|node| *node == me || self.lives.contains_key(*node)).count()
     }
     /// Returns the status of a slot's owner, and whether a second observer confirms it.
-    fn owner_status(&self, owner: &Owner) -> (OwnerStatus, bool) {
+    pub(super) fn owner_status(&self, owner: &Owner) -> (OwnerStatus, bool) {
         match (self.lives.get(&owner.node.id), self.gone.get(&owner.node.id)) {
             // The owner itself announced its new incarnation.
             (Some(boot), _) if *boot != owner.node.boot => (OwnerStatus::Rebooted, true),

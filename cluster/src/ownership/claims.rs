@@ -6,7 +6,7 @@ use crate::node::NodeId;
 use crate::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
-use proto::v1::SlotRow;
+use proto::v1::{LayoutRow, SlotRow};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -82,6 +82,14 @@ pub trait Claims: Send + Sync + 'static {
     /// result means that there is no `cell` row, and the configured members apply.
     fn enrol(&self, _: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
         ready(Ok(BTreeSet::new())).boxed()
+    }
+    /// Returns the stored [layout](super::layout), or an empty row with version 0 if there is none.
+    fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
+        ready(Ok(LayoutRow::default())).boxed()
+    }
+    /// Stores the row if it [follows](super::layout::follows) the stored one, and returns whether it did.
+    fn replace_layout(&self, _: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
+        ready(Err(ClaimsError("this store does not support cells".to_owned()))).boxed()
     }
 }
 

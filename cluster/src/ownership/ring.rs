@@ -13,6 +13,8 @@
 //! the slots, because lanes displace each other in chains. Two choices move at most 1.5/n. One choice moves 1.3/n, but
 //! spreads a block over fewer nodes.
 
+pub mod cells;
+
 use crate::node::NodeId;
 use crate::ownership::slots::{BLOCKS, Slot};
 use hashring::HashRing;

@@ -11,6 +11,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
+use proto::v1::LayoutRow;
 use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     SlotRow, TokenRow, UserRow, WorkspaceRow,
@@ -229,6 +230,12 @@ impl<S: Claims, H: StoreHook> Claims for HookedStore<S, H> {
     }
     fn claim(&self, claims: Vec<Claim>) -> BoxFuture<'static, Result<Vec<ClaimOutcome>, ClaimsError>> {
         self.inner.claim(claims)
+    }
+    fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
+        self.inner.layout()
+    }
+    fn replace_layout(&self, row: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
+        self.inner.replace_layout(row)
     }
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
         self.inner.enrol(change)

@@ -4,7 +4,7 @@ use super::Engine;
 use super::builders::slot;
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, MembershipChange, SLOTS_PER_PARTITION};
-use proto::v1::SlotRow;
+use proto::v1::{LayoutRow, SlotRow};
 
 fn row(epoch: u64, node: &str) -> SlotRow {
     SlotRow { epoch, node: node.into(), boot: 1, cell: "a".into() }
@@ -46,6 +46,21 @@ pub async fn nodes_join_the_cell_and_leave_it(store: impl Engine) {
     assert_eq!(names(&["n2"], &[]).await, ["n1", "n2"], "joining is idempotent");
     assert_eq!(names(&["n3"], &["n1", "n4"]).await, ["n2", "n3"]);
     assert_eq!(names(&[], &[]).await, ["n2", "n3"]);
+}
+
+pub async fn the_layout_changes_only_from_its_preceding_version(store: impl Engine) {
+    let layout = |version, rebalances| LayoutRow { version, rebalances, ..LayoutRow::default() };
+    assert_eq!(store.layout().await.expect("a layout"), LayoutRow::default());
+    for (next, is_stored) in
+        [(layout(2, 1), false), (layout(1, 2), true), (layout(1, 3), false), (layout(0, 4), false)]
+    {
+        assert_eq!(store.replace_layout(next.clone()).await.expect("an outcome"), is_stored, "{next:?}");
+    }
+    let joins = [NodeId::parse("n1").expect("a name")].into();
+    store.enrol(MembershipChange { joins, ..MembershipChange::default() }).await.expect("members");
+    assert_eq!(store.layout().await.expect("a layout"), layout(1, 2), "a new member leaves it unchanged");
+    assert!(store.replace_layout(layout(2, 5)).await.expect("an outcome"));
+    assert_eq!(store.enrol(MembershipChange::default()).await.expect("members").len(), 1);
 }
 
 pub async fn a_partition_lists_its_slots_only(store: impl Engine) {

@@ -23,6 +23,7 @@ use proto::v1::{
     StoreRetained, StoreSlot, StoreSlots, StoreStay, StoreToken, StoreTokens, StoreUser, StoreUsers,
     StoreWorkspace, StoreWorkspaces, TokenRow, UserRow, WorkspaceRow,
 };
+use proto::v1::{LayoutRow, StoreLayoutReplaced};
 use std::collections::BTreeSet;
 
 /// A call's result, convertible to and from a response.
@@ -63,6 +64,8 @@ carried! {
     BTreeSet<NodeId> = Cell:
         |members| StoreCell { members: members.iter().map(NodeId::to_string).collect() },
         |message| nodes(&message.members);
+    LayoutRow = Layout: |row| row, |row| Ok(row);
+    StoreLayoutReplaced = LayoutReplaced: |outcome| outcome, |outcome| Ok(outcome);
 
     Option<(u32, Head)> = Head:
         |head| {

@@ -5,7 +5,7 @@ use crate::config::ROLES;
 use cells_transport::credentials::folder;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError, GOSSIP_KEYS_FILE};
 use clap::{Subcommand, builder::PossibleValuesParser};
-use cluster::node::NodeId;
+use cluster::node::{CellId, NodeId};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
@@ -29,6 +29,9 @@ pub(super) enum Cluster {
         #[arg(long = "role", value_delimiter = ',', value_name = "ROLE,...",
               value_parser = PossibleValuesParser::new(ROLES))]
         roles: Vec<String>,
+        /// The node's cell, as in its configuration. Required in a cluster of several cells.
+        #[arg(long, value_name = "CELL", value_parser = CellId::parse)]
+        cell: Option<CellId>,
         /// Validity period, in days.
         #[arg(long, default_value_t = DEFAULT_VALIDITY_DAYS)]
         days: u32,
@@ -47,13 +50,19 @@ impl Cluster {
                 folder::create_ca(&credentials, now)?;
                 Ok(json!({ "id": credentials.join(AUTHORITY_FILE) }))
             }
-            Self::Cert { name, mut roles, days, credentials } => {
+            Self::Cert { name, mut roles, cell, days, credentials } => {
                 if roles.is_empty() {
                     roles = ROLES.map(str::to_owned).into();
                 }
                 let node = NodeId::parse(&name).map_err(CredentialFileError::Name)?;
-                let [authority, certificate, key] =
-                    folder::create_node_credentials(&credentials, &node, &roles, now, days)?;
+                let [authority, certificate, key] = folder::create_node_credentials_in_cell(
+                    &credentials,
+                    &node,
+                    cell.as_ref(),
+                    &roles,
+                    now,
+                    days,
+                )?;
                 let gossip = credentials.join(GOSSIP_KEYS_FILE);
                 Ok(
                     json!({ "id": certificate, "key": key, "authority": authority, "gossip": gossip, "roles": roles }),

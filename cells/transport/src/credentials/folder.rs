@@ -3,7 +3,7 @@
 
 use super::{CertificateAuthority, CertificateError, Credentials, IssuedCertificate, PemError, expires_soon};
 use cluster::membership::swim::seal::Key;
-use cluster::node::{NameError, NodeId};
+use cluster::node::{CellId, NameError, NodeId};
 use proto::ts::Micros;
 use std::{
     fs::{self, OpenOptions},
@@ -84,10 +84,27 @@ pub fn create_node_credentials(
     now: Micros,
     days: u32,
 ) -> Result<[PathBuf; 3], CredentialFileError> {
+    create_node_credentials_in_cell(folder, node, None, roles, now, days)
+}
+
+/// Like [`create_node_credentials`], with a certificate that names the cell. Such a certificate also replaces one that
+/// names no cell.
+pub fn create_node_credentials_in_cell(
+    folder: &Path,
+    node: &NodeId,
+    cell: Option<&CellId>,
+    roles: &[String],
+    now: Micros,
+    days: u32,
+) -> Result<[PathBuf; 3], CredentialFileError> {
     let [authority, certificate, key] = files(folder, node);
     let issuer = CertificateAuthority::from_key(&text(&folder.join(AUTHORITY_KEY_FILE))?)?;
-    let issued = issuer.issue(node, roles, now, days)?;
-    if read(folder, node).is_ok_and(|old| old.expires_us().is_ok_and(|ends_us| expires_soon(ends_us, now))) {
+    let issued = issuer.issue_in_cell(node, cell, roles, now, days)?;
+    let is_replaced = |old: Credentials| {
+        let gains_cell = cell.is_some() && matches!(old.cell(), Ok(None));
+        gains_cell || old.expires_us().is_ok_and(|ends_us| expires_soon(ends_us, now))
+    };
+    if read(folder, node).is_ok_and(is_replaced) {
         for old in [&certificate, &key] {
             fs::remove_file(old).map_err(|error| CredentialFileError::File(old.clone(), error))?;
         }

@@ -1,7 +1,7 @@
 //! Creates a certificate authority (CA) and node certificates, as PEM text.
 
-use super::{NODE_URI, NODES, ROLE_URI};
-use cluster::node::NodeId;
+use super::{CELL_URI, NODE_URI, NODES, ROLE_URI};
+use cluster::node::{CellId, NodeId};
 use proto::ts::Micros;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, Error, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -49,9 +49,22 @@ impl CertificateAuthority {
         now: Micros,
         days: u32,
     ) -> Result<IssuedCertificate, Error> {
+        self.issue_in_cell(node, None, roles, now, days)
+    }
+
+    /// Like [`Self::issue`]. With a cell, the certificate is valid only for a node of that cell.
+    pub fn issue_in_cell(
+        &self,
+        node: &NodeId,
+        cell: Option<&CellId>,
+        roles: &[String],
+        now: Micros,
+        days: u32,
+    ) -> Result<IssuedCertificate, Error> {
         let mut params = CertificateParams::new([NODES.to_owned()])?;
         params.distinguished_name.push(DnType::CommonName, node.as_str());
         let names = roles.iter().map(|role| format!("{ROLE_URI}{role}"));
+        let names = names.chain(cell.map(|cell| format!("{CELL_URI}{cell}")));
         for uri in std::iter::once(format!("{NODE_URI}{node}")).chain(names) {
             params.subject_alt_names.push(SanType::URI(uri.try_into()?));
         }

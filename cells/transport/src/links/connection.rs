@@ -76,6 +76,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
         return answered.unwrap_or(Err(HandshakeError::Silent)).map(|()| None);
     }
     check(&shared.node, &peer, expected)?;
+    shared.transport.check_cell(&stream, &shared.node, &peer)?;
     let incarnation = Incarnation { started_us: remote_hello.started_us, boot: peer.boot };
     if let Some(later) = shared.other_incarnation(&peer).filter(|other| *other > incarnation) {
         return Err(HandshakeError::Outlived { peer: peer.id, boot: incarnation.boot, later: later.boot });
@@ -126,18 +127,13 @@ pub(super) async fn receive_hello(
     }
 }
 
-/// Checks that the peer is the expected node, has a different name from this one, and is in the same cell.
+/// Checks that the peer is the expected node, and has a different name from this one.
 fn check(me: &Node, peer: &Node, expected: Option<&NodeId>) -> Result<(), HandshakeError> {
     match expected {
         _ if peer.id == me.id => Err(HandshakeError::Namesake(me.id.clone())),
         Some(expected) if *expected != peer.id => {
             Err(HandshakeError::OtherNode { expected: expected.clone(), found: peer.id.clone() })
         }
-        _ if peer.cell != me.cell => Err(HandshakeError::OtherCell {
-            peer: peer.id.clone(),
-            theirs: peer.cell.clone(),
-            ours: me.cell.clone(),
-        }),
         _ => Ok(()),
     }
 }

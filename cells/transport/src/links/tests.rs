@@ -363,3 +363,32 @@ fn silent_or_malformed_clients_do_not_block_peers() {
         assert_eq!(here.links.next().await, Some(up(1, 1)));
     });
 }
+
+#[test]
+fn cells_link_if_a_certificate_names_one_and_none_names_another() {
+    with_runtime(async |pki| {
+        let cell = |name: &str| CellId::parse(name).ok();
+        let start = async |at, configured, certified| {
+            let (node, now) =
+                (Node { cell: cell(configured).unwrap(), ..incarnation(at, 1) }, pki.host.now_us());
+            let issued =
+                pki.authority.issue_in_cell(&node.id, cell(certified).as_ref(), &[], now, 90).unwrap();
+            pki.start(node, &Credentials::from_pem(&pki.certificate, &issued).unwrap(), config()).await
+        };
+        for (ours, (configured, theirs), refusal) in [
+            ("a", ("b", "b"), ""),
+            ("", ("b", "b"), ""),
+            ("a", ("b", ""), ""),
+            ("", ("a", ""), ""),
+            ("", ("b", ""), "n1 is in cell b, but this node is in a"),
+            ("a", ("a", "b"), "the certificate of n1 names cell b, but its hello names a"),
+        ] {
+            let (here, there) = (start(0, "a", ours).await, start(1, configured, theirs).await);
+            let said = here.dial(&there, None).await.err().map(|error| error.to_string()).unwrap_or_default();
+            assert!(
+                said.starts_with(refusal) && said.is_empty() == refusal.is_empty(),
+                "{refusal:?}: {said:?}"
+            );
+        }
+    });
+}

@@ -1,8 +1,9 @@
 //! TCP with mutual TLS 1.3. Both sides present a certificate from the cluster's own CA.
 
 use super::{HandshakeError, PeerAuthError, PeerIdentity, PeerStream, PendingAccept, StreamLinks, Transport};
-use crate::credentials::{Credentials, NODES, expires_us, micros, node_of, roles_of};
+use crate::credentials::{Credentials, NODES, cell_of, expires_us, micros, node_of, roles_of};
 use cluster::host::Host;
+use cluster::node::Node;
 use proto::ts::Micros;
 use rustls::{
     CertificateError, CommonState,
@@ -34,6 +35,8 @@ pub struct TlsTransport {
 struct TlsEndpoints {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
+    /// Whether this node's certificate names a cell.
+    names_cell: bool,
 }
 
 impl TlsTransport {
@@ -84,7 +87,8 @@ impl TlsEndpoints {
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         client.resumption = Resumption::disabled();
-        Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into() })
+        let names_cell = matches!(credentials.cell(), Ok(Some(_)));
+        Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into(), names_cell })
     }
 }
 
@@ -119,6 +123,22 @@ impl Transport for TlsTransport {
             let proved = Some(peer_identity(stream.get_ref().1)?);
             Ok(PeerStream { stream: stream.into(), proved })
         }))
+    }
+
+    /// A certificate without a cell is valid in any cell. If neither certificate names one, the cluster was not set up
+    /// for several cells, and different cells are a mistake in the configuration.
+    fn check_cell(&self, stream: &Self::Stream, me: &Node, peer: &Node) -> Result<(), HandshakeError> {
+        let proved = cell_of(peer_certificate(stream.get_ref().1)?);
+        let (name, said) = (peer.id.clone(), peer.cell.clone());
+        match proved.map_err(|error| HandshakeError::Unproved(error.into()))? {
+            Some(proved) if proved != said => {
+                Err(HandshakeError::ForeignCertificate { peer: name, proved, said })
+            }
+            None if said != me.cell && !self.sides().names_cell => {
+                Err(HandshakeError::OtherCell { peer: name, theirs: said, ours: me.cell.clone() })
+            }
+            _ => Ok(()),
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 //! (declares itself degraded) when other nodes reach both ends.
 
 use crate::charm::peer_report::{PeerReport, PeerReports};
-use crate::node::{BootId, NodeId};
+use crate::node::{BootId, CellId, NodeId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -39,6 +39,8 @@ pub(crate) struct PeerComparison<'a> {
     pub(in crate::charm) members: &'a BTreeSet<NodeId>,
     /// The nodes known to host the store.
     pub(in crate::charm) stores: &'a BTreeSet<NodeId>,
+    /// The cell of each known node.
+    pub(in crate::charm) cells: &'a BTreeMap<NodeId, CellId>,
     /// The peers to which this node has a healthy link.
     pub(in crate::charm) links: &'a BTreeMap<NodeId, BootId>,
     /// This node's store read latency.
@@ -104,13 +106,14 @@ impl PeerComparison<'_> {
         }
     }
 
-    /// Of two members, the one with more missing links steps back. On a tie, the one whose name sorts last does.
+    /// Of two members, the one with more missing links steps back. On a tie, the one whose cell and name sort last
+    /// does, so that a cut between two cells makes only one of them yield.
     fn misses_more_than(&self, node: &NodeId, unreachable: &BTreeSet<&NodeId>) -> bool {
         let without =
             |(by, report): &(&NodeId, &Arc<PeerReport>)| *by != node && !report.reaches.contains(node);
         let theirs = 1 + self.by_members.iter().filter(without).count();
         let mine = unreachable.iter().filter(|node| self.is_member(node)).count();
-        (mine, self.me) > (theirs, node)
+        (mine, self.cells.get(self.me), self.me) > (theirs, self.cells.get(node), node)
     }
 
     /// Returns whether the gateways without slots that cannot reach `member` outnumber the healthy gateways that can.

@@ -93,6 +93,7 @@ impl Cell {
             me,
             members,
             stores,
+            cells: &BTreeMap::new(),
             links,
             store_latency: store_takes,
             by_members: reports,

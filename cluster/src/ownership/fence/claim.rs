@@ -109,7 +109,8 @@ pub fn forced_claim(view: &ClaimView<'_>) -> Result<Claim, ClaimDenied> {
         if *owner.node == *view.me {
             return Err(ClaimDenied::Ours { epoch: owner.epoch });
         }
-        if view.me.is_other_incarnation_of(&owner.node) && !crate::planted!(OwnSlotsNotTaken) {
+        // The row names an earlier incarnation, or a peer handed the slot over and misjudged this node's cell.
+        if owner.node.id == view.me.id && !crate::planted!(OwnSlotsNotTaken) {
             return Ok(claim());
         }
         let owner = || owner.node.id.clone();

@@ -1,0 +1,67 @@
+//! The handle through which the rest of a node sees the cluster and gives orders to it.
+
+use super::layout_sync::LayoutSync;
+use super::moves::MoveHistory;
+use crate::ownership::claimant::CellView;
+use crate::ownership::cluster_view::ClusterView;
+use crate::ownership::layout::{Order, OrderError, OrderRefused};
+use arc_swap::ArcSwap;
+use std::sync::Arc;
+
+/// A handle to the manager's latest view. Cheap to clone.
+#[derive(Clone)]
+pub struct CellViewHandle {
+    pub(super) view: Arc<ArcSwap<ClusterView>>,
+    pub(super) moves: MoveHistory,
+    /// `None` if the view never changes.
+    pub(super) layout: Option<LayoutSync>,
+}
+
+impl From<CellView> for CellViewHandle {
+    /// Wraps a cell view that never changes.
+    fn from(cell: CellView) -> Self {
+        ClusterView::single(cell).into()
+    }
+}
+
+impl From<ClusterView> for CellViewHandle {
+    /// Wraps a cluster view that never changes.
+    fn from(view: ClusterView) -> Self {
+        Self { view: Arc::new(ArcSwap::from_pointee(view)), moves: MoveHistory::default(), layout: None }
+    }
+}
+
+impl CellViewHandle {
+    /// Returns the state of the nodes at the last tick.
+    pub fn now(&self) -> Arc<CellView> {
+        self.view.load().nodes().clone()
+    }
+
+    /// Returns the view of the last tick, under the newest known layout.
+    pub fn cluster(&self) -> Arc<ClusterView> {
+        let view = self.view.load_full();
+        match self.layout.as_ref().map(|layout| layout.known.now()) {
+            Some(layout) if layout.version() > view.layout().version() => Arc::new(view.with_layout(layout)),
+            _ => view,
+        }
+    }
+
+    /// Returns the history of slot moves.
+    pub fn moves(&self) -> &MoveHistory {
+        &self.moves
+    }
+
+    /// Stores an order and returns the view in which it is in force. The next tick sends it to all peers.
+    pub async fn order(&self, order: Order) -> Result<Arc<ClusterView>, OrderError> {
+        let layout = self.layout.as_ref().ok_or(OrderError::Standalone)?;
+        layout.order(&order, &self.cluster()).await?;
+        Ok(self.cluster())
+    }
+
+    /// Returns the view that the order would lead to. Changes nothing.
+    pub fn preview(&self, order: &Order) -> Result<ClusterView, OrderRefused> {
+        let (view, now_us) = (self.cluster(), self.layout.as_ref().map_or(0, |layout| layout.host.now_us()));
+        let layout = view.layout().with_order(order, &view.order_context(now_us))?;
+        Ok(view.with_layout(Arc::new(layout)))
+    }
+}
