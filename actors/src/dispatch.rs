@@ -3,8 +3,8 @@
 use crate::methods;
 use actors_api::method::{Method, MethodHandler};
 use actors_api::{ApiResult, Call, Request, Response, args, respond};
-use actors_services::auth;
 use actors_services::context::Context;
+use actors_services::{auth, session_key};
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
@@ -47,7 +47,11 @@ async fn run(
     let token = token.ok_or_else(|| Failure::named("not_authed"))?;
     let me = auth::identify(context, &token).await?;
     *scopes = Some(me.login.scopes.joined());
-    context.rates.call(method, &me.login, args::text(&request.args, "channel").as_deref())?;
+    if token.starts_with(session_key::TOKEN_PREFIX) {
+        context.rates.web_client(&me.login)?;
+    } else {
+        context.rates.call(method, &me.login, args::text(&request.args, "channel").as_deref())?;
+    }
     if me.kind == TokenKind::App && !method.apps {
         return Err(Failure::named("not_allowed_token_type"));
     }

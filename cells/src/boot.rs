@@ -6,6 +6,7 @@ mod data_directory;
 mod name_check;
 mod peer_tracker;
 mod ready;
+pub(crate) mod sign_in;
 
 use crate::http_client::HyperHttpClient;
 use crate::operator::OperatorService;
@@ -24,7 +25,7 @@ use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
 use actors_store::Store;
 use actors_store::remote::RemoteStore;
-use cells_http::{Gateway, Phase, listener};
+use cells_http::{Gateway, Phase, listener, tls::Tls};
 use cells_store_redb::{RedbStore, SharedClaims};
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, NameError, Node as Me, NodeId};
@@ -33,7 +34,6 @@ use cluster::transport::link::roles::Roles;
 use std::{
     collections::BTreeSet,
     io,
-    net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -102,7 +102,7 @@ pub enum BootError {
 pub struct RunningNode {
     /// The contents of the ready line.
     pub ready: ReadyInfo,
-    /// The one-time sign-in link, when the data directory was seeded.
+    /// The one-time sign-in link, until the initial workspace's administrator has signed in.
     pub sign_in: Option<String>,
     host: Host,
     gateway: Gateway,
@@ -121,13 +121,12 @@ impl RunningNode {
     /// Starts a node. The listener opens before the store does, and reports "not ready" until startup completes.
     pub async fn start(host: Host, mut config: Config, telemetry: &Telemetry) -> Result<Self, BootError> {
         let directory = DataDirectory::lock(&config.node.data)?;
-        let (listener, address) = listen(&config.gateway.listen).await?;
-        let own_url = ready::url(address);
+        let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
         resolve_urls(&mut config.actors, &own_url);
         telemetry.spawn_upkeep(&host);
         let render = telemetry.clone();
         let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
-        host.spawn_critical("listener", gateway.clone().listen(listener));
+        host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
         let me = Me {
             id: NodeId::parse(&config.node.name)?,
@@ -156,7 +155,7 @@ impl RunningNode {
         if has("gateway") || has("channels") {
             let (started, seeded) =
                 start_and_bootstrap(&host, &config, &me, store.as_ref(), handles.as_ref()).await?;
-            sign_in = seeded.and_then(|bootstrapped| sign_in_link(&ready, bootstrapped));
+            sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             if let Some(folder) = config.files_folder(directory.path()).filter(|_| has("gateway")) {
                 let blobs =
                     FolderBlobs::open(host.clone(), &folder).map_err(|e| BootError::Files(folder, e))?;
@@ -413,11 +412,16 @@ async fn seed(
     }
 }
 
-async fn listen(address: &str) -> Result<(TcpListener, SocketAddr), BootError> {
-    let failed = |e| BootError::Listen(address.to_owned(), e);
-    let listener = listener::bind(address).await.map_err(failed)?;
-    let address = listener.local_addr().map_err(failed)?;
-    Ok((listener, address))
+/// Loads the certificate, if there is one, and binds the clients' address. Also returns the node's own URL.
+async fn listen(
+    host: &Host,
+    config: &cells_http::config::Config,
+) -> Result<(TcpListener, String, Option<Tls>), BootError> {
+    let failed = |e| BootError::Listen(config.listen.clone(), e);
+    let tls = Tls::start(host, config).map_err(|e| failed(io::Error::other(e)))?;
+    let listener = listener::bind(&config.listen).await.map_err(failed)?;
+    let url = ready::url(listener.local_addr().map_err(failed)?);
+    Ok((listener, if tls.is_some() { url.replacen("http", "https", 1) } else { url }, tls))
 }
 
 async fn open_store(
@@ -429,8 +433,4 @@ async fn open_store(
     let inside = host.clone();
     let opened = host.blocking(move || RedbStore::open_file(inside, &path, config)).await;
     Ok(opened.ok_or(BootError::Stopped)??)
-}
-
-fn sign_in_link(ready: &ReadyInfo, seeded: Bootstrap) -> Option<String> {
-    seeded.sign_in_ticket.map(|ticket| format!("{}signin/{ticket}", ready.base_url))
 }

@@ -9,8 +9,8 @@ use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 
 /// The names of the first workspace and of its administrator.
-const NAME: &str = "demo";
-const ADMIN: &str = "admin";
+pub(crate) const NAME: &str = "demo";
+pub(crate) const ADMIN: &str = "admin";
 /// A fixed seed for the workspace id. Nodes that start together on an empty store therefore create the same workspace,
 /// whose log serializes the remaining steps.
 const WORKSPACE_ID_SEED: u64 = 0x7761_6767_6c65;

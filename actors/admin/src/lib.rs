@@ -7,6 +7,7 @@ pub mod bootstrap;
 mod emoji;
 mod find;
 mod list;
+pub mod sign_in;
 pub(crate) mod webhook;
 
 use actors_api::provision::{invite, issue_token};
@@ -78,6 +79,7 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "user.list" => list::users(&admin).await,
         "channel.list" => list::channels(&admin).await,
         "token.list" => list::tokens(&admin).await,
+        "user.link" => Box::pin(sign_in::link(&admin)).await,
         "user.deactivate" => admin.deactivate_user(true).await,
         "user.reactivate" => admin.deactivate_user(false).await,
         "app.create" => Box::pin(app::create(&admin)).await,

@@ -1,8 +1,8 @@
 //! The OAuth 2.0 authorization code flow (RFC 6749, 4.1), with Slack's names and errors. A user approves an app's
 //! request, and the app exchanges the resulting code for tokens.
 //!
-//! There are no browser sessions: users enter one of their tokens for each approval. A third-party page therefore
-//! cannot forge an approval (CSRF).
+//! An approval needs a token. The user enters one, or the HTTP layer supplies that of the user's browser session after
+//! it has checked the request's origin. A third-party page therefore cannot forge an approval (CSRF).
 
 use crate::install::{Installation, put_item, remove_expired};
 use crate::{other_workspaces, uninstall};

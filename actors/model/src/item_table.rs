@@ -34,12 +34,13 @@ pub const USER_KINDS: &[ItemKind] = &[
     ItemKind::View,
     ItemKind::Closed,
     ItemKind::Grant,
+    ItemKind::Credential,
     ItemKind::Preference,
     ItemKind::Thread,
 ];
 /// The item kinds of a workspace's log.
 pub const WORKSPACE_KINDS: &[ItemKind] =
-    &[ItemKind::Emoji, ItemKind::Usergroup, ItemKind::Command, ItemKind::Snooze];
+    &[ItemKind::Emoji, ItemKind::Usergroup, ItemKind::Command, ItemKind::Snooze, ItemKind::Credential];
 
 /// The condition under which an item is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

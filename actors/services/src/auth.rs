@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use crate::resume_cache::{ResumePosition, ResumeState};
+use crate::session_key;
 use actors_model::login::{Login, app_id, refusal};
 use actors_model::scopes::Scopes;
 use actors_store::{LoginSnapshot, MembershipSnapshot};
@@ -18,7 +19,7 @@ const TOKEN_RANDOM_BYTES: usize = 24;
 const WEBHOOK_TOKEN_CHARS: usize = 24;
 
 /// The refusal for an unknown token.
-const INVALID_AUTH: Refusal = Refusal::Named("invalid_auth");
+pub(crate) const INVALID_AUTH: Refusal = Refusal::Named("invalid_auth");
 /// The refusal for a revoked token.
 pub const REVOKED: Refusal = Refusal::Named("token_revoked");
 
@@ -63,19 +64,22 @@ pub fn hash(token: &str) -> String {
 const SOCKET_SCOPE: &str = "rtm:stream";
 
 /// Authenticates a token. Refusals: `not_authed` (no token), `invalid_auth` (unknown token), `token_revoked`,
-/// `account_inactive`.
+/// `token_expired`, `account_inactive`.
 pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusal> {
-    let hash = hash_of(token)?;
+    let hash = hash_of(context, token)?;
     let row = context.store.token(&hash).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
     let (workspace, user) = bearer(&row)?;
     let found = context.store.user(&workspace, &user).await.map_err(refusal)?;
     identity(hash, row, found)
 }
 
-/// Checks a token's format and returns its hash.
-fn hash_of(token: &str) -> Result<String, Refusal> {
+/// Checks a token's format and returns the hash under which its row is stored.
+fn hash_of(context: &Context, token: &str) -> Result<String, Refusal> {
     if token.is_empty() {
         return Err(Refusal::Named("not_authed"));
+    }
+    if token.starts_with(session_key::TOKEN_PREFIX) && token.len() <= TOKEN_BYTES_MAX {
+        return session_key::verify(token, context.host.now_us());
     }
     let has_prefix = ["xoxb-", "xoxp-", "xapp-"].iter().any(|prefix| token.starts_with(prefix));
     let is_well_formed = (has_prefix && token.len() <= TOKEN_BYTES_MAX) || is_webhook_token(token);
@@ -111,7 +115,7 @@ fn identity(hash: String, row: TokenRow, found: Option<UserRow>) -> Result<Ident
 /// A recent login is served from the resume cache, and a new one is added to it. A cached login may be stale, so the
 /// session revalidates it after subscribing to the user's log and before admitting the client.
 pub async fn login_by_token(context: &Context, token: &str) -> Result<Login, Refusal> {
-    let hash = hash_of(token)?;
+    let hash = hash_of(context, token)?;
     if let Some(cached) = context.returns.find(&hash) {
         return Ok(cached.login.clone());
     }

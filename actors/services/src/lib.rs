@@ -11,6 +11,7 @@ pub mod placement;
 pub mod rate_limits;
 pub mod read_marks;
 pub mod resume_cache;
+pub mod session_key;
 pub mod tickets;
 pub mod user_events;
 pub mod visibility;

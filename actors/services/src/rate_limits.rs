@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Posts per minute to one conversation, by method or webhook (Slack's limit is one per second).
 const POSTS_PER_MINUTE: u64 = 60;
+/// Calls per minute from one user's browser sessions, for all methods together.
+const WEB_CLIENT_CALLS_PER_MINUTE: u64 = 3000;
 /// Maximum length of a conversation name used as a key. Longer names are invalid and share one bucket.
 const NAME_BYTES_MAX: usize = 100;
 
@@ -89,6 +91,11 @@ impl RateLimiter {
             Some(channel) => self.post(name, login, channel),
             None => Ok(()),
         }
+    }
+
+    /// Counts a call from a browser session. Slack's tiers are meant for apps, and a person would exceed them.
+    pub fn web_client(&self, login: &Login) -> Result<(), Failure> {
+        self.take(login, "web_client", None, WEB_CLIENT_CALLS_PER_MINUTE)
     }
 
     /// Counts a post to a conversation.

@@ -2,10 +2,11 @@
 
 use actors_model::command::EventContext;
 use actors_store::LogId;
+use actors_store::row_keys::kind_of;
 use bytes::Bytes;
 use proto::frame::WireForm;
 use proto::v1::event::Body;
-use proto::v1::{self, ConversationKind, Event};
+use proto::v1::{self, ConversationKind, Event, ItemKind};
 use std::sync::OnceLock;
 
 /// One event of a log, as subscribers see it.
@@ -21,10 +22,11 @@ pub struct Delivery {
 }
 
 impl Delivery {
-    /// Creates a delivery and removes what subscribers must not see: the fingerprint and, in a workspace log, the names
-    /// and members of non-public conversations. Members get those from the conversation's own log.
+    /// Creates a delivery and removes what subscribers must not see: the fingerprint, credentials and, in a workspace
+    /// log, the names and members of non-public conversations. Members get those from the conversation's own log.
     pub fn new(log: LogId, mut event: Event, event_context: EventContext) -> Self {
         event.fingerprint = 0;
+        redact_credential(&mut event);
         redact_conversation(&mut event, |kind| kind != ConversationKind::Public);
         Self { log, event, aside: event_context, frames: Default::default() }
     }
@@ -47,6 +49,17 @@ impl Delivery {
             WireForm::Rtm => 2,
         };
         self.frames[slot].get_or_init(|| crate::native::frames_of(self, form))
+    }
+}
+
+/// Blanks an event that stores or removes a credential. Only its position remains, so that cursors stay dense.
+fn redact_credential(event: &mut Event) {
+    match &mut event.body {
+        Some(Body::ItemKept(kept)) if kept.item.as_ref().map(kind_of) == Some(ItemKind::Credential) => {
+            *kept = v1::ItemKept::default();
+        }
+        Some(Body::ItemDropped(dropped)) if dropped.kind() == ItemKind::Credential => dropped.id.clear(),
+        _ => {}
     }
 }
 

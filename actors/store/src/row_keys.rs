@@ -32,6 +32,7 @@ pub fn kind_of(item: &ItemRow) -> ItemKind {
         Some(What::KeptFile(_)) => ItemKind::File,
         Some(What::Closed(_)) => ItemKind::Closed,
         Some(What::Grant(_)) => ItemKind::Grant,
+        Some(What::Credential(_)) => ItemKind::Credential,
         Some(What::Preference(_)) => ItemKind::Preference,
         Some(What::Thread(_)) => ItemKind::Thread,
         Some(What::Emoji(_)) => ItemKind::Emoji,

@@ -145,6 +145,13 @@ pub struct HandshakePermit {
     address: Option<IpAddr>,
 }
 
+impl HandshakePermit {
+    /// Returns the address under which the client is counted, or `None` if it is exempt from limits per address.
+    pub(crate) fn address(&self) -> Option<IpAddr> {
+        self.address
+    }
+}
+
 impl Drop for HandshakePermit {
     fn drop(&mut self) {
         self.counts.handshakes.leave();

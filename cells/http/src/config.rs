@@ -9,6 +9,11 @@ use std::net::IpAddr;
 pub struct Config {
     /// Address and port for clients. Port 0 picks a free port.
     pub listen: String,
+    /// PEM file with the certificate chain for https and wss, the node's own certificate first. It is
+    /// reloaded when it changes. Empty: the node serves plain http.
+    pub tls_cert: String,
+    /// PEM file with the certificate's private key.
+    pub tls_key: String,
     /// Maximum number of connections that have not sent their first request. Further ones are refused.
     pub handshakes_max: usize,
     /// The same limit per IP address. 0: no limit. Loopback and `trusted` addresses are exempt.
@@ -52,6 +57,8 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             listen: "127.0.0.1:8065".into(),
+            tls_cert: String::new(),
+            tls_key: String::new(),
             handshakes_max: 1024,
             handshakes_per_ip_max: 64,
             trusted: Vec::new(),

@@ -1,6 +1,6 @@
 //! Cross-origin resource sharing (CORS), which lets web pages of any origin call the Web API.
 //!
-//! This is safe because the gateway reads no cookies: a page can do only what the token or secret URL that it sends
+//! This is safe because these routes read no cookies: a page can do only what the token or secret URL that it sends
 //! allows. `Access-Control-Allow-Credentials` is never sent.
 
 use crate::route::Route;
@@ -17,7 +17,7 @@ const RESPONSE_HEADERS: &str = "retry-after, x-oauth-scopes, x-accepted-oauth-sc
 /// How long a browser may cache a preflight response, in seconds.
 const PREFLIGHT_TTL_S: u32 = 7200;
 
-/// Returns whether other origins may use a route. The consent page, the probes and the metrics are excluded.
+/// Returns whether other origins may use a route. No route that reads the session cookie may be listed.
 pub(super) fn is_shared(route: Route<'_>) -> bool {
     matches!(
         route,

@@ -2,8 +2,9 @@
 
 use crate::route::Route;
 use crate::upgrade::bearer;
+use crate::web::cookie::Site;
 use crate::{Closing, Gateway, HttpResponse, count_refusal, page};
-use actors_services::files::download::Download;
+use actors_services::files::{download::Download, photos};
 use actors_slack::failure::Failure;
 use futures::StreamExt;
 use http_body_util::{Either, StreamBody};
@@ -17,7 +18,7 @@ use std::{fmt::Write, ops::Range, sync::Arc, time::Duration};
 /// Prevents a browser that renders a file from running scripts or loading resources.
 const POLICY: &str = "sandbox; default-src 'none'";
 
-/// Serves a file, or the requested range of it. Requires a token with access to the file, or the file's public URL.
+/// Serves a file, or the requested range of it. Requires a token or session with access to it, or its public URL.
 pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &Request<B>) -> HttpResponse {
     let Some(node) = gateway.node() else {
         return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1));
@@ -31,6 +32,10 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
         match (route, bearer(request)) {
             (Route::PublicFile(address), _) => Download::open_public(&node.context, address).await,
             (Route::File(address), Some(token)) => Download::open(&node.context, token, address).await,
+            (Route::WebFile(address), _) => {
+                let token = session_token(gateway, request.headers())?;
+                Download::open(&node.context, &token, address).await
+            }
             _ => Err(Failure::named("not_authed")),
         }
     };
@@ -74,7 +79,31 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
         set(headers, header::CONTENT_RANGE, part);
     }
     describe(headers, &file);
+    allow_caching(headers, route);
     answer
+}
+
+/// Returns an access token for the session in a request's cookie.
+fn session_token(gateway: &Gateway, headers: &HeaderMap) -> Result<String, Failure> {
+    let site = Site::of(gateway);
+    if !site.is_own_fetch(headers) {
+        return Err(Failure::named("bad_origin"));
+    }
+    let key = site.session_key(headers).ok_or_else(|| Failure::named("not_authed"))?;
+    Ok(key.token(gateway.0.host.now_us()))
+}
+
+/// Lets a browser keep the images that the web client shows again and again while the user scrolls.
+fn allow_caching(headers: &mut HeaderMap, route: Route<'_>) {
+    match route {
+        Route::WebFile(_) => {
+            headers.insert(header::VARY, HeaderValue::from_static("cookie"));
+            headers.insert("cross-origin-resource-policy", HeaderValue::from_static("same-origin"));
+        }
+        Route::PublicFile(address) if address.starts_with(photos::PATH_PREFIX) => {}
+        _ => return,
+    }
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, max-age=300"));
 }
 
 fn describe(headers: &mut HeaderMap, file: &Download) {
@@ -110,8 +139,10 @@ fn disposition(name: &str) -> String {
 
 fn refusal(failure: &Failure) -> HttpResponse {
     let status = match failure.code.as_ref() {
-        "not_authed" | "invalid_auth" | "token_revoked" | "account_inactive" => StatusCode::UNAUTHORIZED,
-        "missing_scope" => StatusCode::FORBIDDEN,
+        "not_authed" | "invalid_auth" | "token_revoked" | "token_expired" | "account_inactive" => {
+            StatusCode::UNAUTHORIZED
+        }
+        "missing_scope" | "bad_origin" => StatusCode::FORBIDDEN,
         "file_not_found" => StatusCode::NOT_FOUND,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };

@@ -7,7 +7,7 @@ use crate::timer::HeaderTimer;
 use crate::write_timeout::WriteTimeout;
 use crate::{
     Closing, Gateway, HttpResponse, Phase, admission, api, cors, count_refusal, downloads, oauth, page,
-    upgrade, uploads,
+    upgrade, uploads, web,
 };
 use hyper::{
     Method, Request, StatusCode,
@@ -40,6 +40,8 @@ pub(super) const TOO_MANY: &[u8] =
 /// The state of one connection, shared by its requests.
 pub(super) struct HttpConnection {
     pub(super) gateway: Gateway,
+    /// The client's address, unless it is exempt from limits per address.
+    address: Option<std::net::IpAddr>,
     permit: Mutex<ConnectionPermit>,
     answered: Arc<AtomicBool>,
     upgrade: Mutex<Option<upgrade::PendingUpgrade>>,
@@ -99,9 +101,15 @@ pub(super) async fn serve<S: MovableStream>(gateway: Gateway, stream: S, permit:
         .max_header_size(config.header_bytes_max)
         .max_buf_size(config.header_bytes_max.max(BUFFER_BYTES_MIN))
         .half_close(true);
+    let address = permit.address();
     let permit = Mutex::new(ConnectionPermit::Handshake(permit));
-    let http_conn =
-        Arc::new(HttpConnection { gateway: gateway.clone(), permit, answered, upgrade: Mutex::default() });
+    let http_conn = Arc::new(HttpConnection {
+        gateway: gateway.clone(),
+        address,
+        permit,
+        answered,
+        upgrade: Mutex::default(),
+    });
     let io = TokioIo::new(WriteTimeout::new(stream, host.clone(), stalled));
     let mut connection = builder.serve_connection(io, HttpService(Arc::clone(&http_conn)));
     let ended = drive(&mut connection, &http_conn).await;
@@ -196,7 +204,7 @@ async fn serve_route(
     let (method, posted) = (request.method().clone(), request.method() == Method::POST);
     let allowed = match route {
         Route::Api(_) | Route::Authorize => method == Method::GET || posted,
-        Route::Webhook(_) | Route::Respond(_) => posted,
+        Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => posted,
         Route::Rtm(_) | Route::App(_) | Route::Connect => method == Method::GET,
         Route::Upload(_) => posted || method == Method::PUT,
         _ => method == Method::GET || method == Method::HEAD,
@@ -205,7 +213,7 @@ async fn serve_route(
         let mut answer = page::refusal(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", None);
         let allow = match route {
             Route::Api(_) | Route::Authorize => "GET, POST",
-            Route::Webhook(_) | Route::Respond(_) => "POST",
+            Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => "POST",
             Route::Upload(_) => "POST, PUT",
             _ => "GET",
         };
@@ -219,12 +227,15 @@ async fn serve_route(
             Box::pin(upgrade::upgrade(http_conn, route, &request)).await
         }
         Route::Upload(address) => Box::pin(uploads::upload(gateway, address, request)).await,
-        Route::File(_) | Route::PublicFile(_) => {
+        Route::File(_) | Route::PublicFile(_) | Route::WebFile(_) => {
             Box::pin(downloads::download(gateway, route, &request)).await
         }
         Route::Authorize => Box::pin(oauth::authorize(gateway, request)).await,
-        Route::Home => page::home(),
-        Route::SignIn(_) => page::sign_in(),
+        Route::Home | Route::SignIn(_) => {
+            Box::pin(web::assets::serve(gateway, web::assets::INDEX, request.headers())).await
+        }
+        Route::Asset(name) => Box::pin(web::assets::serve(gateway, name, request.headers())).await,
+        Route::Web(action) => Box::pin(web::call(gateway, action, request, http_conn.address)).await,
         Route::Health => page::health(),
         Route::Ready => gateway.ready(),
         Route::Metrics => gateway.metrics(),

@@ -23,8 +23,10 @@ mod oauth;
 mod page;
 pub mod route;
 pub mod timer;
+pub mod tls;
 mod upgrade;
 mod uploads;
+mod web;
 pub mod write_timeout;
 
 use actors::node::Node;
@@ -99,6 +101,9 @@ struct Shared {
     transfers: Arc<Semaphore>,
     phase: AtomicU8,
     node: OnceLock<Node>,
+    tls: OnceLock<tls::Tls>,
+    accounts: actors_accounts::Accounts,
+    assets: web::assets::Assets,
     metrics: Metrics,
     draining: CancellationToken,
     closed: CancellationToken,
@@ -136,6 +141,9 @@ impl Gateway {
             transfers,
             phase,
             node,
+            tls: OnceLock::new(),
+            accounts: Default::default(),
+            assets: Default::default(),
             metrics,
             draining,
             closed,
@@ -178,6 +186,13 @@ impl Gateway {
     fn node(&self) -> Option<&Node> {
         self.0.node.get()
     }
+    /// Makes [`Gateway::listen`] serve TLS, if there is a certificate. A second certificate is ignored.
+    pub fn with_tls(self, tls: Option<tls::Tls>) -> Self {
+        if let Some(tls) = tls {
+            self.0.tls.get_or_init(|| tls);
+        }
+        self
+    }
     /// Accepts connections until [`Gateway::close`] is called.
     pub async fn listen(self, listener: TcpListener) {
         let closed = self.0.closed.clone();
@@ -196,7 +211,10 @@ impl Gateway {
             return tracing::debug!(%error, "connection lost during setup");
         }
         match self.0.admission.handshake(peer.ip()) {
-            Ok(permit) => self.0.host.spawn("http", http::serve(self.clone(), stream, permit)),
+            Ok(permit) => match self.0.tls.get().cloned() {
+                Some(tls) => self.0.host.spawn("https", tls::serve(self.clone(), tls, stream, permit)),
+                None => self.0.host.spawn("http", http::serve(self.clone(), stream, permit)),
+            },
             Err(full) => {
                 count_refusal(full.limit());
                 // The response is best effort: one non-blocking write.

@@ -1,8 +1,13 @@
 //! `/oauth/v2/authorize`: the page on which a user grants an app its scopes. The actors implement the OAuth logic.
 
+use crate::web::cookie::Site;
 use crate::{Gateway, HttpResponse, api, page};
-use actors_api::args;
+use actors_accounts::sessions;
+use actors_api::{account, args};
 use actors_apps::oauth::AuthorizationRequest;
+use actors_model::idempotency::Args;
+use actors_services::context::Context;
+use actors_services::session_key::{SessionKey, TOKEN_PREFIX};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use hyper::{
@@ -14,19 +19,62 @@ use hyper::{
 /// Shows the consent page, or processes the user's decision and redirects back to the app.
 pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> HttpResponse {
     let is_answer = request.method() == Method::POST;
-    let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, args| {
+    let site = Site::of(gateway);
+    // Any site may link to the page, but only the page itself may answer with the cookie.
+    let key = site.session_key(request.headers());
+    let key = key.filter(|_| !is_answer || site.is_own_origin(request.headers()));
+    let query = request.uri().query().unwrap_or_default().to_owned();
+    let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, mut args| {
         let question = match AuthorizationRequest::read(context, &args).await {
             Ok(question) => question,
             Err(failure) => return error_page(&failure.code),
         };
         let answer = match args::text(&args, "answer").as_deref() {
-            Some("allow") if is_answer => question.allow(context, &args).await,
+            Some("allow") if is_answer => match choose_token(context, &mut args, key.as_ref()) {
+                Ok(()) => Box::pin(question.allow(context, &args)).await.map_err(|why| failure_message(&why)),
+                Err(alert) => Err(alert),
+            },
             Some("deny") if is_answer => Ok(question.deny()),
-            _ => return consent_page(&question, ""),
+            _ => Err(""),
         };
-        answer.map_or_else(|failure| consent_page(&question, failure_message(&failure)), |url| redirect(&url))
+        match answer {
+            Ok(url) => redirect(&url),
+            Err(alert) => {
+                consent_page(&question, alert, &account_fields(context, key.as_ref(), &query).await)
+            }
+        }
     });
     Box::pin(answer).await.unwrap_or_else(|why| why.finish(error_page(why.error())))
+}
+
+/// Supplies the session's token if the user entered none. A short-lived token cannot be entered, because whoever had
+/// copied it could turn it into a lasting grant.
+fn choose_token(context: &Context, args: &mut Args, key: Option<&SessionKey>) -> Result<(), &'static str> {
+    match (args::text(args, "token"), key) {
+        (Some(token), _) if token.starts_with(TOKEN_PREFIX) => return Err("This token is not valid."),
+        (Some(_), _) => {}
+        (None, Some(key)) => _ = args.insert("token".into(), key.token(context.host.now_us()).into()),
+        (None, None) => return Err("Sign in, or enter a token."),
+    }
+    Ok(())
+}
+
+/// Returns the part of the form that says who approves: the user who is signed in, or the owner of a token.
+async fn account_fields(context: &Context, key: Option<&SessionKey>, query: &str) -> String {
+    let token = "<p><label>Your token<br>\
+                 <input type=\"password\" name=\"token\" autocomplete=\"off\" size=\"60\"></label></p>";
+    if let Ok(me) = sessions::identify(context, key).await
+        && let Ok(team) = account::workspace_of(context, &me.login.workspace).await
+    {
+        let (user, team) = (page::escaped(&me.user.name), page::escaped(&team.name));
+        return format!(
+            "<p>You are signed in as <b>{user}</b> in <b>{team}</b>.</p>\
+             <details><summary>Use a token instead</summary>{token}</details>"
+        );
+    }
+    let next = format!("/oauth/v2/authorize?{query}");
+    let next: String = form_urlencoded::byte_serialize(next.as_bytes()).collect();
+    format!("<p><a href=\"/signin?next={next}\">Sign in</a>, or enter a token.</p>{token}")
 }
 
 /// Redirects to the app. The URL carries the result.
@@ -56,6 +104,7 @@ fn error_page(code: &str) -> HttpResponse {
 fn failure_message(failure: &Failure) -> &'static str {
     match failure.code.as_ref() {
         "not_authed" | "invalid_auth" | "token_revoked" | "account_inactive" => "This token is not valid.",
+        "token_expired" => "Your session has expired. Sign in again.",
         "not_allowed_token_type" => "This token belongs to an app. Use your own user token.",
         "missing_scope" => "This token lacks some of the scopes that the app requests.",
         "not_admin" => "This app is not installed in your workspace yet. An administrator must approve it.",
@@ -67,7 +116,7 @@ fn failure_message(failure: &Failure) -> &'static str {
 }
 
 /// Builds the consent page. Its form posts to the same URL, whose query holds the whole authorization request.
-fn consent_page(question: &AuthorizationRequest, alert: &str) -> HttpResponse {
+fn consent_page(question: &AuthorizationRequest, alert: &str, account: &str) -> HttpResponse {
     let name = page::escaped(json::real_name(&question.client.row));
     let list = |scopes: &[String]| -> String {
         scopes.iter().map(|scope| format!("<li><code>{}</code>", page::escaped(scope))).collect()
@@ -85,8 +134,7 @@ fn consent_page(question: &AuthorizationRequest, alert: &str) -> HttpResponse {
     let alert =
         if alert.is_empty() { String::new() } else { format!("<p role=\"alert\"><b>{alert}</b></p>") };
     let text = format!(
-        "{alert}{}{}<form method=\"post\">{channel}\
-         <p><label>Your token<br><input type=\"password\" name=\"token\" autocomplete=\"off\" size=\"60\"></label></p>\
+        "{alert}{}{}<form method=\"post\">{channel}{account}\
          <p><button name=\"answer\" value=\"allow\">Allow</button> \
          <button name=\"answer\" value=\"deny\">Cancel</button></p></form>\
          <p>You will be redirected to <code>{}</code>.</p>",
@@ -94,5 +142,8 @@ fn consent_page(question: &AuthorizationRequest, alert: &str) -> HttpResponse {
         part("Permissions to act on your behalf:", &question.user_scopes),
         page::escaped(&question.redirect_url),
     );
-    page::html(&format!("Allow {name}?"), &text)
+    let mut page = page::html(&format!("Allow {name}?"), &text);
+    // Under `no-referrer`, a browser would post the form with `Origin: null`.
+    page.headers_mut().insert(header::REFERRER_POLICY, HeaderValue::from_static("same-origin"));
+    page
 }

@@ -62,24 +62,6 @@ pub(super) fn escaped(text: &str) -> String {
     html
 }
 
-/// `/`.
-pub(super) fn home() -> HttpResponse {
-    html(
-        "Waggle",
-        "<p>This node is running. Slack SDKs and bots use it with their base URL set to \
-         <code>/api/</code> here; native clients connect to <code>/connect</code>.</p>",
-    )
-}
-
-/// `/signin/TICKET`. Opening the page does not consume the ticket, so link previews are harmless.
-pub(super) fn sign_in() -> HttpResponse {
-    html(
-        "Sign in",
-        "<p>The workspace <b>demo</b> is ready. Users sign in with a token. To create one for the \
-         administrator, run <code>waggle admin token create --workspace demo --user admin</code>.</p>",
-    )
-}
-
 /// `/healthz`: the liveness probe.
 pub(super) fn health() -> HttpResponse {
     answer(StatusCode::OK, "text/plain; charset=utf-8", "ok\n")

@@ -1,5 +1,6 @@
 //! Maps request paths to routes.
 
+use crate::web::assets;
 use actors::methods;
 
 /// An endpoint of the gateway.
@@ -25,10 +26,16 @@ pub enum Route<'a> {
     App(&'a str),
     /// A native socket.
     Connect,
-    /// The landing page.
+    /// A page of the web client.
     Home,
     /// The page behind a sign-in link.
     SignIn(&'a str),
+    /// A script, style sheet or other file of the web client.
+    Asset(&'a str),
+    /// A call of the web client that uses the session cookie.
+    Web(&'a str),
+    /// A file download that uses the session cookie.
+    WebFile(&'a str),
     /// The liveness probe.
     Health,
     /// The readiness probe.
@@ -58,11 +65,14 @@ impl<'a> Route<'a> {
             ("oauth", "v2/authorize") => Self::Authorize,
             ("rtm", ticket) if !ticket.is_empty() => Self::Rtm(ticket),
             ("signin", ticket) if !ticket.is_empty() => Self::SignIn(ticket),
+            ("signin" | "invite" | "client" | "archives", _) => Self::Home,
+            ("web", rest) => rest.strip_prefix("files/").map_or(Self::Web(rest), Self::WebFile),
             ("connect", "") => Self::Connect,
             ("healthz", "") => Self::Health,
             ("readyz", "") => Self::Ready,
             ("metrics", "") => Self::Metrics,
             (name, "") if methods::find(name).is_some() => Self::Api(name),
+            _ if assets::media_type(trimmed).is_some() => Self::Asset(trimmed),
             _ => Self::Unknown,
         }
     }
@@ -81,6 +91,9 @@ impl<'a> Route<'a> {
             Self::Connect => "connect",
             Self::Home => "home",
             Self::SignIn(_) => "signin",
+            Self::Asset(_) => "asset",
+            Self::Web(_) => "web",
+            Self::WebFile(_) => "web_file",
             Self::Health => "healthz",
             Self::Ready => "readyz",
             Self::Metrics => "metrics",
@@ -125,6 +138,10 @@ mod tests {
             ("/app/abc", Route::App("abc")),
             ("/rtm/", Route::Unknown),
             ("/signin/abc", Route::SignIn("abc")),
+            ("/archives/C1/p1", Route::Home),
+            ("/app.js", Route::Asset("app.js")),
+            ("/web/link/check", Route::Web("link/check")),
+            ("/web/files/T1-F1/a.js", Route::WebFile("T1-F1/a.js")),
             ("/connect", Route::Connect),
             ("/connect/x", Route::Unknown),
             ("/healthz", Route::Health),

@@ -119,6 +119,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
             | Error::AlreadyClosed
             | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake) => return None,
             Error::Io(e) if e.kind() == io::ErrorKind::ConnectionReset => return None,
+            // The peer closed a TLS connection without its final record.
+            Error::Io(e) if e.kind() == io::ErrorKind::UnexpectedEof => return None,
             Error::Io(e) => return Some(Err(SocketError::Io(e.to_string()))),
             Error::Capacity(CapacityError::MessageTooLong { .. }) => SocketError::TooLarge,
             Error::Utf8(_) => SocketError::NotUtf8,
@@ -282,7 +284,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> FrameSocket for Socket<
                 }
             }
             self.state = SocketState::Closed;
-            drop(self.transport.stream.shutdown().await);
+            // TLS writes a final record, which a peer that has stopped reading never takes.
+            drop(self.limits.host.timeout(self.limits.close_timeout, self.transport.stream.shutdown()).await);
         })
     }
 }

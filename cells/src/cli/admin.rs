@@ -97,6 +97,8 @@ enum User {
         #[arg(long)]
         email: Option<String>,
     },
+    /// Print a link that signs a user in to the web client. It works once, within 24 hours.
+    Link(UserArgs),
     /// Revoke a user's access. Their messages are kept.
     Deactivate(UserArgs),
     /// Restore a user's access, with both old and new tokens.
@@ -305,6 +307,9 @@ impl AdminCommand {
                 "user.create",
                 json!({ "name": name, "workspace": workspace, "bot": bot, "guest": guest, "email": email }),
             ),
+            Self::User(User::Link(UserArgs { user, workspace })) => {
+                ("user.link", json!({ "user": user, "workspace": workspace }))
+            }
             Self::User(User::Deactivate(UserArgs { user, workspace })) => {
                 ("user.deactivate", json!({ "user": user, "workspace": workspace }))
             }

@@ -4,20 +4,19 @@ use crate::boot::ReadyInfo;
 use crate::telemetry::Telemetry;
 use std::io::{IsTerminal, Write};
 
-/// Prints a banner on a terminal, or the JSON ready line otherwise. In the latter case, logs the sign-in link first, so
-/// a script that has read the line finds the link in the log. A closed stdout only causes a warning.
+/// Shown in the banner in place of a sign-in link.
+const SIGN_IN_HINT: &str = "with a password, or run `waggle admin user link --workspace W NAME`";
+
+/// Prints a banner with the sign-in link on a terminal, or the JSON ready line otherwise. A closed stdout only causes a
+/// warning.
 pub(super) fn announce(ready: &ReadyInfo, sign_in: Option<&str>, telemetry: &Telemetry) {
     let mut stdout = std::io::stdout();
     let terminal = stdout.is_terminal();
-    if let (Some(link), false) = (sign_in, terminal) {
-        tracing::info!(link, "one-time sign-in link");
-    }
     let url = &ready.base_url;
     tracing::info!(url, "ready");
     telemetry.flush();
     let written = if terminal {
-        writeln!(stdout, "{}", ready)
-            .and_then(|()| sign_in.iter().try_for_each(|link| writeln!(stdout, "  sign in   {link}")))
+        writeln!(stdout, "{ready}\n  sign in   {}", sign_in.unwrap_or(SIGN_IN_HINT))
     } else {
         writeln!(stdout, "{}", ready.line())
     };

@@ -4,6 +4,7 @@ use super::announce::announce;
 use super::exit;
 use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
+use crate::boot::sign_in;
 use crate::config;
 use crate::config::Format;
 use crate::telemetry::Telemetry;
@@ -34,6 +35,10 @@ impl Up {
         let own = [("--data", "node", "data", self.data), ("--listen", "gateway", "listen", self.listen)];
         let sets = self.settings.set.clone();
         let config = config::load(self.settings.sources(None, own))?;
+        anyhow::ensure!(
+            config.gateway.tls_cert.is_empty() && config.gateway.tls_key.is_empty(),
+            "`waggle up` serves plain http; remove gateway.tls_cert and gateway.tls_key, or use `waggle serve`"
+        );
         let telemetry = Telemetry::start(&config.log)?;
         let text = config.log.format == Format::Text
             || config.log.format == Format::Auto && std::io::stderr().is_terminal();
@@ -65,7 +70,7 @@ fn up(options: UpOptions, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
             cluster = Cluster::start(host, options, telemetry) => cluster?,
             () = stop.requested() => return Ok(true), // child processes already started exit with this one
         };
-        announce(&cluster.ready, None, telemetry);
+        announce(&cluster.ready, sign_in::of_local_cluster(&cluster.ready).as_deref(), telemetry);
         tokio::select! {
             () = cluster.watch() => {}
             () = stop.requested() => {}

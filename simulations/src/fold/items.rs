@@ -115,6 +115,7 @@ fn kind(what: &What) -> ItemKind {
         What::KeptFile(_) => ItemKind::File,
         What::Closed(_) => ItemKind::Closed,
         What::Grant(_) => ItemKind::Grant,
+        What::Credential(_) => ItemKind::Credential,
         What::Preference(_) => ItemKind::Preference,
         What::Thread(_) => ItemKind::Thread,
         What::Emoji(_) => ItemKind::Emoji,

@@ -47,6 +47,11 @@ pub fn is_field(name: &str) -> bool {
     name == STATUS_EXPIRATION || FIELDS.iter().any(|(known, _)| *known == name)
 }
 
+/// Returns whether a user may choose this full name.
+pub fn is_valid_real_name(name: &str) -> bool {
+    with_fields(&UserRow::default(), &[("real_name".to_owned(), name.to_owned())]).is_ok()
+}
+
 /// Returns the user's row with these fields replaced, or Slack's error code. Unknown fields are ignored.
 pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<UserRow, &'static str> {
     let mut next = row.clone();

@@ -20,7 +20,7 @@ use subtle::ConstantTimeEq;
 /// The scope required to upload a photo.
 pub(super) const SCOPE: &str = "users.profile:write";
 /// The start of a photo's path below `files-pub/`.
-pub(super) const PATH_PREFIX: &str = "photos/";
+pub const PATH_PREFIX: &str = "photos/";
 /// Maximum size of an uploaded photo, and maximum memory for its decoded pixels, in bytes.
 const UPLOAD_BYTES_MAX: u64 = 20 * 1024 * 1024;
 const MEMORY_MAX: u64 = 128 * 1024 * 1024;

@@ -74,7 +74,7 @@ fn kept_frame(workspace: &WorkspaceId, channel: &str, id: &str, row: &ItemRow) -
         }
         What::KeptFile(_) => json!({ "type": "file_change", "file_id": id, "file": { "id": id } }),
         What::Bookmark(_) | What::SharedFile(_) => return None,
-        What::Scheduled(_) | What::Reminder(_) => return None,
+        What::Scheduled(_) | What::Reminder(_) | What::Credential(_) => return None,
         What::App(_) | What::Heard(_) | What::Answered(_) | What::Command(_) => return None,
         What::View(view) if id.starts_with('V') => {
             let event_type = if row.created_us == row.updated_us { "view_opened" } else { "view_updated" };
@@ -113,6 +113,7 @@ fn dropped_frame(channel: &str, kind: ItemKind, id: &str, event: &Event) -> Opti
         | ItemKind::Heard
         | ItemKind::Answered
         | ItemKind::Grant
+        | ItemKind::Credential
         | ItemKind::Preference
         | ItemKind::Thread
         | ItemKind::Command

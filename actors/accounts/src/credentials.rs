@@ -1,0 +1,97 @@
+//! Reads and writes `Credential` items. The id of an item is its kind's prefix and a name.
+
+use actors_channel::channel::load;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_services::context::Context;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{Credential, ItemKind, ItemRow};
+use std::time::Duration;
+
+/// Number of random bytes in the secret of a sign-in link or an invitation.
+pub(crate) const SECRET_BYTES: usize = 20;
+
+/// The credentials of one kind in one log.
+pub(crate) struct Credentials<'a> {
+    pub(crate) context: &'a Context,
+    pub(crate) log: LogId,
+    pub(crate) prefix: &'static str,
+}
+
+/// A stored credential.
+pub(crate) struct Stored {
+    /// The item's id without its prefix.
+    pub(crate) name: String,
+    pub(crate) created_us: Micros,
+    pub(crate) credential: Credential,
+}
+
+impl Stored {
+    fn of(name: &str, row: ItemRow) -> Option<Self> {
+        let Some(What::Credential(credential)) = row.what else { return None };
+        Some(Self { name: name.to_owned(), created_us: row.created_us, credential })
+    }
+
+    pub(crate) fn is_expired(&self, context: &Context) -> bool {
+        (1..=context.host.now_us()).contains(&self.credential.until_us)
+    }
+}
+
+impl Credentials<'_> {
+    fn id(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+
+    /// Returns a credential, unless it has expired.
+    pub(crate) async fn get(&self, name: &str) -> Result<Option<Stored>, StoreError> {
+        let row = self.context.store.item(&self.log, ItemKind::Credential, &self.id(name)).await?;
+        Ok(row.and_then(|row| Stored::of(name, row)).filter(|stored| !stored.is_expired(self.context)))
+    }
+
+    /// Returns all credentials, expired ones included, newest first.
+    pub(crate) async fn all(&self) -> Result<Vec<Stored>, StoreError> {
+        let read = |after| self.context.store.items(&self.log, ItemKind::Credential, after, READ_ROWS_MAX);
+        let rows = load::all_pages(read).await?.into_iter();
+        let mut all: Vec<_> =
+            rows.filter_map(|(id, row)| Stored::of(id.strip_prefix(self.prefix)?, row)).collect();
+        all.sort_by_key(|stored| std::cmp::Reverse(stored.created_us));
+        Ok(all)
+    }
+
+    /// Returns the names of the credentials that must go before another one is added: the expired ones, and the
+    /// oldest ones beyond `max`.
+    pub(crate) async fn surplus(&self, max: usize) -> Result<Vec<String>, StoreError> {
+        let all = self.all().await?.into_iter().enumerate();
+        let surplus = all.filter(|(newer, stored)| newer + 1 >= max || stored.is_expired(self.context));
+        Ok(surplus.map(|(_, stored)| stored.name).collect())
+    }
+
+    pub(crate) async fn put(
+        &self,
+        name: &str,
+        credential: Credential,
+        when: PutCondition,
+    ) -> Result<(), Refusal> {
+        let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
+        let keep = Operation::Keep { id: self.id(name), item, when };
+        self.context.execute(self.log.clone(), Command::system("", keep)).await.map(drop)
+    }
+
+    /// Removes a credential. The log's owner orders concurrent calls, so exactly one of them returns true.
+    pub(crate) async fn remove(&self, name: &str) -> Result<bool, Refusal> {
+        let remove = Operation::Drop { kind: ItemKind::Credential, id: self.id(name) };
+        match self.context.execute(self.log.clone(), Command::system("", remove)).await {
+            Ok(_) => Ok(true),
+            Err(Refusal::Named("item_not_found")) => Ok(false),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}
+
+/// Returns the time at which something that is created now expires.
+pub(crate) fn expiry(context: &Context, ttl: Duration) -> Micros {
+    context.host.now_us() + ttl.as_micros() as u64
+}

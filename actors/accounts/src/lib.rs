@@ -1,0 +1,159 @@
+//! People's accounts: sign-in links, passwords, invitations and browser sessions, and the data for the web client's
+//! first screen.
+//!
+//! All state is in `Credential` items of the user and workspace logs, so it is the same on every node and survives
+//! restarts. The HTTP layer owns cookies and origin checks, and passes each request to [`Accounts::call`].
+
+mod attempts;
+mod credentials;
+mod first_screen;
+mod hasher;
+mod invitations;
+pub mod links;
+mod mentions;
+mod messages;
+pub mod passwords;
+pub mod sessions;
+
+use actors_api::{ApiResult, Call, account, args};
+use actors_model::idempotency::Args;
+use actors_services::context::Context;
+use actors_services::session_key::SessionKey;
+use actors_slack::failure::Failure;
+use actors_slack::json::{self, Object};
+use attempts::Attempts;
+use hasher::Hasher;
+pub use messages::message;
+use proto::id::{UserId, WorkspaceId};
+use proto::v1::UserRow;
+use serde_json::{Value, json};
+use std::net::IpAddr;
+
+/// A request from a browser.
+pub struct Request<'a> {
+    /// The part of the path after `/web/`.
+    pub action: &'a str,
+    /// The fields of the JSON body.
+    pub args: Args,
+    /// The key in the request's cookie.
+    pub key: Option<SessionKey>,
+    /// The `User-Agent` header, which is shown in the list of sessions.
+    pub user_agent: &'a str,
+    /// The client's address, unless it is exempt from limits per address.
+    pub address: Option<IpAddr>,
+}
+
+impl Request<'_> {
+    fn text(&self, name: &str) -> String {
+        args::text(&self.args, name).unwrap_or_default()
+    }
+}
+
+/// What a response does to the browser's cookie.
+pub enum CookieChange {
+    /// The cookie stays as it is.
+    Keep,
+    /// The cookie is set to this value.
+    Set(String),
+    /// The cookie is removed.
+    Clear,
+}
+
+/// A node's limits on password checks.
+#[derive(Default)]
+pub struct Accounts {
+    hasher: Hasher,
+    attempts: Attempts,
+}
+
+impl Accounts {
+    /// Handles a request. [`message`] explains each failure's code.
+    pub async fn call(
+        &self,
+        context: &Context,
+        request: &Request<'_>,
+    ) -> Result<(Object, CookieChange), Failure> {
+        let key = match request.action {
+            "link/confirm" => Box::pin(links::confirm(context, request)).await?,
+            "signin" => Box::pin(passwords::sign_in(self, context, request)).await?,
+            "invitation/accept" => Box::pin(invitations::accept(self, context, request)).await?,
+            "signout" => {
+                Box::pin(sessions::sign_out(context, request.key.as_ref())).await?;
+                return Ok((Object::new(), CookieChange::Clear));
+            }
+            _ => {
+                return Ok((Box::pin(self.call_keeping_cookie(context, request)).await?, CookieChange::Keep));
+            }
+        };
+        // The browser forgets the session in its previous cookie, so that session must not stay valid.
+        if let Err(failure) = Box::pin(sessions::sign_out(context, request.key.as_ref())).await {
+            tracing::warn!(%failure, "cannot end the session that a new sign-in replaces");
+        }
+        let call = Call::new(context, sessions::identify(context, Some(&key)).await?, Args::new());
+        Ok((sessions::describe(&call, &key).await?, CookieChange::Set(key.cookie())))
+    }
+
+    async fn call_keeping_cookie(&self, context: &Context, request: &Request<'_>) -> ApiResult {
+        let caller = || signed_in(context, request);
+        match request.action {
+            "info" => info(context).await,
+            "link/check" => links::check(context, &request.text("code")).await,
+            "invitation/check" => invitations::check(context, &request.text("code")).await,
+            "token" | "boot" => {
+                let call = caller().await?;
+                let key = request.key.as_ref().ok_or_else(sessions::not_signed_in)?;
+                let mut answer = sessions::describe(&call, key).await?;
+                if request.action == "boot" {
+                    answer.extend(Box::pin(first_screen::read(&call)).await?);
+                }
+                Ok(answer)
+            }
+            "password" => Box::pin(passwords::change(self, &caller().await?)).await,
+            "sessions/list" => sessions::list(&caller().await?).await,
+            "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
+            "invitations/create" => Box::pin(invitations::create(&caller().await?)).await,
+            "invitations/list" => invitations::list(&caller().await?).await,
+            "invitations/revoke" => Box::pin(invitations::revoke(&caller().await?)).await,
+            _ => Err(Failure::named("not_found")),
+        }
+    }
+}
+
+/// Authenticates a request by its cookie, and counts it towards the user's rate limit.
+async fn signed_in(context: &Context, request: &Request<'_>) -> Result<Call, Failure> {
+    let me = sessions::identify(context, request.key.as_ref()).await?;
+    context.rates.web_client(&me.login)?;
+    Ok(Call::new(context, me, request.args.clone()))
+}
+
+/// Names the workspace if there is only one, so that the sign-in form need not ask for it.
+async fn info(context: &Context) -> ApiResult {
+    let only = match &context.store.workspaces().await?[..] {
+        [(_, row)] => Some(row.name.clone()),
+        _ => None,
+    };
+    Ok(json::object(json!({ "workspace": only })))
+}
+
+/// Returns a user's row if the user is a person who may sign in.
+async fn active_person(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<Option<UserRow>, Failure> {
+    Ok(context.store.user(workspace, user).await?.filter(is_active_person))
+}
+
+fn is_active_person(row: &UserRow) -> bool {
+    !row.bot && !row.deactivated
+}
+
+async fn team_json(context: &Context, workspace: &WorkspaceId) -> Result<Value, Failure> {
+    let row = account::workspace_of(context, workspace).await?;
+    Ok(json!({ "id": workspace.as_str(), "name": row.name, "domain": row.domain }))
+}
+
+/// Renders what the holder of a link may know about a user.
+fn person_json(id: &UserId, row: &UserRow) -> Value {
+    json!({ "id": id.as_str(), "name": row.name, "real_name": json::real_name(row) })
+}

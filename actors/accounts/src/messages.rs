@@ -1,0 +1,37 @@
+//! The sentences that explain each failure to the person at the browser.
+
+/// Returns the explanation of an error code.
+pub fn message(code: &str) -> &'static str {
+    match code {
+        "not_signed_in" => "You are not signed in.",
+        "bad_origin" => "The request did not come from this site. Reload the page and try again.",
+        "not_allowed" => "Guests cannot invite people. Ask a member of the workspace.",
+        "not_found" => "The server does not know this request. Reload the page.",
+        "invalid_link" => "This sign-in link has been used or has expired. Ask for a new one.",
+        "invalid_invitation" => {
+            "This invitation has been used, has expired or was withdrawn. Ask for a new one."
+        }
+        "invalid_credentials" => "The name or the password is wrong.",
+        "wrong_password" => "The current password is wrong. Your password was not changed.",
+        "password_too_short" => "The password must have at least 8 characters.",
+        "password_too_long" => "The password must have at most 256 characters.",
+        "name_taken" => "This user name is taken. Choose another one.",
+        "invalid_name" => {
+            "A user name has up to 80 letters, digits, dots, dashes and underscores. It cannot be channel, \
+             everyone, group or here."
+        }
+        "invalid_real_name" => {
+            "A full name has up to 255 characters, on one line. It cannot be channel, everyone, group or here."
+        }
+        "note_too_long" => "The note must have at most 200 characters.",
+        "too_many_invitations" => "Too many invitations are open. Withdraw some first.",
+        "session_not_found" => "This session has already ended.",
+        "invitation_not_found" => "This invitation is no longer open.",
+        "ratelimited" => "There were too many attempts. Wait a moment and try again.",
+        "service_unavailable" => "The server cannot complete this right now. Try again in a moment.",
+        "internal_error" => {
+            "The server did not finish in time, and the change may have been made. Check, then retry."
+        }
+        _ => "The request is malformed. Nothing was changed.",
+    }
+}

@@ -1,0 +1,177 @@
+//! Browser sessions. A session is a token row, which decides whether it is valid, and an item that describes it to its
+//! user. Both have the hash of the session's key as their name.
+
+use crate::credentials::{Credentials, Stored, expiry};
+use crate::{passwords, team_json};
+use actors_api::{ApiResult, Call, args};
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_model::scopes::Scopes;
+use actors_services::auth::{self, Identity};
+use actors_services::context::Context;
+use actors_services::session_key::{SessionKey, TOKEN_TTL};
+use actors_slack::failure::Failure;
+use actors_slack::json::{self, Object};
+use futures::future::{try_join_all, try_join3};
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::{Credential, TokenKind};
+use serde_json::json;
+use std::time::Duration;
+
+/// Lifetime of a session.
+pub const SESSION_TTL: Duration = Duration::from_secs(90 * 24 * 3600);
+/// Maximum number of sessions per user. A further one ends the oldest.
+const SESSIONS_MAX: usize = 50;
+/// For this long after signing in by link, a user may replace a forgotten password.
+const PASSWORD_RESET_WINDOW: Duration = Duration::from_secs(15 * 60);
+/// Maximum stored length of a `User-Agent`, in characters.
+const USER_AGENT_CHARS_MAX: usize = 256;
+/// The method of a session that began with a sign-in link.
+pub(crate) const BY_LINK: &str = "link";
+
+/// A user and the user's workspace.
+pub(crate) type Person<'a> = (&'a WorkspaceId, &'a UserId);
+
+fn sessions<'a>(context: &'a Context, (workspace, user): Person<'_>) -> Credentials<'a> {
+    Credentials { context, log: Context::user(workspace, user), prefix: "session:" }
+}
+
+pub(crate) fn caller(call: &Call) -> Person<'_> {
+    (call.workspace(), call.user())
+}
+
+pub(crate) fn not_signed_in() -> Failure {
+    Failure::named("not_signed_in")
+}
+
+/// Returns the user of a session. Fails with `not_signed_in` only if the session is known to be invalid, and not
+/// while the store is unavailable.
+pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Identity, Failure> {
+    let token = key.ok_or_else(not_signed_in)?.token(context.host.now_us());
+    auth::identify(context, &token).await.map_err(|refusal| match refusal {
+        Refusal::Named(_) => not_signed_in(),
+        other => other.into(),
+    })
+}
+
+/// Starts a session. The item is stored before the token row, so every valid session is in the user's list.
+pub(crate) async fn start(
+    context: &Context,
+    person: Person<'_>,
+    method: &str,
+    user_agent: &str,
+) -> Result<SessionKey, Failure> {
+    let sessions = sessions(context, person);
+    for hash in sessions.surplus(SESSIONS_MAX).await? {
+        end(context, person, &hash).await?;
+    }
+    let until_us = expiry(context, SESSION_TTL);
+    let key = SessionKey::generate(context.host.entropy(), until_us);
+    let user_agent = user_agent.chars().take(USER_AGENT_CHARS_MAX).collect();
+    let session = Credential { until_us, method: method.to_owned(), user_agent, ..Credential::default() };
+    sessions.put(&key.hash(), session, PutCondition::Absent).await?;
+    let (kind, scopes) = (TokenKind::User, Scopes::default_for(TokenKind::User).to_vec());
+    let issue = Operation::IssueToken { hash: key.hash(), kind, scopes };
+    context.execute(sessions.log.clone(), Command::system("", issue)).await?;
+    // A session that was ended between the two steps had no token row to revoke yet.
+    if sessions.get(&key.hash()).await?.is_none() {
+        end(context, person, &key.hash()).await?;
+        return Err(not_signed_in());
+    }
+    tracing::info!(workspace = %person.0, user = %person.1, method, "signed in");
+    Ok(key)
+}
+
+/// Ends a session, with its tokens and sockets.
+pub(crate) async fn end(context: &Context, person: Person<'_>, hash: &str) -> Result<(), Refusal> {
+    let sessions = sessions(context, person);
+    let revoke = Command::system("", Operation::RevokeToken { hash: hash.to_owned() });
+    match context.execute(sessions.log.clone(), revoke).await {
+        Ok(_) | Err(Refusal::Named("token_not_found")) => sessions.remove(hash).await.map(drop),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+/// Ends the session of a cookie. It reads the token row directly, because a deactivated user's session must end too.
+pub(crate) async fn sign_out(context: &Context, key: Option<&SessionKey>) -> Result<(), Failure> {
+    let Some(hash) = key.map(SessionKey::hash) else { return Ok(()) };
+    let Some(row) = context.store.token(&hash).await?.filter(|row| !row.revoked) else { return Ok(()) };
+    let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&row.workspace), UserId::parse(&row.user)) else {
+        return Ok(());
+    };
+    Ok(end(context, (&workspace, &user), &hash).await?)
+}
+
+/// Ends all of the caller's sessions but the current one.
+pub(crate) async fn end_others(call: &Call) -> Result<(), Failure> {
+    for session in sessions(&call.context, caller(call)).all().await? {
+        if session.name != call.me.login.token_hash {
+            end(&call.context, caller(call), &session.name).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Returns a user's valid sessions, newest first. An operator or `auth.revoke` may have revoked only the token row.
+async fn valid(context: &Context, person: Person<'_>) -> Result<Vec<Stored>, Failure> {
+    let all = sessions(context, person).all().await?;
+    let reads: Vec<_> = all.iter().map(|session| context.store.token(&session.name)).collect();
+    let rows = try_join_all(reads).await?;
+    let live = all.into_iter().zip(rows).filter(|(_, row)| row.as_ref().is_some_and(|row| !row.revoked));
+    Ok(live.map(|(session, _)| session).filter(|session| !session.is_expired(context)).collect())
+}
+
+/// Returns whether a user is signed in on any device.
+pub async fn exists(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<bool, Failure> {
+    Ok(!valid(context, (workspace, user)).await?.is_empty())
+}
+
+/// Returns whether the caller may replace the password without knowing it.
+pub(crate) async fn may_reset_password(call: &Call) -> Result<bool, Failure> {
+    let session = sessions(&call.context, caller(call)).get(&call.me.login.token_hash).await?;
+    let since_us = call.context.host.now_us().saturating_sub(PASSWORD_RESET_WINDOW.as_micros() as u64);
+    Ok(session.is_some_and(|session| session.credential.method == BY_LINK && session.created_us > since_us))
+}
+
+/// Returns a new access token, and describes the session and its user. Writes nothing.
+pub(crate) async fn describe(call: &Call, key: &SessionKey) -> ApiResult {
+    let team = team_json(&call.context, call.workspace());
+    let has_password = passwords::exists(&call.context, call.workspace(), call.user());
+    let (team, has_password, may_reset) = try_join3(team, has_password, may_reset_password(call)).await?;
+    Ok(json::object(json!({
+        "token": key.token(call.context.host.now_us()),
+        "expires_in": TOKEN_TTL.as_secs(),
+        "session": call.me.login.token_hash,
+        "has_password": has_password,
+        "needs_current_password": has_password && !may_reset,
+        "team": team,
+        "user": json::user(call.workspace(), call.user(), &call.me.user, call.viewer()),
+    })))
+}
+
+/// Lists the caller's sessions.
+pub(crate) async fn list(call: &Call) -> ApiResult {
+    let shown = |session: &Stored| {
+        json!({
+            "id": session.name,
+            "current": session.name == call.me.login.token_hash,
+            "created_us": session.created_us,
+            "expires_us": session.credential.until_us,
+            "method": session.credential.method,
+            "user_agent": session.credential.user_agent,
+        })
+    };
+    let sessions: Vec<_> = valid(&call.context, caller(call)).await?.iter().map(shown).collect();
+    Ok(json::object(json!({ "sessions": sessions })))
+}
+
+/// Ends one of the caller's sessions.
+pub(crate) async fn revoke(call: &Call) -> ApiResult {
+    let id = args::text(&call.args, "id").unwrap_or_default();
+    if !sessions(&call.context, caller(call)).all().await?.iter().any(|session| session.name == id) {
+        return Err(Failure::named("session_not_found"));
+    }
+    end(&call.context, caller(call), &id).await?;
+    Ok(Object::new())
+}

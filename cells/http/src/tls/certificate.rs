@@ -1,0 +1,106 @@
+//! Reads and checks the files of `gateway.tls_cert` and `gateway.tls_key`.
+
+use crate::config::Config;
+use proto::ts::Micros;
+use rustls::{
+    ServerConfig,
+    pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject},
+};
+use std::{fmt::Display, fs::File, io::Read, sync::Arc, time::Duration};
+use webpki::{EndEntityCert, KeyUsage};
+
+/// Maximum size of each file, in bytes.
+const FILE_BYTES_MAX: u64 = 1024 * 1024;
+
+/// The reason why the certificate or its key cannot be used.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct TlsError(String);
+
+/// One of the two files, and the setting that names it.
+#[derive(Clone)]
+struct PemFile {
+    setting: &'static str,
+    path: String,
+}
+
+impl PemFile {
+    fn error(&self, problem: impl Display) -> TlsError {
+        TlsError(format!("{} ({}) {problem}", self.path, self.setting))
+    }
+
+    fn read(&self) -> Result<Vec<u8>, TlsError> {
+        let mut bytes = Vec::new();
+        let read =
+            File::open(&self.path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+        match read.map_err(|error| self.error(format!("cannot be read: {error}")))? as u64 {
+            ..=FILE_BYTES_MAX => Ok(bytes),
+            _ => Err(self.error(format!("is larger than {FILE_BYTES_MAX} bytes"))),
+        }
+    }
+}
+
+/// The locations of the certificate chain and the key. They may be the same file.
+#[derive(Clone)]
+pub(super) struct PemFiles {
+    chain: PemFile,
+    key: PemFile,
+}
+
+/// The contents of the two files.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct PemPair {
+    chain: Vec<u8>,
+    key: Vec<u8>,
+}
+
+impl PemFiles {
+    pub(super) fn of(config: &Config) -> Result<Option<Self>, TlsError> {
+        let chain = PemFile { setting: "gateway.tls_cert", path: config.tls_cert.clone() };
+        let key = PemFile { setting: "gateway.tls_key", path: config.tls_key.clone() };
+        match (chain.path.is_empty(), key.path.is_empty()) {
+            (true, true) => Ok(None),
+            (false, false) => Ok(Some(Self { chain, key })),
+            _ => Err(TlsError("set both gateway.tls_cert and gateway.tls_key, or neither".into())),
+        }
+    }
+
+    pub(super) fn read(&self) -> Result<PemPair, TlsError> {
+        Ok(PemPair { chain: self.chain.read()?, key: self.key.read()? })
+    }
+
+    /// Builds the server's configuration. Errors never quote a file, which may hold the key.
+    pub(super) fn server_config(&self, pair: &PemPair) -> Result<Arc<ServerConfig>, TlsError> {
+        let chain = CertificateDer::pem_slice_iter(&pair.chain).collect::<Result<Vec<_>, _>>().ok();
+        let chain = chain.filter(|chain| !chain.is_empty());
+        let chain = chain.ok_or_else(|| self.chain.error("is not a certificate chain in PEM format"))?;
+        let key = PrivateKeyDer::from_pem_slice(&pair.key);
+        let key = key.map_err(|_| self.key.error("is not an unencrypted private key in PEM format"))?;
+        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let built = builder
+            .with_safe_default_protocol_versions()
+            .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
+        let mut config = built.map_err(|error| match error {
+            rustls::Error::InconsistentKeys(_) => {
+                self.key.error(format!("is not the key of {}", self.chain.path))
+            }
+            rustls::Error::InvalidCertificate(_) => self.chain.error(format!("cannot be used: {error}")),
+            _ => self.key.error(format!("cannot be used: {error}")),
+        })?;
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        Ok(Arc::new(config))
+    }
+
+    /// Fails if the certificate has expired or is not valid yet. Whether its issuer is trusted is up to the clients.
+    pub(super) fn check_dates(&self, pair: &PemPair, now_us: Micros) -> Result<(), TlsError> {
+        let Ok(der) = CertificateDer::from_pem_slice(&pair.chain) else { return Ok(()) };
+        let Ok(certificate) = EndEntityCert::try_from(&der) else { return Ok(()) };
+        let now = UnixTime::since_unix_epoch(Duration::from_micros(now_us));
+        // Verification checks the dates before it looks for the issuer, which it cannot find without trust anchors.
+        match certificate.verify_for_usage(&[], &[], &[], now, KeyUsage::server_auth(), None, None).err() {
+            Some(webpki::Error::CertExpired { .. }) => Err(self.chain.error("has expired")),
+            Some(webpki::Error::CertNotValidYet { .. }) => Err(self.chain.error("is not valid yet")),
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The routes that the web client calls with its session cookie. The actors implement the accounts.
+
+pub(super) mod assets;
+pub(super) mod cookie;
+
+use crate::{Gateway, HttpResponse, api, page};
+use actors_accounts::CookieChange;
+use actors_slack::failure::Failure;
+use cookie::Site;
+use hyper::{
+    Request, StatusCode,
+    body::Incoming,
+    header::{self, HeaderValue},
+};
+use serde_json::json;
+use std::net::IpAddr;
+
+/// Handles `POST /web/ACTION`. Signing in is origin-checked too, so that another site cannot choose the account.
+pub(super) async fn call(
+    gateway: &Gateway,
+    action: &str,
+    request: Request<Incoming>,
+    address: Option<IpAddr>,
+) -> HttpResponse {
+    if gateway.node().is_none() {
+        return failure(&Failure::named("service_unavailable"));
+    }
+    let site = Site::of(gateway);
+    if !site.is_own_origin(request.headers()) {
+        return failure(&Failure::named("bad_origin"));
+    }
+    let key = site.session_key(request.headers());
+    let user_agent = request.headers().get(header::USER_AGENT).map(HeaderValue::as_bytes);
+    let user_agent = String::from_utf8_lossy(user_agent.unwrap_or_default()).into_owned();
+    let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, args| {
+        let request = actors_accounts::Request { action, args, key, user_agent: &user_agent, address };
+        let (mut body, change) = match Box::pin(gateway.0.accounts.call(context, &request)).await {
+            Ok(done) => done,
+            Err(why) => return failure(&why),
+        };
+        body.insert("ok".into(), true.into());
+        let mut answer = page::json(StatusCode::OK, &body.into());
+        match change {
+            CookieChange::Keep => {}
+            CookieChange::Set(value) => site.set_cookie(answer.headers_mut(), Some(value)),
+            CookieChange::Clear => site.set_cookie(answer.headers_mut(), None),
+        }
+        answer
+    });
+    let answer = Box::pin(answer).await;
+    let mut answer =
+        answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))));
+    answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    answer
+}
+
+fn failure(failure: &Failure) -> HttpResponse {
+    let status = match failure.code.as_ref() {
+        "not_signed_in" => StatusCode::UNAUTHORIZED,
+        "bad_origin" | "not_allowed" => StatusCode::FORBIDDEN,
+        "not_found" => StatusCode::NOT_FOUND,
+        "ratelimited" => StatusCode::TOO_MANY_REQUESTS,
+        "service_unavailable" => StatusCode::SERVICE_UNAVAILABLE,
+        // Load balancers repeat a request after a 503, which is safe only if nothing was changed.
+        "internal_error" => StatusCode::INTERNAL_SERVER_ERROR,
+        _ => StatusCode::BAD_REQUEST,
+    };
+    let message = actors_accounts::message(&failure.code);
+    let mut answer = page::json(status, &json!({ "ok": false, "error": failure.code, "message": message }));
+    if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
+        answer.headers_mut().insert(header::RETRY_AFTER, failure.retry_after_ms.div_ceil(1000).max(1).into());
+    }
+    answer
+}

@@ -1,0 +1,77 @@
+//! The session cookie, and the origin checks for the requests that use it.
+
+use crate::Gateway;
+use actors_accounts::sessions::SESSION_TTL;
+use actors_services::session_key::SessionKey;
+use cookie::{Cookie, SameSite, time::Duration};
+use hyper::header::{self, HeaderMap, HeaderValue};
+use url::Url;
+
+const NAME: &str = "waggle_session";
+/// Browsers accept a cookie with this prefix only over https and from the host itself, not from a sibling domain.
+const SECURE_NAME: &str = "__Host-waggle_session";
+
+/// The address under which browsers know this server.
+pub(crate) struct Site {
+    /// The origin of `actors.public_url`.
+    public_origin: Option<String>,
+    /// Whether browsers connect by https, to this node or to a load balancer.
+    pub(crate) is_secure: bool,
+}
+
+impl Site {
+    pub(crate) fn of(gateway: &Gateway) -> Self {
+        let public_url = gateway.node().map_or("", |node| &node.context.config.public_url);
+        Self::new(public_url, gateway.0.tls.get().is_some())
+    }
+
+    fn new(public_url: &str, has_tls: bool) -> Self {
+        let url = Url::parse(public_url).ok().filter(|url| url.origin().is_tuple());
+        let is_secure = has_tls || url.as_ref().is_some_and(|url| url.scheme() == "https");
+        Self { public_origin: url.map(|url| url.origin().ascii_serialization()), is_secure }
+    }
+
+    /// Returns whether a request's `Origin` is the public URL's, or the host to which the browser sent the request.
+    pub(crate) fn is_own_origin(&self, headers: &HeaderMap) -> bool {
+        let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
+        let Some(origin) = text(header::ORIGIN) else { return false };
+        let plain = origin.strip_prefix("http://").filter(|_| !self.is_secure);
+        let host = origin.strip_prefix("https://").or(plain);
+        self.public_origin.as_deref() == Some(origin) || (host.is_some() && host == text(header::HOST))
+    }
+
+    /// Returns whether a GET request comes from one of this site's pages or from the address bar. Browsers send no
+    /// `Origin` for an image or a link, but they send `Sec-Fetch-Site`, except over plain http to another machine.
+    pub(crate) fn is_own_fetch(&self, headers: &HeaderMap) -> bool {
+        let site = headers.get("sec-fetch-site");
+        let is_own_site = site.is_none_or(|site| site == "same-origin" || site == "none");
+        is_own_site && (!headers.contains_key(header::ORIGIN) || self.is_own_origin(headers))
+    }
+
+    fn cookie_name(&self) -> &'static str {
+        if self.is_secure { SECURE_NAME } else { NAME }
+    }
+
+    /// Returns the key in a request's cookie.
+    pub(crate) fn session_key(&self, headers: &HeaderMap) -> Option<SessionKey> {
+        // Another program on the same host may have set a cookie that is not ASCII.
+        let lines =
+            headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
+        let mut cookies = lines.flat_map(Cookie::split_parse).flatten();
+        SessionKey::from_cookie(cookies.find(|cookie| cookie.name() == self.cookie_name())?.value())
+    }
+
+    /// Sets the cookie, or removes it if there is no value. It is `Lax` and not `Strict`, because an app's site sends
+    /// the user to the consent page.
+    pub(crate) fn set_cookie(&self, headers: &mut HeaderMap, value: Option<String>) {
+        let seconds = if value.is_some() { SESSION_TTL.as_secs() as i64 } else { 0 };
+        let cookie = Cookie::build((self.cookie_name(), value.unwrap_or_default()))
+            .path("/")
+            .http_only(true)
+            .same_site(SameSite::Lax)
+            .secure(self.is_secure)
+            .max_age(Duration::seconds(seconds));
+        let value = HeaderValue::try_from(cookie.to_string()).expect("the cookie's value is base64");
+        headers.insert(header::SET_COOKIE, value);
+    }
+}
