@@ -1,4 +1,4 @@
 //! Support for end-to-end tests with real processes, sockets and clients. The tests in `suite/` build on it.
 
-pub mod client;
+pub use cells_client as client;
 pub mod harness;

@@ -1,7 +1,8 @@
 //! The client's task: connects, sends a hello, exchanges frames, and reconnects.
 
 use super::state::Effect;
-use super::{ClientError, ClientOptions, Shared, backoff};
+use super::transport::{self, Stream};
+use super::{ClientError, Shared, backoff};
 use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, StreamExt};
 use proto::close::Close;
@@ -9,9 +10,9 @@ use proto::frame::{self, SERVER_FRAME_BYTES_MAX, WireForm};
 use proto::v1::client_frame::Frame as Command;
 use proto::v1::server_frame::Frame as Answer;
 use proto::v1::{self, ClientFrame};
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpStream;
 use tokio_tungstenite::WebSocketStream;
 use tungstenite::client::IntoClientRequest;
 use tungstenite::handshake::client::Request;
@@ -26,8 +27,10 @@ const PING_INTERVAL_DEFAULT_MS: u32 = 10_000;
 /// Size of the read buffer. The library zeroes it before each read. With the default of 128 KiB, that takes a third of
 /// the CPU time of 5,000 clients.
 const READ_BYTES: usize = 4096;
+/// A connection attempt, with its TLS and WebSocket handshakes, fails after this long.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 
-type Socket = WebSocketStream<TcpStream>;
+type Socket = WebSocketStream<Box<dyn Stream>>;
 
 /// How a connection ended.
 #[derive(Debug, Default)]
@@ -37,14 +40,15 @@ struct ConnectionEnd {
 }
 
 /// Runs until the client is closed or the server forbids reconnecting.
-#[allow(clippy::disallowed_methods, reason = "the test client is not part of the product and has no Host")]
+#[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
 pub(super) async fn run(shared: Arc<Shared>) {
-    let mut attempt = 0;
+    let (mut attempt, jitter_seed) = (0, RandomState::new().hash_one(0));
     while shared.state().ended.is_none() {
-        let ending = match open(&shared).await {
-            Ok(socket) => run_connection(&shared, socket).await,
-            Err(ConnectError::Refused(status)) => return end(&shared, ClientError::Handshake(status)),
-            Err(ConnectError::Failed) => ConnectionEnd::default(),
+        let opened = tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(open(&shared))).await;
+        let (ending, failure) = match opened.unwrap_or_else(|elapsed| Err(failed(elapsed))) {
+            Ok(socket) => (run_connection(&shared, socket).await, "the server sent no welcome".to_owned()),
+            Err(OpenError::Refused(status)) => return end(&shared, ClientError::Handshake(status)),
+            Err(OpenError::Failed(why)) => (ConnectionEnd::default(), why),
         };
         offline(&shared);
         attempt = if ending.welcomed { 1 } else { attempt + 1 };
@@ -54,12 +58,16 @@ pub(super) async fn run(shared: Arc<Shared>) {
                 Some(delay) => named = delay,
                 None => return end(&shared, ClientError::Closed(close)),
             }
-            if let Some(address) = close.address {
-                shared.state().url = address;
-            }
+            redirect(&shared, &close.address.unwrap_or_default());
         }
-        let ClientOptions { backoff_base_ms, name, .. } = &shared.options;
-        let delay = backoff::delay(*backoff_base_ms, attempt, u64::from(named), name);
+        if !ending.welcomed {
+            let mut state = shared.state();
+            state.last_failure = Some(failure);
+            // The gateway that the server named may be gone. The program's own URL may lead to another one.
+            state.redirect = None;
+            shared.changed.notify_waiters();
+        }
+        let delay = backoff::delay(shared.options.backoff_base_ms, attempt, u64::from(named), jitter_seed);
         tokio::time::sleep(delay).await;
     }
 }
@@ -93,18 +101,28 @@ fn offline(shared: &Shared) {
 }
 
 /// The reason a connection attempt failed.
-enum ConnectError {
+enum OpenError {
     /// The server is unreachable or temporarily unavailable.
-    Failed,
+    Failed(String),
     /// An HTTP status that a retry would not change.
     Refused(u16),
 }
 
-async fn open(shared: &Shared) -> Result<Socket, ConnectError> {
-    let request = request(shared).ok_or(ConnectError::Failed)?;
-    let address = request.uri().authority().map(ToString::to_string).unwrap_or_default();
-    let stream = TcpStream::connect(address).await.map_err(|_| ConnectError::Failed)?;
-    stream.set_nodelay(true).map_err(|_| ConnectError::Failed)?;
+fn failed(why: impl ToString) -> OpenError {
+    OpenError::Failed(why.to_string())
+}
+
+/// Uses an address from the server for the next connections, unless that would send the token without TLS.
+fn redirect(shared: &Shared, address: &str) {
+    let mut state = shared.state();
+    if !address.is_empty() && (transport::is_secure(address) || !transport::is_secure(&state.url)) {
+        state.redirect = Some(address.to_owned());
+    }
+}
+
+async fn open(shared: &Shared) -> Result<Socket, OpenError> {
+    let request = request(shared).ok_or_else(|| failed("the URL, the token or the wire form is invalid"))?;
+    let stream = transport::connect(request.uri(), &shared.tls).await.map_err(failed)?;
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
         .max_message_size(Some(SERVER_FRAME_BYTES_MAX))
@@ -112,15 +130,15 @@ async fn open(shared: &Shared) -> Result<Socket, ConnectError> {
     match tokio_tungstenite::client_async_with_config(request, stream, Some(config)).await {
         Ok((socket, _)) => Ok(socket),
         Err(Error::Http(response)) if matches!(response.status().as_u16(), 400..=428) => {
-            Err(ConnectError::Refused(response.status().as_u16()))
+            Err(OpenError::Refused(response.status().as_u16()))
         }
-        Err(_) => Err(ConnectError::Failed),
+        Err(error) => Err(failed(error)),
     }
 }
 
 fn request(shared: &Shared) -> Option<Request> {
     let options = &shared.options;
-    let mut request = shared.state().url.clone().into_client_request().ok()?;
+    let mut request = shared.state().next_url().into_client_request().ok()?;
     let (subprotocol, _) = frame::SUBPROTOCOLS.into_iter().find(|(_, form)| *form == options.form)?;
     let headers = request.headers_mut();
     headers.insert("Sec-WebSocket-Protocol", HeaderValue::from_static(subprotocol));
@@ -185,9 +203,12 @@ async fn write(shared: &Shared, mut sink: SplitSink<Socket, Message>) {
 }
 
 /// Reads until the connection ends or is silent for three ping intervals.
-#[allow(clippy::disallowed_methods, reason = "the test client is not part of the product and has no Host")]
+#[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
 async fn read(shared: &Arc<Shared>, mut stream: SplitStream<Socket>, ending: &mut ConnectionEnd) {
     loop {
+        while shared.state().is_backed_up() {
+            shared.readable.notified().await;
+        }
         let interval = match shared.state().limits.ping_interval_ms {
             0 => PING_INTERVAL_DEFAULT_MS,
             interval => interval,
@@ -218,7 +239,7 @@ async fn read(shared: &Arc<Shared>, mut stream: SplitStream<Socket>, ending: &mu
 }
 
 /// Resends a refused command after the delay that the server requested.
-#[allow(clippy::disallowed_methods, reason = "the test client is not part of the product and has no Host")]
+#[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
 fn unpark_later(shared: &Arc<Shared>, id: u64, delay_ms: u32) {
     let shared = shared.clone();
     tokio::spawn(async move {
@@ -229,12 +250,10 @@ fn unpark_later(shared: &Arc<Shared>, id: u64, delay_ms: u32) {
 }
 
 /// Reconnects to the address in a go-away frame after its delay. The current connection stays in use until then.
-#[allow(clippy::disallowed_methods, reason = "the test client is not part of the product and has no Host")]
+#[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
 fn reconnect_at_drain_time(shared: &Arc<Shared>, away: &v1::GoAway) {
     let (shared, delay) = (shared.clone(), Duration::from_millis(u64::from(away.delay_ms)));
-    if !away.address.is_empty() {
-        shared.state().url.clone_from(&away.address);
-    }
+    redirect(&shared, &away.address);
     let welcomes = shared.state().stats.welcomes;
     tokio::spawn(async move {
         tokio::time::sleep(delay).await;

@@ -2,7 +2,7 @@
 
 use super::outbox::Outbox;
 use super::receiver::{Receiver, ReceiverStep};
-use super::{ClientError, ClientOptions, ClientStats};
+use super::{ClientError, ClientOptions, ClientStats, QUEUED_EVENTS_MAX};
 use proto::v1;
 use proto::v1::client_frame::Frame as Command;
 use proto::v1::server_frame::Frame as Answer;
@@ -28,14 +28,22 @@ pub(super) enum Effect {
 
 /// A client's state.
 pub(super) struct ClientState {
-    /// The URL for the next connection.
+    /// The URL that the program gave.
     pub(super) url: String,
+    /// The URL that the server named. It takes precedence until an attempt to connect there fails.
+    pub(super) redirect: Option<String>,
     /// The position in each channel.
     pub(super) receiver: Receiver,
     /// Commands that are waiting for a response.
     pub(super) outbox: Outbox<Waiter>,
     /// Every applied event in order, if `keep_events` is set.
     pub(super) log: Vec<(String, v1::Event)>,
+    /// The events that the program has not taken yet, if it takes them.
+    pub(super) queue: Option<VecDeque<(String, v1::Event)>>,
+    /// The users whose presence the client watches. Each new connection subscribes to them.
+    pub(super) watched: Vec<String>,
+    /// Why the last connection attempt ended before a welcome.
+    pub(super) last_failure: Option<String>,
     /// Unsolicited frames from the server, except deliveries.
     pub(super) notices: VecDeque<Answer>,
     /// Counters. `duplicates` and `resent` are counted by the receiver and the outbox.
@@ -62,9 +70,13 @@ impl ClientState {
         }
         Self {
             url: options.url.clone(),
+            redirect: None,
             receiver,
             outbox: Outbox::default(),
             log: Vec::new(),
+            queue: None,
+            watched: Vec::new(),
+            last_failure: None,
             notices: VecDeque::new(),
             stats: ClientStats::default(),
             limits: v1::Limits::default(),
@@ -74,6 +86,16 @@ impl ClientState {
             ended: None,
             keep_events: options.keep_events,
         }
+    }
+
+    /// Returns the URL for the next connection.
+    pub(super) fn next_url(&self) -> String {
+        self.redirect.as_ref().unwrap_or(&self.url).clone()
+    }
+
+    /// Returns whether the client should stop reading, because the program is behind and awaits no response.
+    pub(super) fn is_backed_up(&self) -> bool {
+        self.outbox.len() == 0 && self.queue.as_ref().is_some_and(|queue| queue.len() >= QUEUED_EVENTS_MAX)
     }
 
     /// Handles one server frame.
@@ -132,6 +154,9 @@ impl ClientState {
             self.receiver.truncate(&cursor.channel, cursor.seq);
         }
         self.start_channels(&welcome.following);
+        if !self.watched.is_empty() {
+            self.outbox.push(Command::Watch(v1::Watch { users: self.watched.clone() }), None);
+        }
     }
 
     fn start_channels(&mut self, cursors: &[v1::Cursor]) {
@@ -181,7 +206,9 @@ impl ClientState {
         match step {
             ReceiverStep::Apply(channel, event) => {
                 self.stats.applied += 1;
-                if self.keep_events {
+                if let Some(queue) = &mut self.queue {
+                    queue.push_back((channel, *event));
+                } else if self.keep_events {
                     self.log.push((channel, *event));
                 }
             }

@@ -18,7 +18,7 @@ impl Default for KeyGenerator {
 
 impl KeyGenerator {
     /// Returns a new key with the current time.
-    #[allow(clippy::disallowed_methods, reason = "the test client uses its own clock and has no Host")]
+    #[allow(clippy::disallowed_methods, reason = "a client uses its own clock and has no Host")]
     pub fn make(&mut self) -> String {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         self.at(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))

@@ -1,34 +1,53 @@
-//! A native client, written only from `docs/native-protocol.md`, as a third party would write it. It also records every
-//! delivery, so tests can assert on them.
+//! A client for Waggle's native protocol (`docs/native-protocol.md`), over `ws://` or `wss://`.
 //!
 //! One task owns the connection and the state that outlives it: cursors and pending commands. When the connection
-//! breaks, the task reconnects, sends a hello with the cursors, and resends pending commands under the same keys.
-//! [`Client`] is a cheap handle to that task, which ends on [`Client::close`].
+//! breaks or the server asks the client to move, the task reconnects with backoff, resumes from the cursors, and
+//! resends pending commands under the same keys. It drops duplicate events and fetches missing ones. [`Client`] is a
+//! cheap handle to that task, which ends on [`Client::close`] or when the last handle is dropped.
+//!
+//! ```no_run
+//! use cells_client::{ClientBuilder, ClientOptions, KeyGenerator};
+//!
+//! # async fn run(token: &str, channel: &str) -> Result<(), Box<dyn std::error::Error>> {
+//! let options = ClientOptions::new("ws://127.0.0.1:8065/connect", token);
+//! let (client, mut events) = ClientBuilder::new(options).connect().await?;
+//! client.post(channel, "Good morning", &KeyGenerator::default().make()).await?;
+//! while let Ok((channel, event)) = events.next().await {
+//!     println!("{channel} {}: {:?}", event.seq, event.body);
+//! }
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! [`Client::connect`] starts a client that records all events instead, which suits tests and short programs.
 
 mod backoff;
+mod builder;
 mod commands;
 mod connection;
 mod key;
 mod outbox;
 mod receiver;
 mod state;
+mod transport;
 
+pub use builder::{ClientBuilder, ConnectError, Events, QUEUED_EVENTS_MAX};
 pub use key::KeyGenerator;
 pub use receiver::{HELD_MAX, RANGE_MAX, Receiver, ReceiverStep};
 use state::ClientState;
 
-use proto::close::Close;
-use proto::frame::WireForm;
-use proto::v1;
+pub use proto::close::Close;
+pub use proto::frame::WireForm;
+pub use proto::v1;
 use proto::v1::server_frame::Frame as Answer;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::Notify;
 
 /// Connection and recording options.
 #[derive(Debug, Clone)]
 pub struct ClientOptions {
-    /// The server's URL, `ws://host:port/connect`. [`Client::move_to`] changes it later.
+    /// The server's URL, `ws://host:port/connect` or `wss://host/connect`. [`Client::move_to`] changes it later.
     pub url: String,
     /// The token, sent as a Bearer header, or in `hello` if `token_in_hello`.
     pub token: String,
@@ -44,7 +63,7 @@ pub struct ClientOptions {
     pub backoff_base_ms: u64,
     /// Keep every event for [`Client::events`] and [`Client::next_event`]. If false, keep only positions and counts.
     pub keep_events: bool,
-    /// The client name sent in `hello`. It also seeds the backoff jitter.
+    /// The client name sent in `hello`.
     pub name: String,
 }
 
@@ -60,7 +79,7 @@ impl ClientOptions {
             cursors: Vec::new(),
             backoff_base_ms: 1000,
             keep_events: true,
-            name: "waggle-tests".to_owned(),
+            name: "waggle-rust".to_owned(),
         }
     }
 }
@@ -113,12 +132,15 @@ pub struct ClientStats {
 struct Shared {
     options: ClientOptions,
     state: Mutex<ClientState>,
-    /// Signals a state change that a test may be waiting for.
+    /// Signals a state change that a caller may be waiting for.
     changed: Notify,
     /// Signals that there is data to send.
     outgoing: Notify,
     /// Signals that the connection must be dropped.
     cut: Notify,
+    /// Signals that a client whose queue of events was full may be able to read again.
+    readable: Notify,
+    tls: OnceLock<Arc<rustls::ClientConfig>>,
 }
 
 impl Shared {
@@ -146,18 +168,22 @@ pub struct Client {
 
 impl Client {
     /// Starts a client that connects and reconnects automatically. Must be called inside a tokio runtime.
-    #[allow(
-        clippy::disallowed_methods,
-        reason = "the test client is not part of the product and has no Host"
-    )]
     pub fn start(options: ClientOptions) -> Self {
-        let state = ClientState::new(&options);
+        Self::spawn(options, None, false)
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
+    fn spawn(options: ClientOptions, tls: Option<Arc<rustls::ClientConfig>>, has_queue: bool) -> Self {
+        let mut state = ClientState::new(&options);
+        state.queue = has_queue.then(Default::default);
         let shared = Arc::new(Shared {
             options,
             state: Mutex::new(state),
             changed: Notify::new(),
             outgoing: Notify::new(),
             cut: Notify::new(),
+            readable: Notify::new(),
+            tls: tls.map(OnceLock::from).unwrap_or_default(),
         });
         tokio::spawn(connection::run(shared.clone()));
         Self { read: 0, _guard: Arc::new(Guard(shared.clone())), shared }
@@ -213,6 +239,10 @@ impl Client {
         })
         .await
     }
+    /// Takes the oldest unsolicited frame, such as `typed` or `here`, and waits for one if there is none.
+    pub async fn next_notice(&self) -> Result<Answer, ClientError> {
+        self.until(|state| state.notices.pop_front()).await
+    }
     /// Returns the current counters.
     pub fn stats(&self) -> ClientStats {
         let state = self.shared.state();
@@ -249,7 +279,8 @@ impl Client {
     }
     /// Uses another URL for future connections, for example because a restarted server has a new port.
     pub fn move_to(&self, url: impl Into<String>) {
-        self.shared.state().url = url.into();
+        let mut state = self.shared.state();
+        (state.url, state.redirect) = (url.into(), None);
     }
     /// Ends the client. The outcome of pending commands stays unknown.
     pub fn close(&self) {
@@ -264,14 +295,17 @@ impl Client {
     }
 
     /// Waits until `wanted` returns a value or the client ends.
-    async fn until<T>(&self, mut wanted: impl FnMut(&ClientState) -> Option<T>) -> Result<T, ClientError> {
+    async fn until<T>(
+        &self,
+        mut wanted: impl FnMut(&mut ClientState) -> Option<T>,
+    ) -> Result<T, ClientError> {
         loop {
             let changed = self.shared.changed.notified();
             let mut changed = std::pin::pin!(changed);
             changed.as_mut().enable();
             {
-                let state = self.shared.state();
-                if let Some(found) = wanted(&state) {
+                let mut state = self.shared.state();
+                if let Some(found) = wanted(&mut state) {
                     return Ok(found);
                 }
                 if let Some(why) = &state.ended {

@@ -84,10 +84,14 @@ impl Client {
         self.shared.state().outbox.push(command, None);
         self.shared.outgoing.notify_one();
     }
-    /// Subscribes to these users' presence.
+    /// Subscribes to these users' presence, on this connection and later ones. Replaces the previous list.
     pub fn watch(&self, users: &[&str]) {
-        let users = users.iter().map(|user| (*user).to_owned()).collect();
-        self.shared.state().outbox.push(Command::Watch(v1::Watch { users }), None);
+        let users: Vec<String> = users.iter().map(|user| (*user).to_owned()).collect();
+        let mut state = self.shared.state();
+        state.watched.clone_from(&users);
+        if state.online {
+            state.outbox.push(Command::Watch(v1::Watch { users }), None);
+        }
         self.shared.outgoing.notify_one();
     }
     /// Reads (after, after + limit] of a channel's log, independently of subscriptions.
@@ -138,6 +142,7 @@ impl Client {
             state.outbox.push(command, Some(waiter));
         }
         self.shared.outgoing.notify_one();
+        self.shared.readable.notify_one();
         answer.await.unwrap_or(Err(ClientError::Gone))
     }
 }

@@ -8,11 +8,11 @@ use std::time::Duration;
 const MAX_MS: u64 = 30_000;
 
 /// Returns the delay before `attempt` (1 is the first after a disconnection). It is never shorter than the server's
-/// requested delay. The jitter depends only on `name` and `attempt`, so clients spread out and tests are repeatable.
-pub(super) fn delay(base_ms: u64, attempt: u32, named_ms: u64, name: &str) -> Duration {
+/// requested delay. The jitter depends only on `seed` and `attempt`.
+pub(super) fn delay(base_ms: u64, attempt: u32, named_ms: u64, seed: impl Hash) -> Duration {
     let doubled = base_ms.saturating_mul(1 << attempt.saturating_sub(1).min(16)).min(MAX_MS);
     let mut hasher = DefaultHasher::new();
-    (name, attempt).hash(&mut hasher);
+    (seed, attempt).hash(&mut hasher);
     let percent = hasher.finish() % 51;
     Duration::from_millis(named_ms.max(doubled + doubled * percent / 100))
 }
@@ -32,8 +32,7 @@ mod tests {
 
     #[test]
     fn jitter_differs_between_clients() {
-        let delays: std::collections::BTreeSet<_> =
-            (0..100).map(|n| delay(1000, 1, 0, &n.to_string())).collect();
+        let delays: std::collections::BTreeSet<_> = (0..100).map(|n| delay(1000, 1, 0, n)).collect();
         assert!(delays.len() > 30, "{} different delays of 51", delays.len());
     }
 

@@ -1,0 +1,80 @@
+//! Starts a client for a long-running program: one that consumes its events instead of recording them.
+
+use super::{Client, ClientError, ClientOptions};
+use proto::v1;
+use rustls::ClientConfig;
+use std::sync::Arc;
+
+/// When this many events wait in [`Events`], the client stops reading until some are taken. It still reads while a
+/// command awaits its response, which would otherwise never arrive.
+pub const QUEUED_EVENTS_MAX: usize = 4096;
+
+/// The reason why [`ClientBuilder::connect`] failed.
+#[derive(Debug, Clone, PartialEq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ConnectError {
+    /// The server could not be reached, the URL is invalid, or the certificate is not trusted.
+    #[error("cannot connect: {0}")]
+    Unreachable(String),
+    /// The server refused the client, for example because of its token.
+    #[error(transparent)]
+    Refused(#[from] ClientError),
+}
+
+/// Configures and connects a client.
+#[derive(Debug)]
+#[must_use]
+pub struct ClientBuilder {
+    options: ClientOptions,
+    tls: Option<Arc<ClientConfig>>,
+}
+
+impl ClientBuilder {
+    /// Starts from these options. `keep_events` has no effect, because [`Events`] holds each event until it is taken.
+    pub fn new(options: ClientOptions) -> Self {
+        Self { options: ClientOptions { keep_events: false, ..options }, tls: None }
+    }
+
+    /// Sets the TLS configuration for `wss://` URLs. By default, the client trusts the system's root certificates.
+    pub fn tls(self, config: Arc<ClientConfig>) -> Self {
+        Self { tls: Some(config), ..self }
+    }
+
+    /// Connects, and returns the client and its events. From then on, the client reconnects by itself.
+    ///
+    /// # Errors
+    /// The first attempt failed. It is not repeated, so that a wrong URL or certificate is reported at once.
+    pub async fn connect(self) -> Result<(Client, Events), ConnectError> {
+        let client = Client::spawn(self.options, self.tls, true);
+        let first_attempt = client.until(|state| match &state.last_failure {
+            _ if state.stats.welcomes > 0 => Some(Ok(())),
+            failure => failure.clone().map(Err),
+        });
+        first_attempt.await?.map_err(ConnectError::Unreachable)?;
+        Ok((client.clone(), Events(client)))
+    }
+}
+
+/// The events of all of a client's channels. Each channel's events come in order, once each, and without gaps.
+pub struct Events(Client);
+
+impl Events {
+    /// Takes the next event, with the name of its channel. To resume in a later process, store each channel's last
+    /// `seq` and pass them in [`ClientOptions::cursors`]. It is safe to cancel this call.
+    ///
+    /// # Errors
+    /// The client has ended, and all of its events have been taken.
+    pub async fn next(&mut self) -> Result<(String, v1::Event), ClientError> {
+        let next = self.0.until(|state| state.queue.as_mut()?.pop_front()).await?;
+        self.0.shared.readable.notify_one();
+        Ok(next)
+    }
+}
+
+impl Drop for Events {
+    /// Discards further events, so that a client that only sends commands does not queue them.
+    fn drop(&mut self) {
+        self.0.shared.state().queue = None;
+        self.0.shared.readable.notify_one();
+    }
+}
