@@ -1,5 +1,6 @@
 //! The integration suite: real processes and sockets, every store implementation, and checks of the repository itself.
 
+mod accounts;
 mod archive;
 mod core;
 mod disk;

@@ -1,6 +1,7 @@
 //! Tests the native protocol against a real process over real sockets, as `docs/native-protocol.md` specifies it.
 
 pub(crate) mod fixture;
+mod library;
 mod messaging;
 pub(crate) mod raw;
 mod refused;

@@ -124,7 +124,10 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     if current.is_some() && !sessions::may_reset_password(call).await? {
         let permit = accounts.hasher.admit()?;
         accounts.attempts.take(&counted, None, context.host.monotonic())?;
-        if !permit.verify(&context.host, &text("current"), current).await? {
+        // A load balancer may repeat a change that has taken effect. The new password is then the current one.
+        let is_known = permit.verify(&context.host, &text("current"), current.clone()).await?
+            || accounts.hasher.admit()?.verify(&context.host, &text("password"), current).await?;
+        if !is_known {
             return Err(Failure::named("wrong_password"));
         }
         accounts.attempts.succeeded(&counted);

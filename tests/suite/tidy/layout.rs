@@ -53,7 +53,8 @@ fn check_no_mod_rs(tree: &Tree) -> Vec<RuleViolation> {
         if name == "mod.rs" {
             found.push(file.violation(1, "mod.rs"));
         }
-        let root = ["src", "suite", "benches"].contains(&folder.rsplit('/').next().unwrap_or_default());
+        let root =
+            ["src", "suite", "benches", "examples"].contains(&folder.rsplit('/').next().unwrap_or_default());
         let is_crate = tree.file(&format!("{folder}/Cargo.toml")).is_some();
         if !is_crate && !root && tree.file(&format!("{folder}.rs")).is_none() {
             found.push(file.violation(1, format!("{folder}.rs does not exist")));

@@ -300,7 +300,6 @@ async fn buffer_response(answer: Response<Incoming>) -> hyper::Result<ProxyRespo
 fn is_safe_to_retry(route: Route<'_>) -> bool {
     match route {
         Route::Upload(_) => false,
-        Route::Web(action) => !matches!(action, "link/confirm" | "invitation/accept" | "password"),
         Route::Api(method) => {
             !matches!(method, "files.upload" | "auth.revoke" | "apps.uninstall")
                 && !method.starts_with("oauth.")

@@ -1,0 +1,13 @@
+//! Accounts, the web client's routes and TLS, tested on real processes with the requests that a browser sends.
+
+mod assets;
+mod browser;
+mod cluster;
+mod consent;
+mod first_screen;
+mod invitations;
+mod links;
+mod origins;
+mod passwords;
+mod sessions;
+mod tls;

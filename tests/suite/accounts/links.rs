@@ -1,0 +1,92 @@
+//! One-time sign-in links, and the link of the first start.
+
+use super::browser::{Browser, code, link};
+use anyhow::{Context, Result};
+use serde_json::json;
+use std::os::unix::fs::PermissionsExt;
+use tests::harness::{Node, ServeOptions};
+
+#[tokio::test]
+async fn the_first_link_signs_in_and_is_offered_until_it_is_used_but_never_logged() -> Result<()> {
+    let node = Node::start().await?;
+    let (data, file) = (node.data.clone(), node.data.path().join("sign-in-link"));
+    let first = std::fs::read_to_string(&file)?;
+    assert!(first.starts_with(&format!("{}signin/", node.base_url)), "{first}");
+    assert_eq!(std::fs::metadata(&file)?.permissions().mode() & 0o777, 0o600);
+    assert!(!node.ready.to_string().contains(code(&first)));
+    node.kill().await?;
+
+    let restart = || Node::serve(ServeOptions { data: Some(data.clone()), ..ServeOptions::default() });
+    let node = restart().await?;
+    let second = std::fs::read_to_string(&file)?;
+    assert!(second.starts_with(&node.base_url), "a restart offers a link at its own address: {second}");
+    let mut browser = Browser::at(&node.base_url);
+    let session = browser.ok("link/confirm", json!({ "code": code(&second) })).await?;
+    assert_eq!((&session["user"]["name"], &session["team"]["name"]), (&json!("admin"), &json!("demo")));
+    node.kill().await?;
+
+    let node = restart().await?;
+    assert!(!file.exists(), "the administrator has signed in");
+    browser.moved_to(&node.base_url).token().await.context("the session survives a restart")?;
+    assert_eq!(node.stop().await?, 0);
+    let log = data.log_tail(1 << 20);
+    assert!(!log.contains(code(&first)) && !log.contains(code(&second)), "{log}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn opening_a_link_does_not_use_it_and_confirming_does() -> Result<()> {
+    let node = Node::start().await?;
+    let link = link(&node, "admin").await?;
+    let (mut browser, body) = (Browser::at(&node.base_url), json!({ "code": code(&link) }));
+    for _ in 0..2 {
+        let page = node.get(&format!("signin/{}", code(&link))).await?;
+        assert_eq!((page.status, page.header("set-cookie")), (200, None));
+        assert_eq!(browser.ok("link/check", body.clone()).await?["user"]["name"], "admin");
+    }
+    assert_eq!(browser.error("token", json!({})).await?, "401 not_signed_in");
+    let confirmed = browser.post("link/confirm", body.clone()).await?;
+    let cookie = confirmed.header("set-cookie").context("a cookie")?;
+    assert!(cookie.contains("; HttpOnly") && cookie.contains("; SameSite=Lax"), "{cookie}");
+    assert_eq!(confirmed.header("cache-control"), Some("no-store"));
+    assert_eq!(node.ok("auth.test", &browser.token().await?, json!({})).await?["user"], "admin");
+    for action in ["link/check", "link/confirm"] {
+        assert_eq!(Browser::at(&node.base_url).error(action, body.clone()).await?, "400 invalid_link");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn invalid_links_and_users_who_cannot_sign_in_are_refused() -> Result<()> {
+    let node = Node::start().await?;
+    let ann = node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
+    node.admin(&["user", "create", "--workspace", "demo", "--bot", "robo"]).await?;
+    let (for_ann, for_admin) = (link(&node, "ann").await?, link(&node, "admin").await?);
+    let parts: Vec<&str> = code(&for_admin).split('-').collect();
+    let (swapped, cut) = (format!("{}-{ann}-{}", parts[0], parts[2]), &code(&for_admin)[..40]);
+    let mut browser = Browser::at(&node.base_url);
+    for code in [json!(""), json!(null), json!(7), json!("--"), json!("é-é-é"), json!(swapped), json!(cut)]
+    {
+        assert_eq!(
+            browser.error("link/confirm", json!({ "code": code })).await?,
+            "400 invalid_link",
+            "{code}"
+        );
+    }
+    node.admin(&["user", "deactivate", "--workspace", "demo", "ann"]).await?;
+    assert_eq!(browser.error("link/confirm", json!({ "code": code(&for_ann) })).await?, "400 invalid_link");
+    for (name, reason) in [("robo", "is a bot"), ("ann", "is deactivated"), ("nobody", "there is no user")] {
+        let error = link(&node, name).await.err().context("a refusal")?.to_string();
+        assert!(error.contains(reason), "{error}");
+    }
+    for _ in 0..10 {
+        link(&node, "admin").await?;
+    }
+    let oldest = json!({ "code": code(&for_admin) });
+    assert_eq!(
+        browser.error("link/check", oldest).await?,
+        "400 invalid_link",
+        "a user has ten links at most"
+    );
+    Ok(())
+}

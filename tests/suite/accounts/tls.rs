@@ -1,0 +1,166 @@
+//! TLS in the node: https and wss, reloading the certificate, and files that cannot be used.
+
+use super::browser::{code, link, text};
+use crate::serve::waggle;
+use anyhow::{Context, Result};
+use rcgen::{CertificateParams, KeyPair, date_time_ymd};
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::{ClientConfig, RootCertStore};
+use std::sync::Arc;
+use tests::client::{ClientBuilder, ClientOptions, ConnectError, KeyGenerator};
+use tests::harness::{Node, ScratchDir, ServeOptions, http, step, until};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+/// A self-signed certificate for 127.0.0.1.
+struct Certificate {
+    der: CertificateDer<'static>,
+    pem: String,
+    key: String,
+}
+
+impl Certificate {
+    fn valid_until(year: i32) -> Result<Self> {
+        let (mut params, key) = (CertificateParams::new(["127.0.0.1".to_owned()])?, KeyPair::generate()?);
+        params.not_after = date_time_ymd(year, 1, 1);
+        let certificate = params.self_signed(&key)?;
+        Ok(Self { der: certificate.der().clone(), pem: certificate.pem(), key: key.serialize_pem() })
+    }
+
+    /// Returns the configuration of a client that trusts only this certificate.
+    fn trusted(&self) -> Result<Arc<ClientConfig>> {
+        let mut roots = RootCertStore::empty();
+        roots.add(self.der.clone())?;
+        let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        Ok(Arc::new(
+            builder
+                .with_safe_default_protocol_versions()?
+                .with_root_certificates(roots)
+                .with_no_client_auth(),
+        ))
+    }
+}
+
+/// Writes the two files and returns the settings that name them.
+fn install(data: &ScratchDir, chain: &str, key: &str) -> Result<Vec<(String, String)>> {
+    let mut settings = Vec::new();
+    for (setting, contents) in [("TLS_CERT", chain), ("TLS_KEY", key)] {
+        let file = data.root().join(format!("{setting}.pem"));
+        std::fs::write(&file, contents)?;
+        settings.push((format!("WAGGLE_GATEWAY__{setting}"), file.display().to_string()));
+    }
+    Ok(settings)
+}
+
+async fn start(certificate: &Certificate) -> Result<Node> {
+    let data = Arc::new(ScratchDir::new()?);
+    let env = install(&data, &certificate.pem, &certificate.key)?;
+    Node::serve(ServeOptions { data: Some(data), env, ..ServeOptions::default() }).await
+}
+
+/// Sends a request without a body, as a page of the node would, and returns the whole response.
+async fn https(node: &Node, trusted: &Certificate, method_and_path: &str) -> Result<String> {
+    let host = node.base_url.strip_prefix("https://").context("an https URL")?.trim_end_matches('/');
+    let exchange = async {
+        let socket = tokio::net::TcpStream::connect(host).await?;
+        let connector = tokio_rustls::TlsConnector::from(trusted.trusted()?);
+        let mut stream = connector.connect(ServerName::try_from("127.0.0.1")?, socket).await?;
+        let head = format!("host: {host}\r\norigin: https://{host}\r\nconnection: close");
+        stream.write_all(format!("{method_and_path} HTTP/1.1\r\n{head}\r\n\r\n").as_bytes()).await?;
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        Ok(response)
+    };
+    step(method_and_path, Box::pin(exchange)).await?
+}
+
+async fn logged(node: &Node, message: &str) -> Result<()> {
+    until(message, || Ok(node.data.log_tail(1 << 20).contains(message))).await
+}
+
+#[tokio::test]
+async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one() -> Result<()> {
+    let (first, second) = (Certificate::valid_until(2200)?, Certificate::valid_until(2200)?);
+    let node = start(&first).await?;
+    let confirm = format!("POST /web/link/confirm?code={}", code(&link(&node, "admin").await?));
+    let response = https(&node, &first, &confirm).await?;
+    assert!(
+        response.contains("set-cookie: __Host-waggle_session=") && response.contains("; Secure"),
+        "{response}"
+    );
+    let session: serde_json::Value =
+        serde_json::from_str(response.split_once("\r\n\r\n").context("a body")?.1)?;
+    assert!(https(&node, &first, "GET /").await?.contains("connect-src 'self' wss:;"));
+    let plain = http::send("GET", &node.base_url.replacen("https", "http", 1), &[], Vec::new()).await?;
+    assert!(plain.status == 400 && plain.text().contains("https://"), "{plain:?}");
+
+    let options = ClientOptions::new(http::socket_url(&node.base_url, "connect"), text(&session["token"]));
+    let connect = |trusted| Box::pin(ClientBuilder::new(options.clone()).tls(trusted).connect());
+    let untrusted = step("a refusal", connect(second.trusted()?)).await?.err();
+    assert!(matches!(&untrusted, Some(ConnectError::Unreachable(why)) if why.contains("certificate")));
+    let (client, mut events) = step("connecting", connect(first.trusted()?)).await??;
+
+    let expired = Certificate::valid_until(2001)?;
+    for (chain, key, reason) in [
+        (&second.pem[..100], &second.key, "is not a certificate chain"),
+        (&second.pem[..], &first.key, "is not the key of"),
+        (&expired.pem[..], &expired.key, "has expired"),
+    ] {
+        install(&node.data, chain, key)?;
+        logged(&node, reason).await?;
+        assert!(https(&node, &first, "GET /readyz").await?.starts_with("HTTP/1.1 200"), "{reason}");
+    }
+    install(&node.data, &second.pem, &second.key)?;
+    logged(&node, "loaded a new TLS certificate").await?;
+    assert!(https(&node, &second, "GET /readyz").await?.starts_with("HTTP/1.1 200"));
+    assert!(https(&node, &first, "GET /readyz").await.is_err());
+
+    // The socket from before the reload still carries a message of several TLS records in both directions.
+    let (channel, long) = (client.following(1).await?.remove(0), "é".repeat(39_000));
+    let ack = step("a post", client.post(&channel, &long, &KeyGenerator::default().make())).await??;
+    let (_, event) = step("its event", events.next()).await??;
+    assert!(event.seq == ack.seq && format!("{event:?}").contains(&long));
+    assert_eq!(client.stats().welcomes, 1);
+    client.close();
+    assert_eq!(node.stop().await?, 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_silent_client_is_disconnected_during_the_handshake() -> Result<()> {
+    let (data, certificate) = (Arc::new(ScratchDir::new()?), Certificate::valid_until(2200)?);
+    let mut env = install(&data, &certificate.pem, &certificate.key)?;
+    env.push(("WAGGLE_GATEWAY__HANDSHAKE_TIMEOUT_MS".into(), "100".into()));
+    let node = Node::serve(ServeOptions { data: Some(data), env, ..ServeOptions::default() }).await?;
+    let address = node.base_url.trim_start_matches("https://").trim_end_matches('/');
+    let mut silent = tokio::net::TcpStream::connect(address).await?;
+    assert_eq!(step("the node to disconnect", silent.read(&mut [0])).await??, 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn unusable_files_stop_the_start_with_an_error_that_names_the_setting() -> Result<()> {
+    let (data, one, other) =
+        (ScratchDir::new()?, Certificate::valid_until(2200)?, Certificate::valid_until(2200)?);
+    let folder = data.path().display().to_string();
+    let start = async |command: &str, env: &[(String, String)]| {
+        let env: Vec<(&str, &str)> = env.iter().map(|(name, value)| (&**name, &**value)).collect();
+        let output = waggle(&[command, "--listen", "127.0.0.1:0", "--data", &folder], &env).await?;
+        assert!(!output.status.success() && output.stdout.is_empty());
+        anyhow::Ok(String::from_utf8(output.stderr)?)
+    };
+    for (chain, key, expected) in [
+        ("", one.key.as_str(), "(gateway.tls_cert) is not a certificate chain"),
+        (&one.key, &one.pem, "(gateway.tls_cert) is not a certificate chain"),
+        (&one.pem, &one.pem, "(gateway.tls_key) is not an unencrypted private key"),
+        (&one.pem, &other.key, "(gateway.tls_key) is not the key of"),
+    ] {
+        let error = start("serve", &install(&data, chain, key)?).await?;
+        assert!(error.contains(expected) && !error.contains("PRIVATE KEY"), "{error}");
+    }
+    let env = install(&data, &one.pem, &one.key)?;
+    assert!(start("serve", &env[..1]).await?.contains("set both gateway.tls_cert and gateway.tls_key"));
+    assert!(start("up", &env).await?.contains("`waggle up` serves plain http"));
+    std::fs::remove_file(&env[1].1)?;
+    assert!(start("serve", &env).await?.contains("(gateway.tls_key) cannot be read"));
+    Ok(())
+}

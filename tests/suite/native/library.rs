@@ -1,0 +1,68 @@
+//! The Rust client as programs use it: events that are taken from a bounded queue, and errors at the first attempt.
+
+use super::fixture::NodeFixture;
+use anyhow::{Context, Result};
+use futures::future::try_join_all;
+use proto::v1::server_frame::Frame;
+use tests::client::{
+    ClientBuilder, ClientError, ClientOptions, ConnectError, KeyGenerator, QUEUED_EVENTS_MAX,
+};
+use tests::harness::{step, until};
+
+#[tokio::test]
+async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_order() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let (ann, bob) = (fixture.person("ann").await?, fixture.person("bob").await?);
+    let channel = fixture.channel("tea", &[&ann, &bob]).await?;
+    let (reader, mut events) = step("Ann", ClientBuilder::new(fixture.options(&ann)).connect()).await??;
+    let (writer, _) = step("Bob", ClientBuilder::new(fixture.options(&bob)).connect()).await??;
+    step("the channel", reader.following(1)).await??;
+    let first = reader.cursors().get(&channel).context("a cursor")? + 1;
+    let mut generator = KeyGenerator::default();
+    let keys: Vec<String> = (0..QUEUED_EVENTS_MAX + 1000).map(|_| generator.make()).collect();
+    for batch in keys.chunks(500) {
+        step("posting", try_join_all(batch.iter().map(|key| writer.post(&channel, "hello", key)))).await??;
+    }
+    until("a full queue", || Ok(reader.stats().applied >= QUEUED_EVENTS_MAX as u64)).await?;
+    assert!(reader.stats().applied < keys.len() as u64, "the client stopped reading");
+
+    let last = step("a post", reader.post(&channel, "still here", &generator.make())).await??.seq;
+    let mut expected = first;
+    while expected <= last {
+        let (name, event) = step("an event", events.next()).await??;
+        if name == channel {
+            assert_eq!(event.seq, expected);
+            expected += 1;
+        }
+    }
+    assert!(reader.events(&channel).is_empty(), "events that were taken are not kept");
+    Ok(())
+}
+
+#[tokio::test]
+async fn presence_is_watched_again_after_a_reconnect() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let ann = fixture.person("ann").await?;
+    let (client, _) = step("Ann", ClientBuilder::new(fixture.options(&ann)).connect()).await??;
+    client.watch(&[&ann.id]);
+    while !matches!(step("presence", client.next_notice()).await??, Frame::Here(_)) {}
+    client.disconnect();
+    while !matches!(step("a welcome", client.next_notice()).await??, Frame::Welcome(_)) {}
+    while !matches!(step("presence again", client.next_notice()).await??, Frame::Here(_)) {}
+    assert_eq!(client.stats().welcomes, 2);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_wrong_url_or_token_is_reported_at_once() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let failure = async |url: &str| {
+        let connecting = ClientBuilder::new(ClientOptions::new(url, "xoxp-unknown")).connect();
+        step("a failure", connecting).await?.err().context("an error")
+    };
+    assert_eq!(failure(&fixture.url()).await?, ConnectError::Refused(ClientError::Handshake(401)));
+    for url in ["", "not a URL", &fixture.node.base_url] {
+        assert!(matches!(failure(url).await?, ConnectError::Unreachable(_)), "{url}");
+    }
+    Ok(())
+}
