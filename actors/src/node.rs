@@ -58,6 +58,9 @@ pub use crate::compat::node::*;
 /// Interval at which a stopping node checks whether its sessions have ended.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// Maximum time that a stopping node waits for its journaled posts to be appended.
+const JOURNAL_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// The reason why a node failed to start. No part of it is running.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
@@ -239,6 +242,9 @@ impl Node {
 
     /// Saves the apps' cursors and stops the actors. No request is served afterwards.
     pub async fn shut_down(&self) {
+        if let Some(queues) = self.gateway.write_behind() {
+            queues.wait_until_empty(JOURNAL_FLUSH_TIMEOUT).await;
+        }
         AppDispatchers::of(&self.context).save(&self.context.host).await;
         self.root.stop(Some("the node is shutting down".into()));
         self.leave.iter().for_each(LeaveHandle::leave_gossip);

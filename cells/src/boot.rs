@@ -3,6 +3,7 @@
 mod cluster_mode;
 mod credential_reloader;
 mod data_directory;
+mod journal;
 mod name_check;
 mod peer_tracker;
 mod ready;
@@ -86,6 +87,12 @@ pub enum BootError {
     /// The folder for files cannot be used.
     #[error("cannot use the file storage folder {0} (files.folder): {1}")]
     Files(PathBuf, io::Error),
+    /// The write-behind journal cannot be read.
+    #[error(
+        "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
+         Repair the disk, or move the file away to start without those posts"
+    )]
+    Journal(PathBuf, actors_store::StoreError),
     /// Another process took over this node's name.
     #[error(
         "another process took over this node's name during startup. This process has accepted no clients, \
@@ -316,6 +323,7 @@ async fn start_and_bootstrap(
             return Err(BootError::Replaced);
         }
     };
+    journal::open(&node, &config.node.data).await?;
     Ok((node, seeded))
 }
 

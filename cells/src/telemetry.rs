@@ -122,6 +122,14 @@ fn describe() {
         "channel_server_channels_per_host",
         "Channels with a running actor on this node (recently written channels)."
     );
+    metrics::describe_gauge!(
+        "waggle_write_behind_fill_ratio",
+        "How full the write-behind journal is, from 0 to 1."
+    );
+    metrics::describe_counter!(
+        "waggle_write_behind_posts_total",
+        "Posts offered to the journal, by outcome."
+    );
     metrics::describe_gauge!("waggle_store_full", "1 while the store's disk is full and writes are refused.");
     metrics::describe_counter!("store_qps", "Store requests, by operation. Its rate is queries per second.");
     metrics::describe_histogram!(

@@ -89,6 +89,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::run(world, settings)),
     },
     Scenario {
+        name: "write-behind",
+        about: "gateways journal posts while the store crashes and pauses, and crash themselves",
+        run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
+    },
+    Scenario {
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),

@@ -14,6 +14,7 @@ mod presence;
 mod scheduled;
 mod spread;
 mod store_outage;
+mod write_behind;
 
 use crate::native::fixture;
 use crate::native::fixture::{NodeFixture, connected};

@@ -37,6 +37,13 @@ fn printed(child: Child) -> Vec<String> {
     String::from_utf8(output.stdout).expect("text").lines().map(str::to_owned).collect()
 }
 
+#[test]
+fn write_behind_loses_no_accepted_post() {
+    let runs = run_twice("write-behind", "0.02", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert!(total("write_behind.accepted") >= 50 && total("write_behind.crashes") >= 2, "{runs:?}");
+}
+
 /// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.
 #[test]
 fn normal_builds_contain_no_injected_bugs() {

@@ -8,6 +8,7 @@ mod emoji;
 mod find;
 mod list;
 pub(crate) mod webhook;
+mod write_behind;
 
 use actors_api::provision::{invite, issue_token};
 use actors_channel::channel::load;
@@ -70,6 +71,8 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
     match verb {
         "workspace.create" => admin.create_workspace().await,
         "workspace.list" => admin.list_workspaces().await,
+        "write_behind.show" => write_behind::show(&admin).await,
+        "write_behind.set" => write_behind::set(&admin).await,
         "user.create" => admin.create_user().await,
         "token.create" => admin.create_token().await,
         "token.revoke" => admin.revoke_token().await,

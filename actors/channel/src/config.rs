@@ -39,6 +39,11 @@ pub struct Config {
     pub session_mailbox_max: usize,
     /// Maximum number of unacknowledged posts per connection.
     pub posts_in_flight_max: usize,
+    /// In a workspace with write-behind, a post that is not acknowledged within this time goes into the gateway's
+    /// journal, in ms.
+    pub write_behind_after_ms: u64,
+    /// Maximum size of the posts in a gateway's write-behind journal, in bytes. Further posts are not accepted.
+    pub write_behind_bytes_max: usize,
     /// Maximum number of channels to which one connection may subscribe.
     pub follows_max: usize,
     /// Maximum number of users whose presence one connection may watch.
@@ -108,6 +113,8 @@ impl Default for Config {
             sessions_max: 100_000,
             session_mailbox_max: 128,
             posts_in_flight_max: 32,
+            write_behind_after_ms: 200,
+            write_behind_bytes_max: 64 * 1024 * 1024,
             follows_max: 10_000,
             watches_max: 1000,
             hello_timeout_ms: 10_000,

@@ -272,7 +272,7 @@ pub fn is_reaction_name(name: &str) -> bool {
 }
 
 /// Checks a message's content against the limits, and refuses with Slack's error codes.
-fn check_content(content: &Content, limits: &ConversationLimits) -> Result<(), Refusal> {
+pub fn check_content(content: &Content, limits: &ConversationLimits) -> Result<(), Refusal> {
     let json = [&content.blocks, &content.attachments, &content.metadata];
     let is_silent = content.text.is_empty() && content.blocks.is_empty() && content.attachments.is_empty();
     if is_silent && content.files.is_empty() && !content.streamed {

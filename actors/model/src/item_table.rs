@@ -37,9 +37,9 @@ pub const USER_KINDS: &[ItemKind] = &[
     ItemKind::Preference,
     ItemKind::Thread,
 ];
-/// The item kinds of a workspace's log.
+/// The item kinds of a workspace's log. Its preferences are the workspace's settings.
 pub const WORKSPACE_KINDS: &[ItemKind] =
-    &[ItemKind::Emoji, ItemKind::Usergroup, ItemKind::Command, ItemKind::Snooze];
+    &[ItemKind::Emoji, ItemKind::Usergroup, ItemKind::Command, ItemKind::Snooze, ItemKind::Preference];
 
 /// The condition under which an item is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,11 +7,14 @@
 
 use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
+use crate::write_behind::WriteBehind;
 use actors_channel::mailbox_limiter::{MailboxLimiter, Permit};
 use actors_services::context::Context;
+use actors_store::StoreError;
+use actors_store::journal::Journal;
 use proto::refusal::Refusal;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -69,6 +72,7 @@ struct GatewayInner {
     node: Arc<str>,
     boot: u64,
     limiter: MailboxLimiter,
+    write_behind: OnceLock<WriteBehind>,
     active: metrics::Gauge,
     next: AtomicUsize,
     closed: AtomicBool,
@@ -100,6 +104,7 @@ impl Gateway {
             node,
             boot,
             limiter,
+            write_behind: OnceLock::new(),
             active,
             next,
             closed,
@@ -109,6 +114,17 @@ impl Gateway {
     /// Returns the context that all sessions share.
     pub fn context(&self) -> &Context {
         &self.0.context
+    }
+    /// Enables write-behind on this journal, and appends the posts that it holds. Call it once, before admitting
+    /// sessions.
+    pub async fn open_journal(&self, journal: Arc<dyn Journal>) -> Result<(), StoreError> {
+        let queues = WriteBehind::start(self.0.context.clone(), journal).await?;
+        assert!(self.0.write_behind.set(queues).is_ok(), "a gateway has only one journal");
+        Ok(())
+    }
+    /// Returns the write-behind queues, if this gateway has a journal.
+    pub fn write_behind(&self) -> Option<&WriteBehind> {
+        self.0.write_behind.get()
     }
     /// Issues a permit for one session. Shards are assigned round-robin.
     pub fn try_admit(&self) -> Result<SessionPermit, Refusal> {

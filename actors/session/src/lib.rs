@@ -10,3 +10,4 @@ pub mod relay;
 pub mod session;
 pub mod shard;
 pub mod watches;
+pub mod write_behind;

@@ -1,8 +1,8 @@
 //! A session: one connection of one user.
 //!
 //! Owns: the connection, its cursors and its mailbox.
-//! Promises: delivers every subscribed channel in order and without gaps; replies to every command, and only once the
-//! result is durable.
+//! Promises: delivers every subscribed channel in order and without gaps; replies to every command, and acknowledges it
+//! only once it is in its log.
 //! May lose: all queued events, if the client reads too slowly. The session then catches up from its cursors.
 //! Never does: block a channel, or hold state that cannot be rebuilt from the client's cursors.
 
@@ -20,10 +20,12 @@ pub mod pings;
 mod presence;
 mod requests;
 mod resume;
+mod write_behind;
 
 use crate::gateway::SessionPermit;
 use crate::shard::ShardMessage;
 use crate::watches::SessionWatches;
+use crate::write_behind::setting::Setting;
 use actors_model::command::CommandResult;
 use actors_model::limits::TokenBucket;
 use actors_model::login::Login;
@@ -139,6 +141,8 @@ struct Session {
     last_typing: Option<(ChannelId, Duration)>,
     /// The users whose presence the client watches. `None` until the client asks for presence.
     watching: Option<Box<SessionWatches>>,
+    /// The workspace's write-behind setting. `None` for an RTM client, and on a node without a journal.
+    write_behind: Option<Arc<Setting>>,
     pings: PingState,
     /// The tick count, which schedules `reconnect_url` frames for RTM clients.
     ticks: u32,

@@ -5,6 +5,7 @@ use super::clock::{ClockOffset, ClockProbe};
 use actors_admin::AdminError;
 use actors_channel::router::Router;
 use actors_session::gateway::Gateway;
+use actors_session::write_behind::{self, WriteBehind};
 use actors_store::Store;
 use bytes::Bytes;
 use cluster::charm::CellViewHandle;
@@ -111,6 +112,7 @@ impl NodeStats {
             (gateway.sessions() as u64, trace_buffer.sequenced_total(), trace_buffer.enqueued_total())
         };
         let (sessions, ordered, handed) = self.gateway.as_ref().map(counts).unwrap_or_default();
+        let queues = self.gateway.as_ref().and_then(Gateway::write_behind);
         FactsAnswer {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: u64::try_from(uptime.as_millis()).unwrap_or(u64::MAX),
@@ -120,6 +122,7 @@ impl NodeStats {
             handed,
             now_us: self.host.now_us(),
             disk_full: self.store.is_disk_full(),
+            journal_percent: queues.map_or(0, WriteBehind::percent_full),
         }
     }
 }
@@ -211,7 +214,10 @@ impl Node {
                  reads still work"
             )
         });
-        self.overview().health_issues().into_iter().chain(disks).chain(clocks).collect()
+        let journals = stats
+            .iter()
+            .filter_map(|(node, (stats, _))| write_behind::health_issue(node, stats.journal_percent));
+        self.overview().health_issues().into_iter().chain(disks).chain(journals).chain(clocks).collect()
     }
 
     /// Returns the nodes, each with its statistics.

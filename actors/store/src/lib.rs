@@ -8,6 +8,7 @@ pub mod batcher;
 pub mod by_timestamp;
 mod compat;
 pub mod fence;
+pub mod journal;
 pub mod link;
 pub mod memory;
 pub mod page;

@@ -77,6 +77,16 @@ enum Workspace {
     },
     /// List all workspaces.
     List,
+    /// Show or change whether gateways accept native clients' posts while the store is slow or down. Such a post is
+    /// lost if its gateway's disk is lost before the store returns.
+    WriteBehind {
+        /// The new setting.
+        #[arg(value_parser = ["on", "off"])]
+        setting: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    },
 }
 
 #[derive(Debug, Subcommand)]
@@ -301,6 +311,10 @@ impl AdminCommand {
                 ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
             }
             Self::Workspace(Workspace::List) => ("workspace.list", json!({})),
+            Self::Workspace(Workspace::WriteBehind { setting, workspace }) => {
+                let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
+                (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
+            }
             Self::User(User::Create { name, workspace, bot, guest, email }) => (
                 "user.create",
                 json!({ "name": name, "workspace": workspace, "bot": bot, "guest": guest, "email": email }),

@@ -46,7 +46,7 @@ from_redb!(StorageError, TableError, TransactionError, CommitError);
 
 impl EngineError {
     /// Returns whether the file is corrupt, in which case closing the database may also panic.
-    fn is_damage(&self) -> bool {
+    pub fn is_damage(&self) -> bool {
         matches!(self, Self::Damaged(_) | Self::Panicked(_) | Self::Redb(redb::Error::Corrupted(_)))
     }
 

@@ -14,6 +14,7 @@ mod disk;
 mod engine;
 mod format;
 mod injected_bugs;
+mod journal;
 mod keys;
 mod overlay;
 mod pages;
@@ -26,6 +27,7 @@ mod views;
 mod writer;
 
 pub use claims::SharedClaims;
+pub use journal::RedbJournal;
 
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,

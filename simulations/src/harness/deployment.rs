@@ -54,7 +54,7 @@ pub fn node_id(number: usize) -> NodeId {
 }
 
 /// Locks a mutex, ignoring poisoning.
-pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

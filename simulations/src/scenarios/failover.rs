@@ -18,6 +18,7 @@ mod owners;
 mod partitions;
 mod presence;
 mod subscriber;
+pub mod write_behind;
 mod wrong_views;
 
 use crate::{

@@ -72,6 +72,9 @@ impl Session {
         if !native && (!of_conversation || matches!(delivery.event.body, Some(Body::Renamed(_)))) {
             self.own_log_events.push(delivery.clone());
         }
+        if !of_conversation && let Some(setting) = &self.write_behind {
+            setting.observe(delivery);
+        }
         if !native
             && let Some(text) = actors_slack::rtm::subscription_frame(self.login.user.as_str(), delivery)
         {
@@ -175,6 +178,9 @@ impl Session {
     }
 
     fn handle_reply(&mut self, number: u32, result: Result<CommandResult, Refusal>) {
+        if self.journal_instead(number, &result) {
+            return;
+        }
         let log = if Command::is_out_of_order(&result) {
             let Some(PendingCommand { log, command, .. }) = self.pending.hold(number) else { return };
             metrics::counter!("waggle_commands_out_of_turn_total").increment(1);
@@ -223,7 +229,7 @@ impl Session {
         });
     }
 
-    fn resend(&mut self, number: u32) {
+    pub(super) fn resend(&mut self, number: u32) {
         match self.mailbox.reserve() {
             Some(permit) => self.submit(permit, number),
             None => self.handle_reply(number, Err(Refusal::Busy { retry_after_ms: 500 })),

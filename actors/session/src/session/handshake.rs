@@ -71,6 +71,7 @@ async fn admit<S: FrameSocket>(
     }
     session.context().returns.forget(&session.login.token_hash);
     session.count_reconnect(&hello);
+    session.watch_write_behind();
     session.send_welcome(re);
     Ok(session)
 }
@@ -120,6 +121,7 @@ async fn register_session(permit: SessionPermit, form: WireForm, login: Login) -
         echoes: VecDeque::new(),
         last_typing: None,
         watching: None,
+        write_behind: None,
         pings: PingState::default(),
         ticks: 0,
         rate,

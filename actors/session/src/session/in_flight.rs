@@ -62,6 +62,12 @@ impl InFlightCommands {
         Some((log, Command { after: after.unwrap_or_default(), ..command.clone() }))
     }
 
+    /// Returns the oldest command to a log, with its number.
+    pub(super) fn first(&self, log: &LogId) -> Option<(u32, &PendingCommand)> {
+        let entry = self.entries.iter().find(|entry| entry.pending.log == *log)?;
+        Some((entry.number, &entry.pending))
+    }
+
     pub(super) fn get_mut(&mut self, number: u32) -> Option<&mut PendingCommand> {
         self.position(number).map(|at| &mut self.entries[at].pending)
     }

@@ -161,6 +161,10 @@ impl MailboxSender {
             }
         });
     }
+    /// Enqueues a message even if the mailbox is full. The caller must limit the number of such messages.
+    pub(super) fn send_past_capacity(&self, message: ToSession) {
+        self.0.update_and_wake(|queue, _| queue.mail.push(message));
+    }
     /// Enqueues a message that may be lost. It is dropped if the mailbox is half full, to leave capacity for events.
     pub fn send_transient(&self, message: ToSession) {
         self.0.update_and_wake(|queue, capacity| {

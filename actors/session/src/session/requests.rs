@@ -3,6 +3,7 @@
 use super::commands::{ClientRequest, parse_request, stamp_author};
 use super::handshake::FollowCandidate;
 use super::mailbox::MailboxPermit;
+use super::write_behind::BEHIND_JOURNAL;
 use super::{ECHOES_MAX, Incoming, PendingCommand, Session, TYPING_INTERVAL, ToSession, degraded_read};
 use actors_channel::channel::replay::Replay;
 use actors_model::command::{Command, CommandResult, Operation, Reply};
@@ -129,7 +130,7 @@ impl Session {
             // The mailbox is full because the client reads slowly. Apply backpressure to its commands too.
             return self.refuse_pending(re, &log, text, Refusal::Busy { retry_after_ms: 500 });
         };
-        let command = self.context().router.keyed(command);
+        let command = self.context().router.keyed(self.keyed_for_journal(command));
         if self.form == WireForm::Rtm {
             if self.echoes.len() == ECHOES_MAX {
                 self.echoes.pop_front();
@@ -155,6 +156,10 @@ impl Session {
 
     pub(super) fn submit(&self, permit: MailboxPermit, number: u32) {
         let Some((log, command)) = self.pending.to_send(number) else { return };
+        if self.is_behind_journal(log) {
+            return permit.send(ToSession::Answered(number, Box::new(Err(BEHIND_JOURNAL))));
+        }
+        self.watch_for_overdue(number);
         let reply = SessionReply { permit: Some(permit), number };
         self.context().router.submit(log, command, Box::new(reply));
     }

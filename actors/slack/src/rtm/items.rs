@@ -50,6 +50,8 @@ fn kept_frame(workspace: &WorkspaceId, channel: &str, id: &str, row: &ItemRow) -
         What::Preference(set) if !channel.is_empty() => {
             Some(json::preference(set)).filter(Value::is_object)?
         }
+        // The system changes only a workspace's settings, which concern no client.
+        What::Preference(_) if row.updater.is_empty() => return None,
         What::Preference(set) => {
             json!({ "type": "pref_change", "name": id, "value": json::preference(set) })
         }

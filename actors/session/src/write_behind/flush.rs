@@ -1,0 +1,105 @@
+//! Appends one sender's journaled posts to one conversation.
+
+use super::{QueueId, WriteBehind};
+use actors_channel::router::back_off;
+use actors_model::command::{Command, CommandResult, Operation};
+use actors_model::login::Login;
+use actors_model::markup;
+use actors_services::context::Context;
+use actors_services::create_conversation::open_direct;
+use proto::key::KeyError;
+use proto::refusal::Refusal;
+use proto::v1::{Content, UserRow};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Maximum number of one queue's posts that are in flight at a time.
+const WINDOW: usize = 32;
+/// Maximum delay between attempts.
+const BACKOFF_MAX: Duration = Duration::from_secs(1);
+
+/// The result of sending the first posts of a queue.
+enum Round {
+    /// The queue is empty and was removed. A later post starts a new task.
+    Done,
+    /// At least one post was finished.
+    Progress,
+    Failed,
+}
+
+/// Appends the queue's posts until none is left.
+pub(super) async fn run(queues: WriteBehind, queue: QueueId) {
+    let mut failures = 0;
+    loop {
+        let Ok(_permit) = queues.0.flushes.acquire().await else { return };
+        // After a failure, probe with one post.
+        let window = if failures == 0 { WINDOW } else { 1 };
+        match Box::pin(send_window(&queues, &queue, window)).await {
+            Round::Done => return,
+            Round::Progress => failures = 0,
+            Round::Failed => {
+                queues.0.context.host.sleep(back_off(failures).min(BACKOFF_MAX)).await;
+                failures = failures.saturating_add(1);
+            }
+        }
+    }
+}
+
+/// Sends posts without waiting for each other. Each names its predecessor, so the owner appends them in order.
+async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Round {
+    let context = &queues.0.context;
+    let (mut after, mut sent) = (String::new(), Vec::new());
+    for command in queues.peek(queue, window) {
+        let (reply, result) = oneshot::channel();
+        let after = std::mem::replace(&mut after, command.key.clone());
+        context.router.submit(&queue.0, Command { after, ..command.clone() }, Box::new(reply));
+        sent.push((command, result));
+    }
+    let mut round = Round::Failed;
+    for (command, result) in sent {
+        let Some(result) = result.await.ok().filter(is_final) else { break };
+        if let Err(refusal) = &result
+            && !is_final(&tell_sender(context, queue, &command, refusal).await)
+        {
+            break;
+        }
+        if !queues.finish(queue, result) {
+            return Round::Done;
+        }
+        round = Round::Progress;
+    }
+    round
+}
+
+fn is_final(result: &Result<CommandResult, Refusal>) -> bool {
+    !Command::is_out_of_order(result) && !result.as_ref().is_err_and(|refusal| refusal.retry_after_ms() > 0)
+}
+
+/// Returns a refused post's text to its sender, in their conversation with themselves. They may have disconnected since
+/// the post was accepted.
+async fn tell_sender(
+    context: &Context,
+    (log, sender): &QueueId,
+    command: &Command,
+    refusal: &Refusal,
+) -> Result<CommandResult, Refusal> {
+    let channel = &log.channel;
+    tracing::warn!(%channel, %sender, %refusal, "an accepted post was refused; notifying its sender");
+    let mut text = match refusal {
+        Refusal::BadKey(KeyError::TooOld) => {
+            format!("It is not known whether your message for <#{channel}> was posted: ")
+        }
+        _ => format!("Your message for <#{channel}> was not posted ({}): ", refusal.code()),
+    };
+    if let Operation::Post { content, .. } = &*command.verb {
+        text.push_str(&content.text);
+    }
+    let text = markup::escaped(&text.chars().take(context.config.text_chars_max).collect::<String>());
+    let login = Login::of_bot(&log.workspace, sender, &UserRow::default());
+    let own = open_direct(context, &login, &[]).await?.channel;
+    let content = Content { text, ..Content::default() };
+    let notice =
+        Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+    let notice = Command::system(format!("not-posted:{}", command.key), notice);
+    context.execute(Context::conversation(&log.workspace, &own), notice).await
+}

@@ -1,0 +1,250 @@
+//! The write-behind scenario. Each user posts at one gateway, and never resends a post that was accepted. Meanwhile the
+//! store crashes and pauses, and nodes crash or lose power with posts in their journals.
+//!
+//! The scenario checks that every accepted or acknowledged post is in its log once, that one user's posts are in the
+//! order sent, and that all journals end up empty.
+
+use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::subscriber::{ChannelSocket, PING};
+use super::{CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, USERS, text_of};
+use crate::harness::deployment::lock;
+use crate::scenarios::Settings;
+use crate::world::World;
+use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
+use crate::world::machine::{Crash, Hardware, MachineIncarnation};
+use crate::world::report::Violation;
+use actors::node::Node;
+use actors_model::login::Login;
+use actors_session::session::{self, Incoming};
+use actors_store::LogId;
+use cells_store_redb::RedbJournal;
+use cluster::host::Entropy;
+use proto::frame::{self, WireForm};
+use proto::v1::{
+    ClientFrame, Content, Hello, Post, UserRow, client_frame::Frame as Ask, server_frame::Frame as Say,
+};
+use serde_json::json;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+const CHECK: &str = "write-behind";
+/// Default duration, in virtual hours.
+const HOURS: f64 = 0.03;
+/// Maximum number of posts that a user sends without waiting for a reply.
+const BURST_MAX: u64 = 5;
+/// Maximum delay between a user's bursts.
+const BURST_GAP_MS_MAX: u64 = 1500;
+/// Maximum duration of a store outage, and of the calm after it.
+const OUTAGE_MS_MAX: u64 = 8000;
+/// Maximum number of frames queued in either direction of a connection.
+const FRAMES_MAX: usize = 64;
+
+#[derive(Default)]
+struct History {
+    /// The texts that were accepted or acknowledged.
+    promised: BTreeSet<String>,
+    /// The texts that were refused at first. Later posts may overtake these.
+    refused: BTreeSet<String>,
+    is_over: bool,
+}
+
+/// Runs the scenario for the configured time.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
+    let history = Arc::new(Mutex::new(History::default()));
+    let clients = world.boot(world.machine("people", Hardware::default()));
+    fixture.boot_at_once(0..fixture.node_count());
+    for number in 0..fixture.node_count() {
+        let (booted, journaled) = (fixture.clone(), fixture.clone());
+        clients.spawn("boots", async move { booted.keep_up(number).await });
+        clients.spawn("journals", async move { keep_journal_open(&journaled, number).await });
+    }
+    let logs = fixture.populate(USERS).await;
+    let (_, node) = fixture.node(0).expect("all nodes are running");
+    let on = json!({ "workspace": workspace().as_str(), "on": true });
+    Box::pin(node.operate("write_behind.set", &on)).await.expect("no fault is active");
+    for person in 0..USERS {
+        let rng = world.entropy(&format!("writer/{person}"));
+        let (fixture, history, unanswered) = (fixture.clone(), history.clone(), BTreeMap::new());
+        clients.spawn("writes", Writer { fixture, history, person, rng, unanswered, sent: 0 }.run());
+    }
+    inject_faults(&fixture, settings.span_or(HOURS)).await;
+    lock(&history).is_over = true;
+    world.sleep(CAUGHT_UP_WITHIN).await;
+    check(&fixture, &history, &logs).await
+}
+
+/// Gives every incarnation of a node a journal, on a disk that survives its crashes.
+async fn keep_journal_open(fixture: &FailoverCluster, number: usize) {
+    let (world, disk) = (&fixture.world, Arc::new(Mutex::new(SimDisk::new())));
+    let rng = world.entropy(&format!("journal/{number}"));
+    loop {
+        if let Some((incarnation, node)) = fixture.node(number)
+            && node.gateway.write_behind().is_none()
+        {
+            let journal = RedbJournal::on_backend(node.context.host.clone(), lock(&disk).clone());
+            let (disk, rng) = (disk.clone(), rng.clone());
+            world.on_crash(fixture.machine(number), move |crash| {
+                let mut disk = lock(&disk);
+                let tear = POWER_LOSS_MODES[rng.below(POWER_LOSS_MODES.len() as u64) as usize];
+                *disk = match crash {
+                    Crash::Process => disk.after_process_kill(),
+                    Crash::Power => disk.cut(tear, &rng),
+                };
+            });
+            if let Some(Err(error)) =
+                world.while_alive(incarnation, node.gateway.open_journal(Arc::new(journal))).await
+            {
+                return world.violate(Violation::new(CHECK, format!("cannot open a journal: {error}")));
+            }
+        }
+        world.sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Alternates store outages with calm. A node may crash during an outage, or while it empties its journal.
+async fn inject_faults(fixture: &FailoverCluster, span: Duration) {
+    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
+    let random_span = |ms_max| Duration::from_millis(rng.below(ms_max));
+    let until = world.now() + span;
+    while world.now() < until {
+        world.sleep(random_span(OUTAGE_MS_MAX)).await;
+        let outage = random_span(OUTAGE_MS_MAX);
+        let store = async {
+            if rng.chance(1, 2) {
+                return fixture.restart_store(outage).await;
+            }
+            world.pause(fixture.store_machine, outage);
+            world.sleep(outage).await;
+        };
+        let node = async {
+            world.sleep(random_span(outage.as_millis() as u64 + 1500)).await;
+            let number = rng.below(fixture.node_count() as u64) as usize;
+            if fixture.all_run() && rng.chance(2, 3) {
+                world.crash(
+                    fixture.machine(number),
+                    if rng.chance(1, 2) { Crash::Process } else { Crash::Power },
+                );
+                world.count("write_behind.crashes", 1);
+            }
+        };
+        futures::join!(store, node);
+    }
+}
+
+struct Writer {
+    fixture: Arc<FailoverCluster>,
+    history: Arc<Mutex<History>>,
+    person: usize,
+    rng: Entropy,
+    /// The posts that are neither accepted nor acknowledged, by request id.
+    unanswered: BTreeMap<u64, Post>,
+    sent: u64,
+}
+
+impl Writer {
+    async fn run(mut self) {
+        // The last nodes are gateways only, and the others also own slots.
+        let number = self.fixture.node_count() - 1 - self.person;
+        while !lock(&self.history).is_over {
+            if let Some((incarnation, node)) = self.fixture.node(number) {
+                self.run_session(incarnation, &node).await;
+            }
+            self.fixture.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Posts until the session or the scenario ends.
+    async fn run_session(&mut self, incarnation: MachineIncarnation, node: &Node) -> Option<()> {
+        node.gateway.write_behind()?;
+        let permit = node.gateway.try_admit().ok()?;
+        let ((to_server, incoming), (out, mut from_server)) =
+            (mpsc::channel(FRAMES_MAX), mpsc::channel(FRAMES_MAX));
+        let login = Login::of_bot(&workspace(), &user(self.person), &UserRow::default());
+        let shard = permit.shard();
+        let session = session::run(permit, ChannelSocket { incoming, out }, WireForm::Proto, Some(login));
+        node.context.host.spawn_on(shard, "session", session);
+        let send = |id, ask| {
+            let bytes = frame::encode_client(&ClientFrame { id, frame: Some(ask) }, WireForm::Proto);
+            to_server.try_send(Incoming::Binary(bytes.into())).ok()
+        };
+        send(0, Ask::Hello(Hello::default()))?;
+        while !lock(&self.history).is_over {
+            if self.unanswered.is_empty() {
+                self.compose_burst(node.context.host.now_us());
+            }
+            self.unanswered.iter().try_for_each(|(id, post)| send(*id, Ask::Post(post.clone())))?;
+            let mut waiting: BTreeSet<u64> = self.unanswered.keys().copied().collect();
+            while !waiting.is_empty() {
+                let bytes =
+                    self.fixture.with_timeout(incarnation, CLIENT_TIMEOUT, from_server.recv()).await??;
+                if bytes.first() == Some(&PING) {
+                    to_server.try_send(Incoming::Pong).ok()?;
+                } else if let Some(payload) = frame::binary_payload(&bytes) {
+                    let server = frame::decode_server(&payload, WireForm::Proto).expect("a valid frame");
+                    if waiting.remove(&server.re) {
+                        self.record(server.re, &server.frame?);
+                    }
+                }
+            }
+            self.fixture.world.sleep(Duration::from_millis(self.rng.below(BURST_GAP_MS_MAX))).await;
+        }
+        None
+    }
+
+    fn compose_burst(&mut self, now_us: u64) {
+        let logs = self.fixture.logs();
+        for _ in 0..=self.rng.below(BURST_MAX) {
+            self.sent += 1;
+            let post = Post {
+                channel: logs[self.rng.below(2) as usize].channel.to_string(),
+                key: proto::key::mint(now_us, u128::from(self.rng.next_u64()) << 64),
+                content: Some(Content {
+                    text: format!("{}-{:08}", self.person, self.sent),
+                    ..Content::default()
+                }),
+                ..Post::default()
+            };
+            self.unanswered.insert(self.sent, post);
+        }
+    }
+
+    fn record(&mut self, id: u64, reply: &Say) {
+        let text = self.unanswered[&id].content.clone().unwrap_or_default().text;
+        let (mut history, world) = (lock(&self.history), &self.fixture.world);
+        if let Say::Refused(refused) = reply {
+            world.count_refusal(&refused.code);
+            history.refused.insert(text);
+            return;
+        }
+        world.count(if matches!(reply, Say::Accepted(_)) { "write_behind.accepted" } else { "messages" }, 1);
+        history.promised.insert(text);
+        self.unanswered.remove(&id);
+    }
+}
+
+async fn check(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogId]) -> Result<(), Violation> {
+    let mut stored = BTreeSet::new();
+    for log in logs {
+        let mut last_by_sender = BTreeMap::new();
+        for event in fixture.read_log(log).await.iter().filter(|event| !text_of(event).is_empty()) {
+            let text = text_of(event);
+            Violation::unless(stored.insert(text.clone()), CHECK, || format!("{text} was appended twice"))?;
+            if !lock(history).refused.contains(&text) {
+                let last = last_by_sender.insert(event.sender.clone(), text.clone()).unwrap_or_default();
+                Violation::unless(last < text, CHECK, || format!("{last} was appended before {text}"))?;
+            }
+        }
+    }
+    let lost = lock(history).promised.difference(&stored).next().cloned();
+    Violation::unless(lost.is_none(), CHECK, || {
+        format!("{lost:?} was accepted or acknowledged, but is in no log")
+    })?;
+    let is_empty = |node: &Node| node.gateway.write_behind().is_some_and(|queues| queues.is_empty());
+    let empty = fixture.running().filter(|(_, node)| is_empty(node)).count();
+    Violation::unless(empty == fixture.node_count(), CHECK, || {
+        format!("only {empty} nodes have an empty journal")
+    })
+}
