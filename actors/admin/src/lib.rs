@@ -7,7 +7,9 @@ pub mod bootstrap;
 mod emoji;
 mod find;
 mod list;
+pub mod sign_in;
 pub(crate) mod webhook;
+mod write_behind;
 
 use actors_api::provision::{invite, issue_token};
 use actors_channel::channel::load;
@@ -70,6 +72,8 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
     match verb {
         "workspace.create" => admin.create_workspace().await,
         "workspace.list" => admin.list_workspaces().await,
+        "write_behind.show" => write_behind::show(&admin).await,
+        "write_behind.set" => write_behind::set(&admin).await,
         "user.create" => admin.create_user().await,
         "token.create" => admin.create_token().await,
         "token.revoke" => admin.revoke_token().await,
@@ -78,6 +82,7 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "user.list" => list::users(&admin).await,
         "channel.list" => list::channels(&admin).await,
         "token.list" => list::tokens(&admin).await,
+        "user.link" => Box::pin(sign_in::link(&admin)).await,
         "user.deactivate" => admin.deactivate_user(true).await,
         "user.reactivate" => admin.deactivate_user(false).await,
         "app.create" => Box::pin(app::create(&admin)).await,

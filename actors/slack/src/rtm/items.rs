@@ -50,6 +50,8 @@ fn kept_frame(workspace: &WorkspaceId, channel: &str, id: &str, row: &ItemRow) -
         What::Preference(set) if !channel.is_empty() => {
             Some(json::preference(set)).filter(Value::is_object)?
         }
+        // The system changes only a workspace's settings, which concern no client.
+        What::Preference(_) if row.updater.is_empty() => return None,
         What::Preference(set) => {
             json!({ "type": "pref_change", "name": id, "value": json::preference(set) })
         }
@@ -74,7 +76,7 @@ fn kept_frame(workspace: &WorkspaceId, channel: &str, id: &str, row: &ItemRow) -
         }
         What::KeptFile(_) => json!({ "type": "file_change", "file_id": id, "file": { "id": id } }),
         What::Bookmark(_) | What::SharedFile(_) => return None,
-        What::Scheduled(_) | What::Reminder(_) => return None,
+        What::Scheduled(_) | What::Reminder(_) | What::Credential(_) => return None,
         What::App(_) | What::Heard(_) | What::Answered(_) | What::Command(_) => return None,
         What::View(view) if id.starts_with('V') => {
             let event_type = if row.created_us == row.updated_us { "view_opened" } else { "view_updated" };
@@ -113,6 +115,7 @@ fn dropped_frame(channel: &str, kind: ItemKind, id: &str, event: &Event) -> Opti
         | ItemKind::Heard
         | ItemKind::Answered
         | ItemKind::Grant
+        | ItemKind::Credential
         | ItemKind::Preference
         | ItemKind::Thread
         | ItemKind::Command
