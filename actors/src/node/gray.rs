@@ -4,9 +4,12 @@
 
 use super::inspect::{ClusterAccess, NODE_STATS_SERVICE};
 use actors_services::context::Context;
+use cluster::gray::auto_drain::{Action, AutoDrain, StoredOrders, Verdict};
 use cluster::gray::evidence::Evidence;
 use cluster::gray::judge::{GrayCell, judge};
-use cluster::node::NodeId;
+use cluster::node::{CellId, NodeId};
+use cluster::ownership::cluster_view::ClusterView;
+use cluster::ownership::layout::{DrainOrigin, DrainTarget, FULL, Layout, Order};
 use futures::future::join_all;
 use proto::v1::{FactsAnswer, FactsCall};
 use std::collections::BTreeMap;
@@ -45,7 +48,95 @@ async fn record_work(context: Context, access: ClusterAccess) {
     }
 }
 
+/// Returns the members of each cell that has any.
+fn members(view: &ClusterView) -> BTreeMap<&CellId, Vec<&NodeId>> {
+    let mut cells = view.cells();
+    cells.values_mut().for_each(|nodes| nodes.retain(|node| view.nodes().members.contains(*node)));
+    cells.retain(|_, nodes| !nodes.is_empty());
+    cells
+}
+
+/// Returns whether this node is the first live member of its cell. Only that node judges, which bounds the traffic.
+fn is_judge(view: &ClusterView, me: &NodeId) -> bool {
+    let is_live = |node: &&&NodeId| **node == me || view.nodes().lives.contains_key(**node);
+    view.has_several_cells() && members(view).values().any(|nodes| nodes.iter().find(is_live) == Some(&me))
+}
+
+fn verdicts(
+    view: &ClusterView,
+    reports: &BTreeMap<NodeId, Evidence>,
+    gray: &[GrayCell],
+) -> BTreeMap<CellId, Verdict> {
+    let verdict = |(cell, nodes): (&CellId, Vec<&NodeId>)| {
+        let reported = nodes.iter().filter(|node| reports.contains_key(**node)).count();
+        // A cell keeps its work while half of its members are up.
+        let verdict = match gray.iter().any(|gray| gray.cell == *cell) {
+            true => Verdict::Gray,
+            false if 2 * reported >= nodes.len() => Verdict::Healthy,
+            false => Verdict::Unknown,
+        };
+        (cell.clone(), verdict)
+    };
+    members(view).into_iter().map(verdict).collect()
+}
+
+fn stored_orders(layout: &Layout) -> StoredOrders {
+    let mut orders = StoredOrders { exempt: layout.exempt().clone(), ..StoredOrders::default() };
+    for (target, drain) in layout.drains() {
+        match (target, drain.origin) {
+            (DrainTarget::Cell(cell), DrainOrigin::Automatic) => orders.automatic = Some(cell.clone()),
+            (DrainTarget::Cell(_), DrainOrigin::Operator) => orders.has_operator_drain = true,
+            (DrainTarget::Node(_), _) => {}
+        }
+    }
+    orders
+}
+
+/// Stores an automatic order. If that fails, the next round decides again.
+async fn give_order(access: &ClusterAccess, action: Action, gray: &[GrayCell]) {
+    let origin = DrainOrigin::Automatic;
+    let (name, order) = match action {
+        Action::Drain(cell) => {
+            let by = gray.iter().filter(|gray| gray.cell == cell).map(GrayCell::to_string).collect();
+            ("drain", Order::Drain { target: DrainTarget::Cell(cell), percent: FULL.into(), origin, by })
+        }
+        Action::Undrain(cell) => ("undrain", Order::Undrain { target: DrainTarget::Cell(cell), origin }),
+    };
+    match access.view.order(order.clone()).await {
+        Ok(_) => {
+            metrics::counter!("waggle_automatic_orders_total", "order" => name).increment(1);
+            tracing::warn!(?order, "gave an automatic order");
+        }
+        Err(error) => tracing::info!(?order, %error, "an automatic order was not confirmed"),
+    }
+}
+
+/// Drains a gray cell, and undrains it when it has recovered. Never returns.
+async fn drain_automatically(context: Context, access: ClusterAccess) {
+    let (host, config) = (&context.host, &context.config);
+    let [drain_after, undrain_after] =
+        [config.auto_drain_after_ms, config.auto_undrain_after_ms].map(Duration::from_millis);
+    let mut state = None;
+    loop {
+        host.sleep(INTERVAL).await;
+        if !is_judge(&access.view.cluster(), context.router.me()) {
+            continue;
+        }
+        let reports = collect(&context, &access).await;
+        let Some(own) = reports.get(context.router.me()) else { continue };
+        let state = state.get_or_insert_with(|| AutoDrain::new(own.cell.clone(), drain_after, undrain_after));
+        let (view, gray) = (access.view.cluster(), judge(&reports.values().cloned().collect::<Vec<_>>()));
+        let (verdicts, orders) = (verdicts(&view, &reports, &gray), stored_orders(view.layout()));
+        if let Some(action) = state.round(host.monotonic(), &verdicts, &orders) {
+            Box::pin(give_order(&access, action, &gray)).await;
+        }
+    }
+}
+
 /// Starts a clustered node's tasks for gray cells.
 pub(super) fn spawn(context: &Context, access: &ClusterAccess) {
+    if context.config.auto_drain {
+        context.host.spawn_critical("automatic drain", drain_automatically(context.clone(), access.clone()));
+    }
     context.host.spawn_critical("work counter", record_work(context.clone(), access.clone()));
 }

@@ -17,7 +17,7 @@ const RELAPSE_WITHIN: Duration = Duration::from_secs(3600);
 /// The verdict on one cell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Verdict {
-    /// Most of its members reported, and nothing is wrong.
+    /// At least half of its members reported, and nothing is wrong.
     Healthy,
     /// It serves badly.
     Gray,
@@ -26,7 +26,7 @@ pub enum Verdict {
 }
 
 /// The stored orders that concern cells.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoredOrders {
     /// The cell that is drained automatically.
     pub automatic: Option<CellId>,
@@ -61,7 +61,7 @@ pub struct AutoDrain {
     last_round: Duration,
     /// Each cell's verdict, and the time since which it has held.
     trends: BTreeMap<CellId, (Verdict, Duration)>,
-    automatic: Option<CellId>,
+    orders: StoredOrders,
     drains: BTreeMap<CellId, PastDrain>,
 }
 
@@ -69,8 +69,8 @@ impl AutoDrain {
     /// Creates the state of a node in `own_cell`. A cell is drained when it has been gray for `drain_after`, and
     /// undrained when it has been healthy for `undrain_after`.
     pub fn new(own_cell: CellId, drain_after: Duration, undrain_after: Duration) -> Self {
-        let (last_round, trends, automatic, drains) = Default::default();
-        Self { own_cell, drain_after, undrain_after, last_round, trends, automatic, drains }
+        let (last_round, trends, orders, drains) = Default::default();
+        Self { own_cell, drain_after, undrain_after, last_round, trends, orders, drains }
     }
 
     /// Takes the verdicts on all cells, and returns the order that is due. A node gives no order about its own cell,
@@ -113,16 +113,16 @@ impl AutoDrain {
 
     fn note_orders(&mut self, now: Duration, orders: &StoredOrders) {
         self.drains.retain(|_, drain| now.saturating_sub(drain.last_seen) < RELAPSE_WITHIN);
-        if self.automatic != orders.automatic {
-            // Another node may have given the order. This node's earlier verdicts must not reverse it at once.
+        if self.orders != *orders {
+            // An operator or another node may have given the order. Earlier verdicts must not reverse it at once.
             self.trends.clear();
         }
         if let Some(cell) = &orders.automatic {
-            let is_new = self.automatic != orders.automatic;
+            let is_new = self.orders.automatic != orders.automatic;
             let relapses = self.drains.get(cell).map_or(0, |drain| drain.relapses + u32::from(is_new));
             self.drains.insert(cell.clone(), PastDrain { last_seen: now, relapses });
         }
-        self.automatic = orders.automatic.clone();
+        self.orders = orders.clone();
     }
 
     fn note_verdicts(&mut self, now: Duration, verdicts: &BTreeMap<CellId, Verdict>) {

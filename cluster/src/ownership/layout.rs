@@ -73,6 +73,7 @@ pub struct Layout {
     drains: BTreeMap<DrainTarget, Drain>,
     /// The number of orders so far that asked owners to rebalance at once.
     rebalances: u64,
+    exempt: BTreeSet<CellId>,
     /// The blocks that each drained cell must not own. Derived from `cells` and `drains`.
     drained_blocks: BTreeMap<CellId, BTreeSet<u16>>,
 }
@@ -88,6 +89,7 @@ impl Layout {
             cells: row.members.iter().filter_map(member).collect(),
             drains: row.drains.iter().filter_map(parse_drain).collect(),
             rebalances: row.rebalances,
+            exempt: row.exempt.iter().filter_map(|cell| CellId::parse(cell).ok()).collect(),
             drained_blocks: BTreeMap::new(),
         };
         layout.with_drained_blocks()
@@ -112,6 +114,7 @@ impl Layout {
             members: self.cells.iter().map(member).collect(),
             drains: self.drains.iter().map(drain).collect(),
             rebalances: self.rebalances,
+            exempt: self.exempt.iter().map(CellId::to_string).collect(),
         }
     }
 
@@ -138,6 +141,11 @@ impl Layout {
     /// Returns the number of orders so far that asked owners to rebalance at once.
     pub fn rebalances(&self) -> u64 {
         self.rebalances
+    }
+    /// Returns the cells that an operator has undrained. They are not drained automatically until an automatic undrain
+    /// confirms that they have recovered.
+    pub fn exempt(&self) -> &BTreeSet<CellId> {
+        &self.exempt
     }
     /// Returns whether a node of `cell` is drained completely, on its own or with its cell.
     pub fn is_drained(&self, node: &NodeId, cell: Option<&CellId>) -> bool {

@@ -107,6 +107,14 @@ pub enum OrderRefused {
         /// The cell or node.
         target: DrainTarget,
     },
+    /// An automatic drain would undo an operator's undrain.
+    #[error(
+        "{cell} is not drained automatically, because an operator undrained it and it has not recovered since"
+    )]
+    Exempt {
+        /// The cell.
+        cell: CellId,
+    },
     /// The row is full.
     #[error("cannot store more than {DRAINS_MAX} drains; undrain the nodes that no longer exist")]
     TooMany,
@@ -120,7 +128,7 @@ impl OrderRefused {
             Self::Percent { .. } | Self::PartialNode { .. } => "bad_percent",
             Self::AlreadyDrained { .. } => "already_drained",
             Self::NotDrained { .. } => "not_drained",
-            Self::Conflict { .. } => "conflicting_drain",
+            Self::Conflict { .. } | Self::Exempt { .. } => "conflicting_drain",
             Self::Last { .. } => "last_cell",
             Self::TooMany => "too_many_drains",
         }
@@ -166,6 +174,7 @@ impl Layout {
             Order::Rebalance => next.rebalances += 1,
         }
         next.cells.retain(|node, _| context.members.contains(node));
+        next.exempt.retain(|cell| next.cells.values().any(|known| known == cell));
         Ok(next.with_drained_blocks())
     }
 
@@ -177,6 +186,12 @@ impl Layout {
     ) -> Result<(), OrderRefused> {
         check_known(target, context)?;
         self.check_against_stored(target, &drain)?;
+        if let DrainTarget::Cell(cell) = target
+            && self.exempt.remove(cell)
+            && drain.origin == DrainOrigin::Automatic
+        {
+            return Err(OrderRefused::Exempt { cell: cell.clone() });
+        }
         self.drains.insert(target.clone(), drain);
         if self.drains.len() > DRAINS_MAX {
             return Err(OrderRefused::TooMany);
@@ -228,6 +243,14 @@ impl Layout {
         origin: DrainOrigin,
         context: &OrderContext,
     ) -> Result<(), OrderRefused> {
+        match (target, origin) {
+            (DrainTarget::Cell(cell), DrainOrigin::Operator) => _ = self.exempt.insert(cell.clone()),
+            (DrainTarget::Cell(cell), DrainOrigin::Automatic) if self.exempt.contains(cell) => {
+                self.exempt.remove(cell);
+                return Ok(());
+            }
+            _ => {}
+        }
         let Some(stored) = self.drains.remove(target) else {
             check_known(target, context)?;
             return Err(OrderRefused::NotDrained { target: target.clone() });

@@ -37,6 +37,19 @@ fn after(orders: &[Order]) -> Result<Layout, &'static str> {
 }
 
 #[test]
+fn automatic_drain_does_not_undo_an_undrain_until_the_cell_has_recovered() {
+    let mut orders = vec![drain("a", 100, Automatic), undrain("a", Operator)];
+    let undrained = after(&orders).unwrap();
+    assert_eq!(Layout::from_row(&undrained.to_row()), undrained);
+    let then = |order| after(&[&orders[..], &[order]].concat()).map(|layout| layout.exempt().len());
+    assert_eq!(then(drain("a", 100, Automatic)), Err("conflicting_drain"));
+    assert_eq!(then(drain("b", 100, Automatic)), Ok(1));
+    assert_eq!(then(drain("a", 100, Operator)), Ok(0));
+    orders.extend([undrain("a", Automatic), drain("a", 100, Automatic)]);
+    assert_eq!(after(&orders).unwrap().drains().len(), 1);
+}
+
+#[test]
 fn invalid_orders_are_refused_with_their_reason() {
     let by = |name, percent| drain(name, percent, Operator);
     for (orders, code) in [
