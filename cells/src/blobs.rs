@@ -1,4 +1,6 @@
-//! Stores file contents in a local or shared folder.
+//! Stores file contents in a local or shared folder, or on an S3-compatible service.
+
+pub mod s3;
 
 use actors_services::files::FileLimits;
 use actors_services::files::blobs::{BlobError, BlobFuture, BlobReader, BlobStore, BlobWriter};
@@ -40,11 +42,38 @@ pub struct Config {
     /// An upload must be completed within this time after its URL was requested, in ms. The data of an
     /// incomplete upload is deleted after twice this time.
     pub upload_ms: u64,
+    /// A bucket for file contents on an S3-compatible service: `s3://BUCKET` or `s3://BUCKET/PREFIX`. If set,
+    /// `folder` is not used.
+    pub store: String,
+    /// URL of the S3 service. If empty: $AWS_ENDPOINT_URL_S3, $AWS_ENDPOINT_URL, or Amazon S3.
+    pub s3_endpoint: String,
+    /// The bucket's region. If empty: $AWS_REGION, $AWS_DEFAULT_REGION, or us-east-1.
+    pub s3_region: String,
+    /// The access key. If all three keys are empty: $AWS_ACCESS_KEY_ID.
+    pub s3_access_key_id: String,
+    /// The access key's secret. If all three keys are empty: $AWS_SECRET_ACCESS_KEY.
+    pub s3_secret_access_key: String,
+    /// The session token of a temporary access key. If all three keys are empty: $AWS_SESSION_TOKEN.
+    pub s3_session_token: String,
+    /// Without an access key, use the role of this machine, container or pod. The node then contacts the
+    /// cloud's metadata or token service.
+    pub s3_cloud_credentials: bool,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        Self { folder: PathBuf::new(), size_max: 1 << 30, upload_ms: 3_600_000 }
+        Self {
+            folder: PathBuf::new(),
+            size_max: 1 << 30,
+            upload_ms: 3_600_000,
+            store: String::new(),
+            s3_endpoint: String::new(),
+            s3_region: String::new(),
+            s3_access_key_id: String::new(),
+            s3_secret_access_key: String::new(),
+            s3_session_token: String::new(),
+            s3_cloud_credentials: false,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 mod cluster_mode;
 mod credential_reloader;
 mod data_directory;
+mod files;
 mod journal;
 mod name_check;
 mod peer_tracker;
@@ -17,7 +18,6 @@ pub use cluster_mode::JoinError;
 pub use data_directory::{DataDirectory, DirectoryError};
 pub use ready::{NodeReady, ReadyInfo, url};
 
-use crate::blobs::FolderBlobs;
 use crate::config::{Config, OWN_URL};
 use crate::telemetry::Telemetry;
 use crate::{config, operator};
@@ -46,7 +46,7 @@ use tokio_util::sync::CancellationToken;
 pub use crate::compat::boot::*;
 
 /// Name of the store's file in the data directory.
-const STORE_FILE: &str = "store.redb";
+pub(crate) const STORE_FILE: &str = "store.redb";
 /// How long a starting node waits for every slot to have an owner. Members that never start are replaced within this
 /// time.
 const OWNER_DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -87,6 +87,9 @@ pub enum BootError {
     /// The folder for files cannot be used.
     #[error("cannot use the file storage folder {0} (files.folder): {1}")]
     Files(PathBuf, io::Error),
+    /// The bucket for files cannot be used.
+    #[error(transparent)]
+    Bucket(#[from] crate::blobs::s3::BucketError),
     /// The write-behind journal cannot be read.
     #[error(
         "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
@@ -128,6 +131,7 @@ impl RunningNode {
     /// Starts a node. The listener opens before the store does, and reports "not ready" until startup completes.
     pub async fn start(host: Host, mut config: Config, telemetry: &Telemetry) -> Result<Self, BootError> {
         let directory = DataDirectory::lock(&config.node.data)?;
+        let blobs = Box::pin(files::open_for_node(&host, &config, directory.path())).await?;
         let (listener, address) = listen(&config.gateway.listen).await?;
         let own_url = ready::url(address);
         resolve_urls(&mut config.actors, &own_url);
@@ -155,6 +159,7 @@ impl RunningNode {
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
+        files::serve_backups(&host, directory.path(), store.as_ref(), blobs.as_ref())?;
         let name_lost = handles.as_ref().map(|handles| handles.name_lost.clone()).unwrap_or_default();
         gateway.set_phase(Phase::Claiming);
         let mut ready = ReadyInfo::of(&config, own_url, handles.as_ref().map(|handles| &handles.address));
@@ -164,11 +169,7 @@ impl RunningNode {
             let (started, seeded) =
                 start_and_bootstrap(&host, &config, &me, store.as_ref(), handles.as_ref()).await?;
             sign_in = seeded.and_then(|bootstrapped| sign_in_link(&ready, bootstrapped));
-            if let Some(folder) = config.files_folder(directory.path()).filter(|_| has("gateway")) {
-                let blobs =
-                    FolderBlobs::open(host.clone(), &folder).map_err(|e| BootError::Files(folder, e))?;
-                started.context.files.open(&started.context, Arc::new(blobs), config.files.limits());
-            }
+            files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
             let operator = directory.path().join(operator::SOCKET_FILE);
             serve_operator_socket(&host, &operator, &started, handles.as_ref())?;
@@ -231,6 +232,7 @@ impl RunningNode {
         };
         // The socket is no longer served. If removing it fails, the next process removes it.
         let _ = std::fs::remove_file(&self.ready.operator);
+        let _ = std::fs::remove_file(self._directory.path().join(crate::backup::SOCKET_FILE));
         drained && answered && closed
     }
 }

@@ -178,7 +178,7 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
         Some(path) => read(path)?,
         None => Table::new(),
     };
-    let mut variables: Vec<(String, String)> = sources.environment;
+    let mut variables: Vec<(String, String)> = sources.environment.clone();
     // The file's data directory overrides `WAGGLE_DATA`, so restarting a cluster node from its file uses that
     // node's data.
     if table.get("node").is_some_and(|node| node.get("data").is_some()) {
@@ -203,8 +203,9 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
         };
         set_value(&mut table, &format!("--set {section}.{key}"), section, key, value)?;
     }
-    let config: Config =
+    let mut config: Config =
         table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
+    config.files.complete_s3(&sources.environment).map_err(ConfigError::Senseless)?;
     config.check()?;
     Ok(config)
 }

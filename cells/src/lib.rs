@@ -5,6 +5,7 @@
 //! behaviour.
 
 pub mod archive;
+mod backup;
 pub mod blobs;
 pub mod boot;
 pub mod cli;

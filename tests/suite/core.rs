@@ -11,6 +11,7 @@ mod lost_replies;
 mod passive;
 mod pause_resume;
 mod privacy;
+mod retention;
 pub(crate) mod rig;
 mod store_faults;
 mod store_outage;

@@ -14,6 +14,7 @@ mod released;
 mod serve;
 mod slack;
 mod store_contract;
+mod stored_data;
 mod tidy;
 mod up;
 mod world;

@@ -25,7 +25,7 @@ mod method_table;
 mod oauth;
 mod oracle;
 mod payloads;
-mod photos;
+pub(crate) mod photos;
 mod presence;
 mod profile;
 mod rate_limits;

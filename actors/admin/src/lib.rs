@@ -7,6 +7,7 @@ pub mod bootstrap;
 mod emoji;
 mod find;
 mod list;
+mod retention;
 pub(crate) mod webhook;
 mod write_behind;
 
@@ -73,6 +74,8 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "workspace.list" => admin.list_workspaces().await,
         "write_behind.show" => write_behind::show(&admin).await,
         "write_behind.set" => write_behind::set(&admin).await,
+        "retention.show" => retention::show(&admin).await,
+        "retention.set" => retention::set(&admin).await,
         "user.create" => admin.create_user().await,
         "token.create" => admin.create_token().await,
         "token.revoke" => admin.revoke_token().await,

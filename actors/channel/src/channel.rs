@@ -283,7 +283,7 @@ impl ChannelState {
                 self.fallback = None;
                 self.args.pilot.host.fault(FaultPoint::Loaded);
                 self.args.audience.announce_tail(&self.args.id, tail);
-                if tail > BUCKETS_KEPT_MIN as u64 * BUCKET_ROWS || self.args.config.retention_hours > 0 {
+                if tail > BUCKETS_KEPT_MIN as u64 * BUCKET_ROWS {
                     self.apply_retention();
                 }
                 self.run_follow_ups();
@@ -314,24 +314,16 @@ impl ChannelState {
         self.load();
     }
 
-    /// Drops log rows older than the resume window, and messages older than the retention period. Runs when the channel
-    /// is activated and when a bucket is full.
+    /// Drops log rows older than the resume window. Runs when the channel is activated and when a bucket is full.
     pub(crate) fn apply_retention(&self) {
         let config = &self.args.config;
         let (id, store) = (self.args.id.clone(), self.args.pilot.store.clone());
         let now = self.args.pilot.host.now_us();
-        let before = |hours: u64| now.saturating_sub(hours * 3_600_000_000);
-        let log_before = before(config.resume_window_hours);
-        let messages_before = (config.retention_hours > 0).then(|| before(config.retention_hours));
+        let log_before = now.saturating_sub(config.resume_window_hours * 3_600_000_000);
         self.args.pilot.host.spawn("channel retention", async move {
             let dropped = store.retain_log(&id, log_before, BUCKETS_KEPT_MIN).await;
             if let Err(error) = dropped {
                 tracing::warn!(channel = ?id, %error, "failed to drop old log rows; will retry later");
-            }
-            if let Some(before) = messages_before
-                && let Err(error) = store.retain_views(&id, before).await
-            {
-                tracing::warn!(channel = ?id, %error, "failed to drop old messages; will retry later");
             }
         });
     }

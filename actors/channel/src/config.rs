@@ -65,8 +65,11 @@ pub struct Config {
     /// this time, in ms.
     #[serde(rename(deserialize = "app_interaction_ttl_ms"), alias = "app_wish_ms")]
     pub app_wish_ms: u64,
-    /// Messages older than this are deleted, in hours. 0 keeps them forever.
+    /// Messages and files older than this are deleted, in hours. 0 keeps them forever. A workspace's own
+    /// setting (`waggle admin workspace retention`) takes precedence.
     pub retention_hours: u64,
+    /// Interval at which a node looks for expired messages and files, in ms.
+    pub retention_interval_ms: u64,
     /// Interval at which owners announce the tails of changed channels to subscribed gateways, in ms.
     pub beacon_interval_ms: u64,
     /// Maximum number of messages waiting in a node's relay.
@@ -125,6 +128,7 @@ impl Default for Config {
             app_connection_ms: 18_060_000,
             app_wish_ms: 30_000,
             retention_hours: 0,
+            retention_interval_ms: 600_000,
             beacon_interval_ms: 1000,
             relay_mailbox_max: 8192,
             trace_hops_max: 262_144,

@@ -8,6 +8,7 @@
 pub mod access;
 pub mod blobs;
 pub mod download;
+pub mod inventory;
 pub mod memory;
 pub mod photos;
 pub mod sweep;

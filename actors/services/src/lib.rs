@@ -11,6 +11,7 @@ pub mod placement;
 pub mod rate_limits;
 pub mod read_marks;
 pub mod resume_cache;
+pub mod retention;
 pub mod tickets;
 pub mod user_events;
 pub mod visibility;

@@ -2,6 +2,7 @@
 
 mod app;
 mod archive;
+mod backup;
 mod cluster;
 mod list;
 
@@ -57,6 +58,10 @@ enum AdminCommand {
     Import(Import),
     /// Export a workspace in Slack's export format.
     Export(Export),
+    /// Save a consistent backup of a running node's embedded store and files.
+    Backup(backup::Backup),
+    /// Restore a backup into a data directory that has no store. Needs no running node.
+    Restore(backup::Restore),
     /// Manage the certificates with which nodes authenticate each other.
     #[command(subcommand)]
     Cluster(Cluster),
@@ -77,6 +82,14 @@ enum Workspace {
     },
     /// List all workspaces.
     List,
+    /// Show or change how long messages and files are kept. Older ones are deleted permanently.
+    Retention {
+        /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
+        period: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    },
     /// Show or change whether gateways accept native clients' posts while the store is slow or down. Such a post is
     /// lost if its gateway's disk is lost before the store returns.
     WriteBehind {
@@ -243,6 +256,8 @@ impl Admin {
             Ok(request) => request,
             Err(SpecialCommand::Cluster(cluster)) => return run_offline(cluster, self.json),
             Err(SpecialCommand::Import(import)) => return import.run(self.node, self.json),
+            Err(SpecialCommand::Backup(backup)) => return backup.run(self.node, self.json),
+            Err(SpecialCommand::Restore(restore)) => return restore.run(self.json),
             Err(SpecialCommand::Export(export)) => return export.run(self.node, self.json),
         };
         let result = match list::request_all_pages(self.node, request) {
@@ -301,6 +316,8 @@ enum SpecialCommand {
     Cluster(Cluster),
     Import(Import),
     Export(Export),
+    Backup(backup::Backup),
+    Restore(backup::Restore),
 }
 
 impl AdminCommand {
@@ -311,6 +328,10 @@ impl AdminCommand {
                 ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
             }
             Self::Workspace(Workspace::List) => ("workspace.list", json!({})),
+            Self::Workspace(Workspace::Retention { period, workspace }) => {
+                let verb = if period.is_some() { "retention.set" } else { "retention.show" };
+                (verb, json!({ "workspace": workspace, "period": period }))
+            }
             Self::Workspace(Workspace::WriteBehind { setting, workspace }) => {
                 let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
                 (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
@@ -361,6 +382,8 @@ impl AdminCommand {
             }
             Self::Store(Store::Stat) => ("store.stat", json!({})),
             Self::Cluster(cluster) => return Err(SpecialCommand::Cluster(cluster)),
+            Self::Backup(backup) => return Err(SpecialCommand::Backup(backup)),
+            Self::Restore(restore) => return Err(SpecialCommand::Restore(restore)),
             Self::Import(import) => return Err(SpecialCommand::Import(import)),
             Self::Export(export) => return Err(SpecialCommand::Export(export)),
         };

@@ -185,7 +185,7 @@ impl ClusterPlan {
                 ],
             ),
             ("gateway", vec![("listen", text(listen))]),
-            ("files", vec![("folder", path(&self.root.join(FILES)))]),
+            ("files", file_settings(path(&self.root.join(FILES)), &self.options.sets)),
             ("actors", actors),
         ];
         let mut table = Table::new();
@@ -197,6 +197,16 @@ impl ClusterPlan {
         let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&file, table.to_string()));
         written.map_err(|error| PlanError::File(file, error))
     }
+}
+
+/// Returns the `files` section. It names the bucket, so that a manually restarted node does not fall back to the
+/// folder. Credentials are not written.
+fn file_settings(folder: Value, sets: &[String]) -> Vec<(&'static str, Value)> {
+    let given = ["store", "s3_endpoint", "s3_region"].into_iter().filter_map(|key| {
+        let value = sets.iter().rev().find_map(|set| set.strip_prefix(&format!("files.{key}=")))?;
+        Some((key, Value::String(value.to_owned())))
+    });
+    given.chain([("folder", folder)]).collect()
 }
 
 /// Returns a process's roles: the store node has only the store role, and the others have the rest.

@@ -174,6 +174,20 @@ impl Engine {
         Err(refusal)
     }
 
+    /// Opens a snapshot that outlives this call, and returns it with the number of its database.
+    pub fn long_snapshot(&self) -> Result<(ReadTransaction, u64), StoreError> {
+        let state = self.usable(false)?;
+        let database = state.database.as_ref().ok_or(StoreError::Busy)?;
+        let snapshot = catch_panic(|| Ok(database.begin_read()?)).map_err(EngineError::refusal)?;
+        Ok((snapshot, state.opened))
+    }
+
+    /// Returns whether this database is still the current one. A later one may reuse the pages of its snapshots.
+    pub fn is_current(&self, opened: u64) -> bool {
+        let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+        state.opened == opened && !state.closed
+    }
+
     /// Runs `work` in a write transaction. `work` also returns whether it wrote anything. If the commit fails,
     /// `was_applied` checks on a snapshot whether it was applied anyway, and returns `None` if it cannot tell.
     pub fn transact<T>(

@@ -11,6 +11,7 @@ mod append;
 mod claims;
 mod compat;
 mod disk;
+pub mod dump;
 mod engine;
 mod format;
 mod injected_bugs;

@@ -14,7 +14,7 @@ async fn upload(fixture: &SlackFixture, user: &SlackUser, bytes: &[u8]) -> Value
     json!({ "file": upload.finish().await.unwrap().0.as_str() })
 }
 
-fn png() -> Vec<u8> {
+pub(crate) fn png() -> Vec<u8> {
     (0..PNG.len() / 2).map(|at| u8::from_str_radix(&PNG[2 * at..][..2], 16).unwrap()).collect()
 }
 

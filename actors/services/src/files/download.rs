@@ -76,7 +76,7 @@ impl Download {
         reading.ok_or_else(|| {
             tracing::error!(
                 blob = self.blob,
-                "a file's content is missing from storage; check that all nodes share files.folder"
+                "a file's content is missing from storage; check that all nodes share the same storage"
             );
             Failure::named("file_not_found")
         })

@@ -104,7 +104,7 @@ pub(super) async fn find(
     Ok(store.blobs.read(&blob, None).await?.map(|reading| (blob, reading.size)))
 }
 
-fn folder(workspace: &WorkspaceId, user: &UserId, hash: &str) -> String {
+pub(super) fn folder(workspace: &WorkspaceId, user: &UserId, hash: &str) -> String {
     format!("{FILES_FOLDER}/{workspace}-{user}-{hash}")
 }
 

@@ -25,7 +25,7 @@ const SECRET_BYTES: usize = 24;
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum FileUploadError {
     /// File storage is not configured.
-    #[error("file uploads are disabled on this node: set files.folder to enable them")]
+    #[error("file uploads are disabled on this node: set files.store or files.folder to enable them")]
     Off,
     /// The upload URL is used, expired or invalid.
     #[error("the upload URL is invalid, has expired or was already used")]

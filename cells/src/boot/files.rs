@@ -1,0 +1,67 @@
+//! Opens a node's file storage, and starts the background work on stored data: backups and retention.
+
+use super::BootError;
+use crate::backup;
+use crate::blobs::FolderBlobs;
+use crate::blobs::s3::{Cause, S3Blobs};
+use crate::config::Config;
+use actors_services::context::Context;
+use actors_services::files::blobs::BlobStore;
+use cells_store_redb::RedbStore;
+use cluster::host::Host;
+use std::{path::Path, sync::Arc};
+
+/// Opens the file storage of a node that serves files or backups. Returns `None` if it has none.
+///
+/// A wrong bucket or key stops the start. An outage of the service does not, because messages need no files.
+pub(super) async fn open_for_node(
+    host: &Host,
+    config: &Config,
+    data: &Path,
+) -> Result<Option<Arc<dyn BlobStore>>, BootError> {
+    if !config.node.has_role("gateway") && !config.node.has_role("store") {
+        return Ok(None);
+    }
+    if !config.files.store.is_empty() {
+        let blobs = S3Blobs::new(host.clone(), &config.files)?;
+        match blobs.check().await {
+            Err(error) if error.cause == Cause::Unavailable => {
+                tracing::error!(%error, "uploads and downloads will fail until the S3 service responds");
+            }
+            checked => checked?,
+        }
+        return Ok(Some(Arc::new(blobs)));
+    }
+    let Some(folder) = config.files_folder(data) else { return Ok(None) };
+    match FolderBlobs::open(host.clone(), &folder) {
+        Ok(blobs) => Ok(Some(Arc::new(blobs))),
+        Err(error) if config.node.has_role("gateway") => Err(BootError::Files(folder, error)),
+        Err(error) => {
+            tracing::warn!(?folder, %error, "cannot open files.folder; backups will contain no files");
+            Ok(None)
+        }
+    }
+}
+
+/// Enables uploads on a gateway, and starts retention.
+pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn BlobStore>>) {
+    if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
+        context.files.open(context, blobs, config.files.limits());
+    }
+    context.host.spawn("retention", actors_services::retention::run_periodically(context.clone()));
+}
+
+/// Serves backups, if this node has the embedded store.
+pub(super) fn serve_backups(
+    host: &Host,
+    data: &Path,
+    store: Option<&RedbStore>,
+    blobs: Option<&Arc<dyn BlobStore>>,
+) -> Result<(), BootError> {
+    let Some(store) = store else { return Ok(()) };
+    let path = data.join(backup::SOCKET_FILE);
+    let listener = crate::operator::bind(&path).map_err(|error| BootError::Operator(path, error))?;
+    let source = backup::Source { host: host.clone(), store: store.clone(), blobs: blobs.cloned() };
+    host.spawn("backups", source.serve(listener));
+    Ok(())
+}

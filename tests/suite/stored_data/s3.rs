@@ -1,0 +1,175 @@
+//! Files on a real S3 server, which each test starts on loopback with `tests/servers/s3`.
+
+use super::installation::{Installation, bytes};
+use super::{assert_refused, eventually, options, scratch, text, waggle};
+use anyhow::{Context, Result, ensure};
+use serde_json::json;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, http, port::stable_port, until};
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
+
+const STORE: &str = "files.store=s3://files/waggle";
+/// More than two parts of a multipart upload.
+const LARGE_BYTES: usize = 11 * 1024 * 1024;
+
+/// A server with the bucket `files`. Dropping it kills the process.
+struct Server {
+    process: Child,
+    port: u16,
+    folder: Arc<ScratchDir>,
+}
+
+impl Server {
+    async fn start() -> Result<Self> {
+        Self::start_at(scratch()?, stable_port()?).await
+    }
+
+    async fn start_at(folder: Arc<ScratchDir>, port: u16) -> Result<Self> {
+        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("servers/s3"));
+        command.args(["run", &text(&folder.path()), &port.to_string(), "files"]).kill_on_drop(true);
+        let mut process = command.stdin(Stdio::null()).stdout(folder.log()?).stderr(folder.log()?).spawn()?;
+        let health = format!("http://127.0.0.1:{port}/minio/health/cluster");
+        eventually("the S3 server", async || {
+            ensure!(process.try_wait()?.is_none(), "the S3 server exited: {}", folder.log_tail(2000));
+            Ok(http::send("GET", &health, &[], Vec::new()).await.is_ok_and(|reply| reply.status == 200))
+        })
+        .await?;
+        Ok(Self { process, port, folder })
+    }
+
+    /// Returns the variables for this server. They replace any that the test inherited.
+    fn variables(&self) -> Vec<(String, String)> {
+        let endpoint = format!("http://127.0.0.1:{}", self.port);
+        let variables = [
+            ("AWS_ENDPOINT_URL_S3", endpoint.as_str()),
+            ("AWS_REGION", "us-east-1"),
+            ("AWS_ACCESS_KEY_ID", "waggle-test"),
+            ("AWS_SECRET_ACCESS_KEY", "waggle-test-secret"),
+            ("AWS_SESSION_TOKEN", ""),
+            ("NO_PROXY", "127.0.0.1"),
+        ];
+        variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into()
+    }
+
+    fn options(&self, data: &Arc<ScratchDir>, settings: &[&str]) -> ServeOptions {
+        ServeOptions { env: self.variables(), ..options(data, &[&[STORE], settings].concat()) }
+    }
+
+    /// Counts the files with this name below a folder of the server. An object has one `xl.meta`.
+    fn count(&self, folder: &str, name: &str) -> usize {
+        fn walk(path: PathBuf, name: &str) -> usize {
+            let inside = std::fs::read_dir(&path).into_iter().flatten().flatten();
+            usize::from(path.ends_with(name)) + inside.map(|entry| walk(entry.path(), name)).sum::<usize>()
+        }
+        walk(self.folder.path().join("buckets").join(folder), name)
+    }
+}
+
+#[tokio::test]
+async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
+    let (server, data) = (Server::start().await?, scratch()?);
+    let cluster =
+        Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..server.options(&data, &[]) }).await?;
+    let (installation, content) = (Installation::new(&cluster).await?, bytes(LARGE_BYTES));
+    let file = installation.upload(&cluster, "large.bin", content.clone()).await?;
+    let path =
+        file["url_private"].as_str().and_then(|url| url.strip_prefix(&cluster.base_url)).context("a URL")?;
+    let bearer = format!("Bearer {}", installation.token);
+    for node in 0..2 {
+        let url = format!("{}{path}", cluster.ready["nodes"][node]["base_url"].as_str().context("a node")?);
+        assert!(http::send("GET", &url, &[("authorization", &bearer)], Vec::new()).await?.body == content);
+    }
+    let part =
+        installation.get(&cluster, &file["url_private"], &[("range", "bytes=5242000-5243000")]).await?;
+    assert!(part.status == 206 && part.body == content[5_242_000..=5_243_000]);
+    assert_eq!(server.count("files", "xl.meta"), 1, "only the content is left in the bucket");
+    assert!(!data.path().join("files").exists());
+    let written = std::fs::read_to_string(data.path().join("node-1/waggle.toml"))?;
+    assert!(written.contains("s3://files/waggle") && !written.contains("secret"), "{written}");
+
+    cluster.ok("files.delete", &installation.token, json!({ "file": file["id"] })).await?;
+    assert_eq!(server.count("files", "xl.meta"), 0);
+    assert_eq!(cluster.stop().await?, 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
+    let (mut server, data) = (Server::start().await?, scratch()?);
+    let node = Node::serve(server.options(&data, &[])).await?;
+    let installation = Installation::new(&node).await?;
+    let (url, _) = installation.reserve(&node, "a.bin", LARGE_BYTES).await?;
+    let (host, path) = url.trim_start_matches("http://").split_once('/').context("a URL")?;
+    let mut stream = TcpStream::connect(host).await?;
+    let head = format!("POST /{path} HTTP/1.1\r\nHost: {host}\r\nContent-Length: {LARGE_BYTES}\r\n\r\n");
+    stream.write_all(&[head.as_bytes(), &bytes(LARGE_BYTES / 2)].concat()).await?;
+    let parts = || server.count(".minio.sys/multipart", "part.1");
+    until("the first part arrives before the last byte was sent", || Ok(parts() == 1)).await?;
+    drop(stream);
+    until("the parts of the abandoned upload are discarded", || Ok(parts() == 0)).await?;
+    assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 200);
+    assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 404, "a URL works once");
+    let file = installation.upload(&node, "kept.bin", bytes(1000)).await?;
+    node.stop().await?;
+
+    server.process.kill().await?;
+    let node = Node::serve(server.options(&data, &[])).await?;
+    installation.post(&node, json!({ "text": "messages need no files" })).await?;
+    assert_refused(installation.reserve(&node, "b.bin", 1).await, &["files.getUploadURLExternal"]);
+    assert!(installation.get(&node, &file["url_private"], &[]).await?.status >= 500);
+    assert!(data.log_tail(20_000).contains("Check files.s3_endpoint"));
+    let _server = Server::start_at(server.folder.clone(), server.port).await?;
+    assert_eq!(installation.download(&node, &file["url_private"]).await?, bytes(1000));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_wrong_bucket_or_key_stops_the_start_and_names_the_remedy() -> Result<()> {
+    let (server, data) = (Server::start().await?, scratch()?);
+    let cases: [(&[&str], &[&str]); 4] = [
+        (&["files.store=s3://missing"], &["s3://missing", "the bucket does not exist", "Create it"]),
+        (
+            &["files.s3_access_key_id=waggle-test", "files.s3_secret_access_key=mistyped"],
+            &["rejected the credentials"],
+        ),
+        (&["files.s3_access_key_id=nobody", "files.s3_secret_access_key=mistyped"], &["$AWS_ACCESS_KEY_ID"]),
+        (&["files.store=files"], &["files.store must be s3://BUCKET"]),
+    ];
+    for (settings, parts) in cases {
+        let data = scratch()?;
+        assert_refused(Node::serve(server.options(&data, settings)).await, parts);
+        assert!(!data.log_tail(20_000).contains("mistyped") && !data.path().join("store.redb").exists());
+    }
+    let up =
+        ServeOptions { launch: LaunchMode::Up(1), ..server.options(&data, &["files.store=s3://missing"]) };
+    assert_refused(Node::serve(up).await, &["the bucket does not exist"]);
+    assert_eq!(server.count("files", "xl.meta"), 0);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_backup_moves_files_from_a_folder_to_a_bucket_and_back() -> Result<()> {
+    let (server, first) = (Server::start().await?, scratch()?);
+    let mut node = Node::serve(options(&first, &[])).await?;
+    let installation = Installation::new(&node).await?;
+    installation.populate(&node).await?;
+    installation.add_files(&node).await?;
+    let answers = installation.answers(&node).await?;
+    // The second restore finds its files in the bucket already.
+    for is_in_bucket in [true, true, false] {
+        let data = scratch()?;
+        let (file, folder) = (text(&data.root().join("backup.zip")), text(&data.path()));
+        node.admin(&["backup", &file]).await?;
+        node.kill().await?;
+        let store = if is_in_bucket { STORE } else { "files.store=" };
+        waggle(&["admin", "restore", &file, "--data", &folder, "--set", store], &server.variables()).await?;
+        assert_eq!(data.path().join("files").exists(), !is_in_bucket);
+        node = Node::serve(server.options(&data, &[store])).await?;
+        installation.assert_answers(&node, &answers).await?;
+    }
+    Ok(())
+}
