@@ -12,6 +12,7 @@ pub mod rate_limits;
 pub mod read_marks;
 pub mod resume_cache;
 pub mod retention;
+pub mod session_key;
 pub mod tickets;
 pub mod user_events;
 pub mod visibility;
