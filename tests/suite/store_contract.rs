@@ -163,6 +163,6 @@ contract! {
         a_slot_is_claimed_once_and_then_by_its_epoch,
         each_claim_of_a_batch_stands_alone,
         a_partition_lists_its_slots_only,
-        nodes_join_the_cell_and_leave_it;
+        nodes_join_the_cell_and_leave_it,
         the_layout_changes_only_from_its_preceding_version;
 }
