@@ -8,6 +8,7 @@
 
 mod clock;
 pub mod clustered;
+mod drain;
 mod gray;
 mod inspect;
 mod takeover;
@@ -181,7 +182,7 @@ impl Node {
             take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
         }
         if let Some(others) = &others {
-            clustered::spawn_gateway_monitors(&gateway, others.view.clone());
+            clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);
@@ -311,7 +312,8 @@ fn new_context(
         returns: ResumeCache::new(host.clone(), config.sessions_max),
         files: SharedFileStore::default(),
         rates: RateLimiter::new(host.clone(), config.api_rate_factor, config.api_rates_max),
-        placement: Placement::new(config.clone(), charm.map(Charm::view_handle), is_url_for_all),
+        placement: Placement::new(config.clone(), charm.map(Charm::view_handle), is_url_for_all)
+            .with_routes(routes.clone()),
         courier: SharedHttpClient::default(),
         config,
         once: None,

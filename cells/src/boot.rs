@@ -313,6 +313,7 @@ async fn start_and_bootstrap(
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;
+            node.learn_drains().await;
         }
         seed(host, config, &node, handles.is_some()).await
     };

@@ -33,7 +33,7 @@ enum Command {
     Up(up::Up),
     /// Create workspaces, users, tokens and channels on a running node.
     Admin(admin::Admin),
-    /// Inspect cluster membership, slot ownership and health.
+    /// Inspect cluster membership, slot ownership and health, and drain cells or nodes.
     Cluster(cluster::Cluster),
     /// Show the available settings.
     Config(config::Config),
@@ -65,4 +65,6 @@ mod exit {
     pub(super) const NO_NODE: u8 = 4;
     /// The node stopped before it finished draining.
     pub(super) const NOT_DRAINED: u8 = 5;
+    /// An order is stored, but the work had not moved when the command stopped waiting.
+    pub(super) const NOT_MOVED: u8 = 6;
 }

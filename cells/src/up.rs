@@ -8,6 +8,7 @@
 mod child;
 mod load_balancer;
 mod plan;
+mod topology;
 
 use crate::boot::{DataDirectory, DirectoryError, NodeReady, ReadyInfo};
 use crate::operator;
@@ -26,6 +27,7 @@ use std::{
     time::Duration,
 };
 use tokio_util::sync::CancellationToken;
+pub use topology::Topology;
 
 #[doc(hidden)]
 pub use crate::compat::up::*;
@@ -89,13 +91,23 @@ async fn wait_for_previous_cluster(host: &Host, root: &Path, limit: Duration) ->
 }
 
 impl LocalCluster {
-    /// Starts the store, then the nodes. Returns when all are ready.
+    /// Starts a cluster of one cell. Returns when all nodes are ready.
     pub async fn start(host: Host, options: UpOptions, telemetry: &Telemetry) -> Result<Self, UpError> {
+        Self::start_with(host, options, Topology::default(), telemetry).await
+    }
+
+    /// Starts the store, then the nodes of all cells. Returns when all are ready.
+    pub async fn start_with(
+        host: Host,
+        options: UpOptions,
+        topology: Topology,
+        telemetry: &Telemetry,
+    ) -> Result<Self, UpError> {
         let directory = DataDirectory::lock(&options.data)?;
         let failed = |error| UpError::Listen(options.listen.clone(), error);
         let listener = listener::bind(&options.listen).await.map_err(failed)?;
         let public = crate::boot::url(listener.local_addr().map_err(failed)?);
-        let plan = ClusterPlan::make(directory.path(), &options, &public, host.now_us())?;
+        let plan = ClusterPlan::make(directory.path(), &options, topology, &public, host.now_us())?;
 
         wait_for_previous_cluster(&host, directory.path(), options.drain + EXIT_GRACE).await?;
         let store = NodeProcess::start(&host, plan.store(), &options.log_format, telemetry).await?;

@@ -1,9 +1,12 @@
 //! The operator's overview of a cell, as one node sees it: its nodes, their slots, and the reasons for each placement.
 
+pub mod cells;
+
 use crate::charm::moves::{MoveHistory, SlotMove};
 use crate::membership::gossip::Member;
 use crate::node::{Node, NodeId};
 use crate::ownership::claimant::{CellView, plan_slot};
+use crate::ownership::claims::Claim;
 use crate::ownership::fence::ClaimDenied;
 use crate::ownership::ring::Ring;
 use crate::ownership::slots::{SLOTS, Slot};
@@ -142,9 +145,12 @@ impl Overview {
         owned
     }
 
-    /// Returns the share of every node that is on the ring or in the table.
+    /// Returns the share of every node that is on the ring or in the table, ignoring cells and drains.
     pub fn ring(&self) -> Vec<RingShare> {
-        let ring = self.cell.ring();
+        self.shares(&self.cell.ring())
+    }
+
+    fn shares(&self, ring: &Ring) -> Vec<RingShare> {
         let mut lines: BTreeMap<NodeId, (usize, usize, usize)> = BTreeMap::new();
         for slot in Slot::all() {
             let (owner, ring_owner) = (self.table.owner(slot).map(|owner| &owner.node.id), ring.owner(slot));
@@ -161,10 +167,22 @@ impl Overview {
         lines.into_iter().map(line).collect()
     }
 
-    /// Returns a slot's owner and explains the placement.
+    /// Returns a slot's owner and explains the placement, ignoring cells and drains.
     pub fn slot(&self, slot: Slot) -> SlotSummary {
-        let (owner, ring) = (self.table.owner(slot), self.cell.ring());
-        let ring_owner = ring.owner(slot);
+        let (ring, seen) = (self.cell.ring(), (&self.cell, self.cell.members_linked(&self.me.id)));
+        let claim = plan_slot(slot, self.table.owner(slot), &self.me, seen, ring.owner(slot));
+        self.explain(slot, &ring, claim, false)
+    }
+
+    /// Summarises a slot. `claim` is this node's plan for it, and `is_drained` says whether it must leave its owner.
+    fn explain(
+        &self,
+        slot: Slot,
+        ring: &Ring,
+        claim: Result<Claim, ClaimDenied>,
+        is_drained: bool,
+    ) -> SlotSummary {
+        let (owner, ring_owner) = (self.table.owner(slot), ring.owner(slot));
         SlotSummary {
             slot: slot.number(),
             block: slot.block(),
@@ -172,12 +190,18 @@ impl Overview {
             boot: owner.map(|owner| format!("{:016x}", owner.node.boot.0)),
             epoch: owner.map_or(0, |owner| owner.epoch),
             ring: ring_owner.cloned(),
-            why: self.why(slot, &ring),
+            why: self.why(slot, ring, claim, is_drained),
             moves: self.moves.of(slot),
         }
     }
 
-    fn why(&self, slot: Slot, ring: &Ring) -> Vec<String> {
+    fn why(
+        &self,
+        slot: Slot,
+        ring: &Ring,
+        claim: Result<Claim, ClaimDenied>,
+        is_drained: bool,
+    ) -> Vec<String> {
         let (me, owner, ring_owner) = (&self.me.id, self.table.owner(slot), ring.owner(slot));
         let mut why = Vec::new();
         match owner {
@@ -192,7 +216,7 @@ impl Overview {
                         describe(state)
                     ),
                 });
-                if ring_owner != Some(node) && state == NodeState::Up {
+                if ring_owner != Some(node) && state == NodeState::Up && !is_drained {
                     let ring_owner = ring_owner.map_or_else(|| "no node".to_owned(), NodeId::to_string);
                     why.push(format!(
                         "the ring assigns it to {ring_owner}; it stays with its owner while the owner is up"
@@ -200,13 +224,7 @@ impl Overview {
                 }
             }
         }
-        match plan_slot(
-            slot,
-            owner,
-            &self.me,
-            (&self.cell, self.cell.members_linked(&self.me.id)),
-            ring_owner,
-        ) {
+        match claim {
             Ok(_) => why.push(format!("{me} will claim it on its next tick")),
             Err(ClaimDenied::Ours { .. } | ClaimDenied::OwnerUp { .. }) => {}
             Err(denied) => why.push(format!("{me} will not claim it: {denied}")),
@@ -214,10 +232,14 @@ impl Overview {
         why
     }
 
-    /// Returns one sentence for each health issue of the cell.
+    /// Returns one sentence for each health issue of the nodes, ignoring cells and drains.
     pub fn health_issues(&self) -> Vec<String> {
+        self.node_issues((self.cell.members_linked(&self.me.id), self.cell.members.len()))
+    }
+
+    /// Returns the issues of the nodes, given the members that count towards a majority and how many are reachable.
+    fn node_issues(&self, (linked, members): (usize, usize)) -> Vec<String> {
         let mut issues = Vec::new();
-        let (members, linked) = (self.cell.members.len(), self.cell.members_linked(&self.me.id));
         let is_minority = linked * 2 <= members && members > crate::ownership::fence::WITNESSED_MAX;
         if is_minority {
             let seen = format!("{} reaches {linked} of {members} members, including itself", self.me.id);

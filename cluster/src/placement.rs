@@ -1,10 +1,13 @@
-//! Chooses a user's preferred gateway. Each workspace is assigned to a few gateways, and its users are spread over
-//! them. A channel's events therefore cross the network only a few times, however many gateways there are.
+//! Chooses a user's preferred gateway. Each workspace is assigned to a few gateways of its home cell, and its users are
+//! spread over them. A channel's events therefore cross the network only a few times, however many gateways there are.
 //!
 //! Both choices use rendezvous hashing (Thaler and Ravishankar, "Using name-based mappings to increase hit rates",
 //! 1998), so all nodes that see the same gateways choose the same one without a table.
 
-use crate::node::NodeId;
+use crate::node::{CellId, NodeId};
+use crate::ownership::cluster_view::ClusterView;
+use crate::ownership::slots::Slot;
+use crate::ownership::table::SlotTable;
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering::Relaxed},
@@ -27,6 +30,23 @@ pub fn preferred_gateway<'a>(
     nearest.max_by_key(|node| (score(node, user), *node))
 }
 
+/// Returns the advertised gateways that no drain excludes from serving the workspace whose log is in this slot.
+pub fn available_gateways(cluster: &ClusterView, slot: Slot) -> impl Iterator<Item = &NodeId> {
+    cluster.nodes().gateways.keys().filter(move |node| !cluster.is_drained_for(node, slot))
+}
+
+/// Returns the cell whose gateways serve the workspace whose log is in this slot, or `None` if the workspace's cell
+/// has no available gateway.
+///
+/// This is the cell of the slot's owner, so clients move when the channels do, and not when a cell merely returns. If
+/// that cell is drained or lost, it is the home on the ring, to which the channels are about to move.
+pub fn gateway_cell<'a>(cluster: &'a ClusterView, table: &'a SlotTable, slot: Slot) -> Option<&'a CellId> {
+    let has_gateway =
+        |cell: &&CellId| available_gateways(cluster, slot).any(|node| cluster.cell_of(node) == Some(cell));
+    let of_owner = table.owner(slot).map(|owner| &owner.node.cell);
+    of_owner.filter(has_gateway).or_else(|| cluster.home_of(slot).filter(has_gateway))
+}
+
 /// The URL at which clients reach one node directly. It is opened once, when the node starts to accept clients, and is
 /// closed permanently when another process replaces the node. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -35,11 +55,12 @@ pub struct AdvertisedEndpoint {
     state: Arc<EndpointState>,
 }
 
-/// Whether the endpoint has been opened, and whether it has been closed.
+/// Whether the endpoint has been opened, whether it has been closed, and whether its URL is withheld for now.
 #[derive(Debug, Default)]
 struct EndpointState {
     opened: AtomicBool,
     closed: AtomicBool,
+    withheld: AtomicBool,
 }
 
 impl AdvertisedEndpoint {
@@ -55,10 +76,17 @@ impl AdvertisedEndpoint {
     pub fn close(&self) {
         self.state.closed.store(true, Relaxed);
     }
-    /// Returns the URL while the endpoint is open, and an empty string otherwise.
+    /// Stops or resumes advertising the URL of an open endpoint.
+    pub fn withhold(&self, is_withheld: bool) {
+        self.state.withheld.store(is_withheld, Relaxed);
+    }
+    /// Returns whether the endpoint has been opened and not closed.
+    pub fn is_open(&self) -> bool {
+        self.state.opened.load(Relaxed) && !self.state.closed.load(Relaxed)
+    }
+    /// Returns the URL while the endpoint is open and the URL is not withheld, and an empty string otherwise.
     pub fn url(&self) -> Arc<str> {
-        let is_open = self.state.opened.load(Relaxed) && !self.state.closed.load(Relaxed);
-        if is_open { self.url.clone() } else { Arc::default() }
+        if self.is_open() && !self.state.withheld.load(Relaxed) { self.url.clone() } else { Arc::default() }
     }
 }
 

@@ -25,7 +25,7 @@ TOP = pathlib.Path(__file__).resolve().parents[2]
 def blocks(page):
     """The shell examples of a page, except those that build, install, test or run a server in the foreground."""
     found = re.findall(r"^```sh\n(.*?)^```$", (TOP / page).read_text(), re.DOTALL | re.MULTILINE)
-    elsewhere = r"^(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$)|pip install"
+    elsewhere = r"^(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$|waggle up --cells 3 --nodes 2 +#)|pip install"
     return [block for block in found if not re.search(elsewhere, block, re.MULTILINE)]
 
 
@@ -147,6 +147,17 @@ class Readme(unittest.TestCase):
         asked = web.chat_postMessage(channel=general, text=f"<@{greeter}>")["ts"]
         thread = lambda: [m["text"] for m in web.conversations_replies(channel=general, ts=asked)["messages"][1:]]
         until(lambda: thread() == [f"Hello <@{mia}>!"], "the app's greeting")
+
+    def test_a_cell_is_drained_in_steps(self):
+        folder = tempfile.mkdtemp(prefix="waggle-readme-")
+        self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
+        shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
+        self.addCleanup(shell.close)
+        (block,) = blocks("docs/cells.md")
+        shell.type(block.replace("waggle up", "waggle up --listen 127.0.0.1:0") + "wait; echo stopped\n")
+        for state in ("10 % drained", "drained", "no longer drained"):
+            shell.until(rf"cell-2 is {state}: \d+ slots moved in .* s")
+        shell.until("stopped")
 
     def test_two_people_talk_on_while_the_owner_of_their_channel_is_killed(self):
         folder = tempfile.mkdtemp(prefix="waggle-readme-")

@@ -309,7 +309,7 @@ impl AppDispatcher {
             }
             self.filter = Some(filter);
         }
-        let permit = self.gateway.try_admit()?;
+        let permit = self.gateway.try_admit()?.pinned();
         let cursor = |(channel, seq): (&ChannelId, u64)| Cursor { channel: channel.to_string(), seq };
         let hello =
             Hello { cursors: self.outbox.processed_positions().map(cursor).collect(), ..Hello::default() };

@@ -21,7 +21,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::pin::pin;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 /// Capacity of a connection's frame queue. When it is full, the dispatcher uses other connections.
 pub(super) const FRAMES_MAX: usize = 1024;
@@ -73,8 +73,9 @@ struct SocketModeConnection<S> {
 }
 
 /// Runs until the connection ends.
-pub async fn run<S: FrameSocket>(permit: SessionPermit, mut socket: S, login: Login) {
+pub async fn run<S: FrameSocket>(mut permit: SessionPermit, mut socket: S, login: Login) {
     let (host, node) = (permit.context().host.clone(), permit.node().to_owned());
+    let moved = permit.watch_home(&login.workspace);
     let (line, mut mailbox) = mpsc::channel(FRAMES_MAX);
     let (acks, ack_receiver) = mpsc::channel(ACKS_MAX);
     let gateway = permit.gateway().clone();
@@ -117,7 +118,7 @@ pub async fn run<S: FrameSocket>(permit: SessionPermit, mut socket: S, login: Lo
         close_deadline: until,
     };
     let code = match line.write(&[frame::text(hello.to_string().as_bytes())]).await {
-        true => line.serve(mailbox).await,
+        true => line.serve(mailbox, &moved).await,
         false => None,
     };
     if let Some(code) = code {
@@ -127,7 +128,11 @@ pub async fn run<S: FrameSocket>(permit: SessionPermit, mut socket: S, login: Lo
 
 impl<S: FrameSocket> SocketModeConnection<S> {
     /// Serves the connection and returns the close code, or `None` if the client is gone.
-    async fn serve(&mut self, mut mailbox: mpsc::Receiver<ToAppConnection>) -> Option<CloseCode> {
+    async fn serve(
+        &mut self,
+        mut mailbox: mpsc::Receiver<ToAppConnection>,
+        moved: &Notify,
+    ) -> Option<CloseCode> {
         let (host, gateway) = (self.permit.context().host.clone(), self.permit.gateway().clone());
         let every = Duration::from_millis(self.permit.context().config.ping_interval_ms);
         let mut tick = host.sleep(every);
@@ -146,6 +151,7 @@ impl<S: FrameSocket> SocketModeConnection<S> {
                     },
                 },
                 () = &mut leaving, if self.close_deadline.is_none() => "refresh_requested",
+                () = moved.notified(), if self.close_deadline.is_none() => "refresh_requested",
                 () = &mut refresh_timer, if self.close_deadline.is_none() => {
                     refresh_timer = host.sleep(warned_before);
                     if std::mem::replace(&mut is_warned, true) { "refresh_requested" } else { WARNING }

@@ -1,10 +1,24 @@
 //! Chooses the URL at which a user connects: their preferred gateway, or the cluster's public URL.
 
 use actors_channel::config::Config;
+use actors_channel::router::Router;
+use actors_store::LogId;
 use cluster::charm::CellViewHandle;
-use cluster::placement::preferred_gateway;
+use cluster::node::CellId;
+use cluster::ownership::router::Router as Routes;
+use cluster::ownership::slots::Slot;
+use cluster::placement::{available_gateways, gateway_cell, preferred_gateway};
 use proto::id::{UserId, WorkspaceId};
 use std::sync::Arc;
+
+/// The cell whose gateways serve a workspace.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Home {
+    /// The cell.
+    pub cell: CellId,
+    /// Whether this node is in that cell, and not drained for the workspace.
+    pub includes_this_node: bool,
+}
 
 /// Maps users to gateway URLs. Cheap to clone.
 #[derive(Clone)]
@@ -14,20 +28,68 @@ pub struct Placement {
     cell: Option<CellViewHandle>,
     /// Whether the public URL reaches all gateways.
     url_covers_cluster: bool,
+    /// This node and its slot table. Without them, gateways are chosen from all cells.
+    routes: Option<Routes>,
 }
 
 impl Placement {
     /// Creates the placement. `cell` is `None` on a standalone node.
     pub fn new(config: Arc<Config>, cell: Option<CellViewHandle>, url_covers_cluster: bool) -> Self {
-        Self { config, cell, url_covers_cluster }
+        Self { config, cell, url_covers_cluster, routes: None }
     }
 
-    /// Returns the WebSocket URL of a path on the user's preferred gateway, or `None` if no gateway is advertised.
+    /// Makes the placement follow the owners in this node's slot table.
+    pub fn with_routes(self, routes: Routes) -> Self {
+        Self { routes: Some(routes), ..self }
+    }
+
+    /// Returns the slot that determines a workspace's home: the slot of its own log.
+    pub fn slot_of(workspace: &WorkspaceId) -> Slot {
+        Router::slot(&LogId::of_workspace(workspace))
+    }
+
+    /// Returns whether this node is part of a cluster.
+    pub fn is_clustered(&self) -> bool {
+        self.cell.is_some()
+    }
+
+    /// Returns the home of the workspaces in a slot, or `None` if it has no gateway that clients can be sent to.
+    pub fn home_of(&self, slot: Slot) -> Option<Home> {
+        self.homes()(slot)
+    }
+
+    /// Returns [`Self::home_of`] as a function of the current state, for looking up many slots.
+    pub fn homes(&self) -> impl Fn(Slot) -> Option<Home> {
+        let known = self.cell.as_ref().zip(self.routes.as_ref());
+        let known = known.map(|(view, routes)| (view.cluster(), routes.table().now().clone(), routes.me()));
+        move |slot| {
+            let (cluster, table, me) = known.as_ref()?;
+            let cell = gateway_cell(cluster, table, slot)?.clone();
+            Some(Home { includes_this_node: cell == me.cell && !cluster.is_drained_for(&me.id, slot), cell })
+        }
+    }
+
+    /// Returns whether this node is fully drained, by itself or with its cell.
+    pub fn is_drained(&self) -> bool {
+        let known = self.cell.as_ref().zip(self.routes.as_ref());
+        known.is_some_and(|(view, routes)| view.cluster().is_drained(&routes.me().id))
+    }
+
+    /// Returns the version of the cells and drains that this placement follows. It is 0 on a standalone node.
+    pub fn layout_version(&self) -> u64 {
+        self.cell.as_ref().map_or(0, |view| view.cluster().layout().version())
+    }
+
+    /// Returns the WebSocket URL of a path on the user's preferred gateway, or `None` if no gateway is available.
+    /// The gateway is in the workspace's home cell, if that has one.
     pub fn preferred_url(&self, workspace: &WorkspaceId, user: &UserId, path: &str) -> Option<String> {
-        let cell = self.cell.as_ref()?.now();
+        let (cluster, slot) = (self.cell.as_ref()?.cluster(), Self::slot_of(workspace));
+        let home = self.home_of(slot).map(|home| home.cell);
+        let gateways = available_gateways(&cluster, slot)
+            .filter(|node| home.is_none() || cluster.cell_of(node) == home.as_ref());
         let key = (workspace.as_str().as_bytes(), user.as_str().as_bytes());
-        let node = preferred_gateway(cell.gateways.keys(), key, self.config.gateways_per_workspace)?;
-        socket_url(cell.gateways.get(node)?, path)
+        let node = preferred_gateway(gateways, key, self.config.gateways_per_workspace)?;
+        socket_url(cluster.nodes().gateways.get(node)?, path)
     }
 
     /// Returns the URL on the preferred gateway, falling back to the cluster's public URL. Empty if that is not known

@@ -5,6 +5,7 @@
 //! May lose: nothing. Sessions hold their own state.
 //! Never does: open a socket.
 
+use crate::relocation::{Connection, Registration, Relocations};
 use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
 use crate::write_behind::WriteBehind;
@@ -12,11 +13,12 @@ use actors_channel::mailbox_limiter::{MailboxLimiter, Permit};
 use actors_services::context::Context;
 use actors_store::StoreError;
 use actors_store::journal::Journal;
+use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{Notify, mpsc};
 
 /// Interval at which connections that no shard notifies check whether the gateway is draining.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -26,9 +28,31 @@ pub struct SessionPermit {
     gateway: Gateway,
     number: usize,
     _permit: Permit,
+    /// Whether the session stays on this node when its workspace's home moves.
+    is_pinned: bool,
+    _registration: Option<Registration>,
 }
 
 impl SessionPermit {
+    /// Marks the session as part of this node's own work. It stays here when its workspace's home moves.
+    pub fn pinned(mut self) -> Self {
+        self.is_pinned = true;
+        self
+    }
+    /// Makes a client's connection move with its workspace's home.
+    pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
+        if !self.is_pinned {
+            let GatewayInner { relocations, context, .. } = &*self.gateway.0;
+            self._registration = relocations.register(&context.placement, workspace, connection);
+        }
+    }
+    /// Returns the signal for a connection that is not a session. It is notified once, when the client should
+    /// reconnect because its workspace's home has moved or this gateway is drained.
+    pub fn watch_home(&mut self, workspace: &WorkspaceId) -> Arc<Notify> {
+        let moved = Arc::new(Notify::new());
+        self.follow_home(workspace, Connection::Other(moved.clone()));
+        moved
+    }
     /// Returns the shard on which the session must run.
     pub fn shard(&self) -> usize {
         self.number
@@ -77,6 +101,7 @@ struct GatewayInner {
     next: AtomicUsize,
     closed: AtomicBool,
     suspended: AtomicBool,
+    relocations: Relocations,
 }
 
 /// Issues session permits. Cheap to clone.
@@ -109,6 +134,7 @@ impl Gateway {
             next,
             closed,
             suspended,
+            relocations: Relocations::default(),
         }))
     }
     /// Returns the context that all sessions share.
@@ -140,11 +166,21 @@ impl Gateway {
         };
         let number = self.0.next.fetch_add(1, Ordering::Relaxed) % self.0.shards.len();
         self.0.active.increment(1.0);
-        Ok(SessionPermit { gateway: self.clone(), number, _permit: permit })
+        Ok(SessionPermit {
+            gateway: self.clone(),
+            number,
+            _permit: permit,
+            is_pinned: false,
+            _registration: None,
+        })
     }
     /// Returns whether the node is shutting down and admits no more sessions.
     pub fn is_closed(&self) -> bool {
         self.0.closed.load(Ordering::Acquire)
+    }
+    /// Returns the state of the connections that move to other gateways.
+    pub fn relocations(&self) -> &Relocations {
+        &self.0.relocations
     }
     /// Returns the number of open sessions.
     pub fn sessions(&self) -> usize {

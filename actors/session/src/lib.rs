@@ -7,6 +7,7 @@ mod compat;
 pub mod gateway;
 pub mod peer_service;
 pub mod relay;
+pub mod relocation;
 pub mod session;
 pub mod shard;
 pub mod watches;

@@ -19,6 +19,7 @@ use cluster::membership::gossip::Gossip;
 use cluster::node::{Node as Me, NodeId};
 use cluster::ownership::claimant::CellView;
 use cluster::ownership::claims::{Claims, join_cell};
+use cluster::ownership::cluster_view::ClusterView;
 use cluster::ownership::slots::Slot;
 use cluster::placement::AdvertisedEndpoint;
 use cluster::transport::link::roles::{Role, Roles};
@@ -44,7 +45,11 @@ const PAUSE_MIN: Duration = Duration::from_secs(2);
 const CUT_OFF_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Sessions are drained over this time, so that the other gateways absorb them with little disturbance.
 const DRAIN_WINDOW: Duration = Duration::from_secs(3);
-/// The go-away reason for those sessions.
+/// Interval at which a gateway compares its connections with the homes of their workspaces.
+const RELOCATION_CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// A cell that reaches neither the store nor another cell for this long counts as cut off, in microseconds.
+const ISOLATED_AFTER_US: u64 = 2_000_000;
+/// The go-away reason for the sessions of a gateway that is cut off.
 const CUT_OFF: &str = "cut_off";
 
 /// The handles that a node needs to run in cluster mode.
@@ -167,10 +172,39 @@ impl LeaveHandle {
 }
 
 /// Starts the tasks that protect a gateway's sessions in cluster mode.
-pub(super) fn spawn_gateway_monitors(gateway: &Gateway, view: CellViewHandle) {
+pub(super) fn spawn_gateway_monitors(gateway: &Gateway, view: CellViewHandle, endpoint: AdvertisedEndpoint) {
     let host = &gateway.context().host;
+    host.spawn_critical("relocation", follow_placement(gateway.clone(), endpoint));
     host.spawn_critical("doors", drain_while_cut_off(view, gateway.clone()));
     host.spawn_critical("standstills", revalidate_after_pauses(gateway.clone()));
+}
+
+/// Moves clients to other gateways when their workspace's home changes or this node is drained.
+async fn follow_placement(gateway: Gateway, endpoint: AdvertisedEndpoint) {
+    loop {
+        gateway.context().host.sleep(RELOCATION_CHECK_INTERVAL).await;
+        review_placement(&gateway, &endpoint);
+    }
+}
+
+pub(super) fn review_placement(gateway: &Gateway, endpoint: &AdvertisedEndpoint) {
+    gateway.relocations().review(gateway.context());
+    // After an undrain, other nodes must not name this gateway before it accepts clients again.
+    endpoint.withhold(gateway.relocations().is_drained());
+}
+
+/// Returns whether this node's whole cell has lost the store and all other cells. It then cannot learn of a drain, and
+/// its peers, who are affected equally, do not mark it as degraded.
+fn is_cell_isolated(cluster: &ClusterView, context: &Context) -> bool {
+    let (me, nodes) = (context.router.me(), cluster.nodes());
+    let lasted = |since: &u64| context.host.now_us().saturating_sub(*since) >= ISOLATED_AFTER_US;
+    if !nodes.storeless.get(me).is_some_and(lasted) {
+        return false;
+    }
+    let cells = cluster.cells().into_iter().filter(|(cell, _)| Some(*cell) != cluster.cell_of(me));
+    let others: Vec<&NodeId> = cells.flat_map(|(_, nodes)| nodes).collect();
+    others.iter().any(|node| !cluster.is_drained(node))
+        && !others.iter().any(|node| nodes.lives.contains_key(*node))
 }
 
 /// Drains the sessions to other gateways while this one is cut off from nodes that the others reach. Its users cannot
@@ -178,7 +212,8 @@ pub(super) fn spawn_gateway_monitors(gateway: &Gateway, view: CellViewHandle) {
 async fn drain_while_cut_off(view: CellViewHandle, gateway: Gateway) {
     loop {
         gateway.context().host.sleep(CUT_OFF_CHECK_INTERVAL).await;
-        match (view.now().is_cut_off, gateway.is_suspended()) {
+        let is_cut_off = view.now().is_cut_off || is_cell_isolated(&view.cluster(), gateway.context());
+        match (is_cut_off, gateway.is_suspended()) {
             (true, false) => gateway.suspend(&GoAway { reason: CUT_OFF, window: DRAIN_WINDOW }).await,
             (false, true) => gateway.unsuspend(CUT_OFF).await,
             _ => {}

@@ -12,9 +12,11 @@ use cluster::charm::CellViewHandle;
 use cluster::host::Host;
 use cluster::membership::gossip::{Gossip, Member};
 use cluster::node::NodeId;
-use cluster::overview::Overview;
+use cluster::overview::cells::{ClusterOverview, InCell};
+use cluster::overview::{NodeSummary, Overview};
 use cluster::ownership::claimant::CellView;
 use cluster::ownership::claims::{Claims, ClaimsError, MembershipChange};
+use cluster::ownership::cluster_view::ClusterView;
 use cluster::transport::link::Priority;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::{Rpc, Service};
@@ -113,6 +115,11 @@ impl NodeStats {
         };
         let (sessions, ordered, handed) = self.gateway.as_ref().map(counts).unwrap_or_default();
         let queues = self.gateway.as_ref().and_then(Gateway::write_behind);
+        let moving = |gateway: &Gateway| {
+            let relocations = gateway.relocations();
+            (relocations.layout_version(), relocations.pending(&gateway.context().placement) as u64)
+        };
+        let (layout_version, connections_moving) = self.gateway.as_ref().map(moving).unwrap_or_default();
         FactsAnswer {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             uptime_ms: u64::try_from(uptime.as_millis()).unwrap_or(u64::MAX),
@@ -120,6 +127,8 @@ impl NodeStats {
             slowness: self.gossip.as_ref().map_or(0, |gossip| gossip.view().health),
             ordered,
             handed,
+            layout_version,
+            connections_moving,
             now_us: self.host.now_us(),
             disk_full: self.store.is_disk_full(),
             journal_percent: queues.map_or(0, WriteBehind::percent_full),
@@ -147,6 +156,7 @@ impl Node {
         let asked = || json!({ "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str() });
         let with = |key: &str, value: Value| {
             let mut answer = asked();
+            answer["cells"] = json!(self.overview().cells());
             answer[key] = value;
             answer
         };
@@ -168,6 +178,10 @@ impl Node {
                 answer["channel"] = log.channel.to_string().into();
                 Ok(answer)
             }
+            "cluster.drain" | "cluster.undrain" | "cluster.rebalance" => {
+                Ok(with("order", Box::pin(self.order(verb, args)).await?))
+            }
+            "cluster.moves" => Ok(with("left", Box::pin(self.moves_left(args)).await?)),
             "cluster.forget" => match &self.cluster {
                 Some(access) => {
                     let member = args["member"].as_str().unwrap_or_default();
@@ -180,27 +194,32 @@ impl Node {
         }
     }
 
-    fn overview(&self) -> Overview {
+    fn overview(&self) -> ClusterOverview {
         let access = self.cluster.as_ref();
         let seats = access.map(|access| {
             let view = access.gossip.view();
             let me = (self.me.id.clone(), Member { identity: view.me.clone(), is_suspected: false });
             view.members.clone().into_iter().chain([me]).collect()
         });
-        Overview {
+        let cluster = match access {
+            Some(access) => access.view.cluster(),
+            None => {
+                let cells = [(self.me.id.clone(), self.me.cell.clone())].into();
+                Arc::new(ClusterView::new(Arc::new(CellView::alone(&self.me)), Arc::default(), cells))
+            }
+        };
+        let overview = Overview {
             me: self.me.clone(),
-            cell: match access {
-                Some(access) => CellView::clone(&access.view.now()),
-                None => CellView::alone(&self.me),
-            },
+            cell: CellView::clone(cluster.nodes()),
             seats: seats.unwrap_or_default(),
             table: self.context.router.table().now().clone(),
             moves: access.map(|access| access.view.moves().clone()).unwrap_or_default(),
-        }
+        };
+        ClusterOverview::new(overview, cluster)
     }
 
     /// Returns the statistics and the clock offset of each node that responds.
-    async fn collect_stats(&self) -> BTreeMap<NodeId, (FactsAnswer, ClockOffset)> {
+    pub(super) async fn collect_stats(&self) -> BTreeMap<NodeId, (FactsAnswer, ClockOffset)> {
         let own = (self.me.id.clone(), (self.stats.snapshot(), ClockOffset::default()));
         let Some(access) = &self.cluster else { return [own].into() };
         let host = &self.context.host;
@@ -234,8 +253,8 @@ impl Node {
     /// Returns the nodes, each with its statistics.
     async fn status(&self) -> Value {
         let stats = self.collect_stats().await;
-        let row = |row: cluster::overview::NodeSummary| {
-            let stats = stats.get(&row.node);
+        let row = |row: InCell<NodeSummary>| {
+            let stats = stats.get(&row.row.node);
             let mut row = json!(row);
             if let Some((stats, clock)) = stats {
                 row["clock_ahead_us"] = clock.ahead_us.into();

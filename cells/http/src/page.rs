@@ -70,13 +70,13 @@ pub(super) fn health() -> HttpResponse {
 impl Gateway {
     /// `/readyz`.
     pub(super) fn ready(&self) -> HttpResponse {
-        match self.phase() {
-            Phase::Ready => json(StatusCode::OK, &serde_json::json!({ "ready": true })),
-            phase => {
-                let body = serde_json::json!({ "ready": false, "reason": phase.name() });
-                json(StatusCode::SERVICE_UNAVAILABLE, &body)
-            }
-        }
+        let is_drained = self.node().is_some_and(|node| node.gateway.relocations().is_drained());
+        let reason = match self.phase() {
+            Phase::Ready if is_drained => "drained",
+            Phase::Ready => return json(StatusCode::OK, &serde_json::json!({ "ready": true })),
+            phase => phase.name(),
+        };
+        json(StatusCode::SERVICE_UNAVAILABLE, &serde_json::json!({ "ready": false, "reason": reason }))
     }
     /// `/metrics`.
     pub(super) fn metrics(&self) -> HttpResponse {

@@ -63,6 +63,9 @@ async fn negotiate<B>(
             Box::new(answer)
         })?;
     let node = gateway.node().filter(|_| gateway.phase() == Phase::Ready).ok_or_else(unavailable)?;
+    if node.gateway.relocations().refuses_clients(node.context.host.monotonic()) {
+        return Err(unavailable());
+    }
     let form = match route {
         Route::Rtm(_) | Route::App(_) => WireForm::Rtm,
         _ => native_form(request, &mut answer)?,

@@ -95,8 +95,10 @@ impl fmt::Display for ReadyInfo {
         writeln!(f, "  Slack API {}", self.api_url)?;
         write!(f, "  operator  {}", self.operator)?;
         if self.nodes.len() > 1 {
-            for NodeReady { node, pid, roles, base_url, .. } in &self.nodes {
-                write!(f, "\n  {node:<9} pid {pid}, {}, {base_url}", roles.join(" and "))?;
+            let has_cells = self.nodes.iter().any(|node| node.cell != self.nodes[0].cell);
+            for NodeReady { node, cell, pid, roles, base_url, .. } in &self.nodes {
+                let cell = if has_cells && cell != node { format!("{cell}, ") } else { String::new() };
+                write!(f, "\n  {node:<9} {cell}pid {pid}, {}, {base_url}", roles.join(" and "))?;
             }
         }
         Ok(())

@@ -1,5 +1,8 @@
 //! `waggle cluster`: shows membership, slot ownership and health from one node's point of view.
 
+mod cell_tables;
+mod drain;
+mod progress;
 mod top;
 mod trace;
 
@@ -7,11 +10,12 @@ use super::exit;
 use super::request::request_or_exit_code;
 use super::table::{cell, table, uptime};
 use crate::operator::Request;
+use cell_tables::node_table;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
 
-/// Inspect cluster membership, slot ownership and health.
+/// Inspect cluster membership, slot ownership and health, and drain cells or nodes.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
     /// The operator socket of the node to query [default: the one in $WAGGLE_DATA or ./waggle-data].
@@ -30,6 +34,8 @@ enum ClusterCommand {
     Ask(ClusterQuery),
     /// Show each node's activity, refreshing until interrupted.
     Top(top::Top),
+    #[command(flatten)]
+    Move(drain::MoveCommand),
 }
 
 /// A subcommand that sends one request.
@@ -92,6 +98,7 @@ impl Cluster {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         match self.verb {
             ClusterCommand::Top(top) => top.run(self.node, self.json),
+            ClusterCommand::Move(command) => command.run(self.node, self.json),
             ClusterCommand::Ask(question) => Ok(question.run(self.node, self.json)),
         }
     }
@@ -117,8 +124,8 @@ impl ClusterQuery {
         let issues = list(&result["troubles"]);
         let text = match &self {
             _ if is_json => result.to_string(),
-            Self::Status => status(&list(&result["nodes"])),
-            Self::Ring => ring(&list(&result["nodes"])),
+            Self::Status => status(&list(&result["nodes"])) + &cell_tables::summary(&result),
+            Self::Ring => ring(&list(&result["nodes"])) + &cell_tables::summary(&result),
             Self::Placement(_) => placement(&result),
             Self::Why(_) => why(&result["placement"]),
             Self::Trace(_) => trace::text(&result["trace"]),
@@ -162,7 +169,7 @@ fn status(nodes: &[Value]) -> String {
         vec![name, state(node), owns.to_owned(), slots, sessions, uptime(node), version, address]
     };
     let head = ["NODE", "STATE", "MEMBER", "SLOTS", "SESSIONS", "UP", "VERSION", "ADDRESS"];
-    table(&head, nodes.iter().map(row).collect())
+    node_table(&head, nodes, row)
 }
 
 /// Returns the word for a node's state.
@@ -176,15 +183,16 @@ fn state(node: &Value) -> String {
 
 fn ring(nodes: &[Value]) -> String {
     let row = |node: &Value| ["node", "owns", "ring", "astray"].map(|key| cell(&node[key])).to_vec();
-    table(&["NODE", "OWNS", "RING", "MISPLACED"], nodes.iter().map(row).collect())
+    node_table(&["NODE", "OWNS", "RING", "MISPLACED"], nodes, row)
 }
 
 fn placement(result: &Value) -> String {
     let placement = &result["placement"];
     let channel = ["workspace", "channel"].map(|key| cell(&result[key]));
-    let rest = ["slot", "block", "owner", "epoch", "ring"].map(|key| cell(&placement[key]));
-    let head = ["WORKSPACE", "CHANNEL", "SLOT", "BLOCK", "OWNER", "EPOCH", "RING"];
-    table(&head, vec![channel.into_iter().chain(rest).collect()])
+    let rest = ["slot", "block", "owner", "epoch", "ring", "cell", "home"].map(|key| cell(&placement[key]));
+    let head = ["WORKSPACE", "CHANNEL", "SLOT", "BLOCK", "OWNER", "EPOCH", "RING", "CELL", "HOME"];
+    let columns = if cell_tables::has_several(result) { head.len() } else { head.len() - 2 };
+    table(&head[..columns], vec![channel.into_iter().chain(rest).take(columns).collect()])
 }
 
 #[cfg(test)]

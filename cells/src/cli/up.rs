@@ -8,7 +8,7 @@ use crate::boot::sign_in;
 use crate::config;
 use crate::config::Format;
 use crate::telemetry::Telemetry;
-use crate::up::{LocalCluster as Cluster, NODES_MAX, UpOptions};
+use crate::up::{LocalCluster as Cluster, NODES_MAX, Topology, UpOptions};
 use anyhow::Context;
 use cells_machine::{Machine, Threads};
 use clap::Args;
@@ -17,7 +17,10 @@ use std::{io::IsTerminal, process::ExitCode, time::Duration};
 /// Run a local cluster: several nodes and a store as separate processes, behind one address.
 #[derive(Debug, Args)]
 pub(super) struct Up {
-    /// Number of nodes, not counting the store node.
+    /// Number of cells, named cell-1, cell-2 and so on. The store node is in none of them [default: one cell].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
+    cells: Option<u16>,
+    /// Number of nodes in each cell, not counting the store node.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: u16,
     /// Data directory, with one subdirectory per node [default: $WAGGLE_DATA or ./waggle-data].
@@ -32,6 +35,14 @@ pub(super) struct Up {
 
 impl Up {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let topology = Topology { cells: self.cells.map(usize::from) };
+        let count = topology.node_count(self.nodes.into());
+        if count > NODES_MAX {
+            eprintln!(
+                "waggle: cannot start {count} nodes: --cells times --nodes must be at most {NODES_MAX}"
+            );
+            return Ok(ExitCode::from(exit::USAGE));
+        }
         let own = [("--data", "node", "data", self.data), ("--listen", "gateway", "listen", self.listen)];
         let sets = self.settings.set.clone();
         let config = config::load(self.settings.sources(None, own))?;
@@ -51,14 +62,14 @@ impl Up {
             sets,
             drain: Duration::from_millis(config.node.drain_timeout_ms),
         };
-        let code = up(options, &telemetry);
+        let code = up(options, topology, &telemetry);
         telemetry.flush();
         code
     }
 }
 
 /// Starts the cluster, runs it until a stop is requested, and drains it.
-fn up(options: UpOptions, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
+fn up(options: UpOptions, topology: Topology, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
     cells_machine::raise_open_files();
     let machine = Machine::start(Threads { shards: 1, ..Threads::default() });
     let machine = machine.context("cannot start the runtime threads")?;
@@ -67,7 +78,7 @@ fn up(options: UpOptions, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
         let mut stop = StopSignal::new(false)?;
         let mut cluster = tokio::select! {
             biased;
-            cluster = Cluster::start(host, options, telemetry) => cluster?,
+            cluster = Cluster::start_with(host, options, topology, telemetry) => cluster?,
             () = stop.requested() => return Ok(true), // child processes already started exit with this one
         };
         announce(&cluster.ready, sign_in::of_local_cluster(&cluster.ready).as_deref(), telemetry);

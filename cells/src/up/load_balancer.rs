@@ -31,6 +31,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// After this many consecutive failed probes, a node counts as dead or paused, and its calls are retried on another
 /// node.
 const MISSES_MAX: u32 = 2;
+/// After this many consecutive failed probes, about three seconds, a node's WebSockets and operator connections are
+/// closed, so that their clients reconnect to another node.
+const MISSES_BEFORE_CLOSE: u32 = 4;
 /// Maximum total size of the calls buffered for retries. Further calls are proxied without retries.
 const RETRY_BUFFER_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Backoff after a failed accept, for example when file descriptors run out.
@@ -128,7 +131,7 @@ impl LoadBalancer {
     async fn probe(&self, place: &Backend) -> Option<TcpStream> {
         let probe_stream = self.host.timeout(PROBE_TIMEOUT, request_readiness(&place.address)).await;
         let answered = probe_stream.ok().and_then(Result::ok);
-        place.misses.send_modify(|misses| *misses = if answered.is_some() { 0 } else { *misses + 1 });
+        place.record_probe(answered.is_some());
         let probe_stream = answered.flatten();
         place.set_ready(probe_stream.is_some());
         probe_stream
@@ -141,9 +144,18 @@ impl LoadBalancer {
     /// Completes when this node is unresponsive while another one is ready. If no node responds in time, the machine
     /// itself is overloaded, and retries would make that worse.
     async fn wait_until_unresponsive(&self, place: &Backend) {
+        self.wait_for_misses(place, MISSES_MAX).await;
+    }
+
+    /// Completes when this node has been unresponsive for so long that its open connections should be closed.
+    async fn wait_until_abandoned(&self, place: &Backend) {
+        self.wait_for_misses(place, MISSES_BEFORE_CLOSE).await;
+    }
+
+    async fn wait_for_misses(&self, place: &Backend, count: u32) {
         let mut misses = place.misses.subscribe();
         // The backend owns the sender, so the channel never closes.
-        while misses.wait_for(|misses| *misses >= MISSES_MAX).await.is_ok() {
+        while misses.wait_for(|misses| *misses >= count).await.is_ok() {
             if self.backends.iter().any(|place| place.is_ready.load(Ordering::Relaxed)) {
                 return;
             }
@@ -164,10 +176,20 @@ impl LoadBalancer {
         None
     }
 
-    async fn connect_operator(&self) -> Option<UnixStream> {
-        for place in self.candidates(BalancePolicy::RoundRobin) {
+    /// Connects to the operator socket of a node that responds right now. A paused node's socket still accepts
+    /// connections, and an operator's request cannot be retried. If no node responds in time, any node is used.
+    async fn connect_operator(&self) -> Option<(&Backend, UnixStream)> {
+        let mut candidates = self.candidates(BalancePolicy::RoundRobin);
+        for at in 0..candidates.len() {
+            let probe = self.host.timeout(PROBE_TIMEOUT, request_readiness(&candidates[at].address));
+            if matches!(probe.await, Ok(Ok(_))) {
+                candidates.rotate_left(at);
+                break;
+            }
+        }
+        for place in candidates {
             if let Ok(node) = UnixStream::connect(&place.operator).await {
-                return Some(node);
+                return Some((place, node));
             }
         }
         None
@@ -194,13 +216,16 @@ impl LoadBalancer {
         });
     }
 
-    /// Proxies an operator connection to a node, until either side closes it.
+    /// Proxies an operator connection to a node, until either side closes it or the node stops responding.
     fn proxy_operator(self: Arc<Self>, mut operator: UnixStream) {
         let Some(place) = self.acquire_permit() else { return };
         let host = self.host.clone();
         host.spawn("front operator", async move {
             match self.connect_operator().await {
-                Some(mut node) => drop(copy_bidirectional(&mut operator, &mut node).await),
+                Some((backend, mut node)) => tokio::select! {
+                    _ = copy_bidirectional(&mut operator, &mut node) => {}
+                    () = self.wait_until_abandoned(backend) => {}
+                },
                 None => tracing::warn!("load balancer found no node that accepts an operator connection"),
             }
             drop(place);

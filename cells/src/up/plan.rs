@@ -1,11 +1,12 @@
 //! Writes the credentials and configuration of each node in a local cluster. With these files, an operator can restart
 //! a node manually.
 
+use super::topology::{STORE_CELL, Topology};
 use crate::boot::NodeReady;
 use crate::config::{Bootstrap, OWN_URL, ROLES};
 use cells_transport::credentials::folder;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError};
-use cluster::node::{NameError, NodeId};
+use cluster::node::{CellId, NameError, NodeId};
 use hyper::Uri;
 use proto::ts::Micros;
 use std::{
@@ -31,7 +32,7 @@ pub(super) const CONFIG_FILE: &str = "waggle.toml";
 /// The options of `waggle up`.
 #[derive(Debug, Clone)]
 pub struct UpOptions {
-    /// The number of nodes, not counting the store node.
+    /// The number of nodes in each cell, not counting the store node.
     pub nodes: usize,
     /// The data directory.
     pub data: PathBuf,
@@ -82,6 +83,7 @@ pub(super) struct NodeSpec {
 pub(super) struct ClusterPlan {
     root: PathBuf,
     options: UpOptions,
+    topology: Topology,
     public_url: String,
 }
 
@@ -90,6 +92,7 @@ impl ClusterPlan {
     pub(super) fn make(
         root: &Path,
         options: &UpOptions,
+        topology: Topology,
         public_url: &str,
         now: Micros,
     ) -> Result<Self, PlanError> {
@@ -97,8 +100,12 @@ impl ClusterPlan {
         if alone.exists() {
             return Err(PlanError::Alone(alone, moved));
         }
-        let plan =
-            Self { root: root.to_owned(), options: options.clone(), public_url: public_url.to_owned() };
+        let plan = Self {
+            root: root.to_owned(),
+            options: options.clone(),
+            topology,
+            public_url: public_url.to_owned(),
+        };
         let credentials = plan.credentials();
         if !credentials.join(AUTHORITY_FILE).exists() {
             folder::create_ca(&credentials, now)?;
@@ -108,9 +115,12 @@ impl ClusterPlan {
                 remove_if_exists(&file)?;
             }
             let roles: Vec<String> = roles(&name).map(str::to_owned).collect();
-            folder::create_node_credentials(
+            let cell =
+                plan.cell(&name).filter(|_| name != STORE).map(|cell| CellId::parse(&cell)).transpose()?;
+            folder::create_node_credentials_in_cell(
                 &credentials,
                 &NodeId::parse(&name)?,
+                cell.as_ref(),
                 &roles,
                 now,
                 CERTIFICATE_DAYS,
@@ -124,11 +134,20 @@ impl ClusterPlan {
         self.root.join("credentials")
     }
     fn names(&self) -> impl Iterator<Item = String> {
-        (1..=self.options.nodes).map(|number| format!("node-{number}"))
+        self.topology.nodes(self.options.nodes).map(|(name, _)| name)
+    }
+    /// Returns a process's cell, or `None` if no cells were requested.
+    fn cell(&self, name: &str) -> Option<String> {
+        match name {
+            STORE => self.topology.cells.map(|_| STORE_CELL.to_owned()),
+            _ => self.topology.nodes(self.options.nodes).find(|(node, _)| node == name)?.1,
+        }
     }
     fn spec(&self, name: &str) -> NodeSpec {
         let (name, file) = (name.to_owned(), self.root.join(name).join(CONFIG_FILE));
-        NodeSpec { name, file, sets: self.options.sets.clone() }
+        // The cell comes last, so that it overrides the environment and the settings for all nodes.
+        let cell = self.cell(&name).map(|cell| format!("node.cell={cell}"));
+        NodeSpec { name, file, sets: self.options.sets.iter().cloned().chain(cell).collect() }
     }
 
     /// Returns the arguments for the store node, which starts first.
@@ -164,16 +183,15 @@ impl ClusterPlan {
         if name != STORE {
             actors.push(("gateway_url", text(OWN_URL)));
         }
+        let mut node = vec![
+            ("name", text(name)),
+            ("roles", list(roles(name).map(str::to_owned).collect())),
+            ("data", path(&folder)),
+            ("bootstrap", text(bootstrap)),
+        ];
+        node.extend(self.cell(name).map(|cell| ("cell", text(&cell))));
         let sections = [
-            (
-                "node",
-                vec![
-                    ("name", text(name)),
-                    ("roles", list(roles(name).map(str::to_owned).collect())),
-                    ("data", path(&folder)),
-                    ("bootstrap", text(bootstrap)),
-                ],
-            ),
+            ("node", node),
             (
                 "cluster",
                 vec![

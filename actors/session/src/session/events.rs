@@ -4,6 +4,7 @@ use super::cursors::LiveEventAction;
 use super::handshake::StartPosition;
 use super::pings::PingAction;
 use super::{CatchUpRead, EndReason, PendingCommand, RECONNECT_URL_TICKS, Session, ToSession};
+use crate::relocation::MOVED;
 use crate::shard::ShardMessage;
 use actors_channel::router::{RESENDS_MAX, back_off};
 use actors_channel::trace_buffer::{TraceSpan, TraceStage};
@@ -262,22 +263,32 @@ impl Session {
         if self.form != WireForm::Rtm || !self.ticks.is_multiple_of(RECONNECT_URL_TICKS) {
             return;
         }
+        let every = Duration::from_millis(self.context().config.ping_interval_ms) * RECONNECT_URL_TICKS;
+        self.push_reconnect_url(every);
+    }
+
+    /// Sends an RTM client a URL at its preferred gateway, valid for `longer` beyond a ticket's normal lifetime.
+    fn push_reconnect_url(&mut self, longer: Duration) {
         let (context, login) = (self.permit.context(), &self.login);
-        let every = Duration::from_millis(context.config.ping_interval_ms) * RECONNECT_URL_TICKS;
-        if let Some(ticket) = context.tickets.issue_for_reconnect(login.clone(), every) {
+        if let Some(ticket) = context.tickets.issue_for_reconnect(login.clone(), longer) {
             let url = context.placement.socket_url(&login.workspace, &login.user, &format!("rtm/{ticket}"));
             self.out.push(frame::text(actors_slack::rtm::reconnect_url(&url).as_bytes()));
         }
     }
 
-    /// Sends a native client advance notice of its drain time.
+    /// Sends a native client advance notice of its drain time. A client that is moved also learns its new gateway.
     fn go_away(&mut self, reason: &str, delay: Duration) {
         if self.form != WireForm::Rtm {
             let delay_ms = u32::try_from(delay.as_millis()).unwrap_or(u32::MAX);
-            // Do not name the preferred gateway: it may be this node, before the others know that it is draining.
-            let address = self.context().placement.drain_url("connect");
+            let (placement, login) = (&self.context().placement, &self.login);
+            // For other reasons the preferred gateway may be this node, before the others know that it is draining.
+            let preferred = placement.preferred_url(&login.workspace, &login.user, "connect");
+            let address =
+                preferred.filter(|_| reason == MOVED).unwrap_or_else(|| placement.drain_url("connect"));
             let away = GoAway { reason: reason.to_owned(), delay_ms, address };
             self.out.push(native::server_frame(0, Say::GoAway(away), self.form));
+        } else if reason == MOVED {
+            self.push_reconnect_url(delay);
         }
     }
 

@@ -4,6 +4,7 @@ use super::mailbox::Mailbox;
 use super::pings::PingState;
 use super::{EndReason, FrameSocket, Incoming, Session};
 use crate::gateway::SessionPermit;
+use crate::relocation::Connection;
 use crate::shard::{ShardMessage, Tails};
 use actors_channel::channel::load;
 use actors_model::limits::TokenBucket;
@@ -90,7 +91,11 @@ async fn reject<S: FrameSocket>(socket: &mut S, re: u64, refusal: &Refusal, form
 }
 
 /// Registers a new session with its shard. The session has no subscriptions yet.
-async fn register_session(permit: SessionPermit, form: WireForm, login: Login) -> Result<Session, CloseCode> {
+async fn register_session(
+    mut permit: SessionPermit,
+    form: WireForm,
+    login: Login,
+) -> Result<Session, CloseCode> {
     let config = &permit.context().config;
     let mailbox = Mailbox::new(config.session_mailbox_max);
     let rate = TokenBucket::new(config.rate_per_s, config.rate_burst, permit.context().host.monotonic());
@@ -98,6 +103,7 @@ async fn register_session(permit: SessionPermit, form: WireForm, login: Login) -
     let begun = ShardMessage::Open(mailbox.sender(), tx);
     permit.shard_mailbox().send(begun).await.map_err(|_| CloseCode::Restarting)?;
     let number = rx.await.map_err(|_| CloseCode::Restarting)?;
+    permit.follow_home(&login.workspace, Connection::Session(mailbox.sender()));
     Ok(Session {
         permit,
         number,

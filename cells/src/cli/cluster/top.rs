@@ -1,8 +1,9 @@
 //! `waggle cluster top`: repeatedly shows each node's activity per second.
 
+use super::cell_tables::node_table;
 use super::{list, state};
 use crate::cli::request::request_or_exit_code;
-use crate::cli::table::{cell, table, uptime};
+use crate::cli::table::{cell, uptime};
 use crate::cli::{exit, output};
 use crate::operator::Request;
 use clap::Args;
@@ -95,7 +96,7 @@ fn text(nodes: &[Value]) -> String {
         [cell(&node["node"]), state(node)].into_iter().chain(numbers).chain([uptime(node)]).collect()
     };
     let head = ["NODE", "STATE", "SLOTS", "SESSIONS", "SEQUENCED/S", "ENQUEUED/S", "HEALTH SCORE", "UP"];
-    table(&head, nodes.iter().map(row).collect())
+    node_table(&head, nodes, row)
 }
 
 #[cfg(test)]

@@ -52,6 +52,14 @@ impl Backend {
         }
     }
 
+    /// Counts a probe. Every open connection watches the count, so they are woken only if it changes.
+    pub(super) fn record_probe(&self, is_answered: bool) {
+        self.misses.send_if_modified(|misses| {
+            let now = if is_answered { 0 } else { misses.saturating_add(1) };
+            std::mem::replace(misses, now) != now
+        });
+    }
+
     pub(super) fn open(&self) -> ConnectionGuard<'_> {
         self.connections.fetch_add(1, Ordering::Relaxed);
         ConnectionGuard { backend: self }

@@ -93,7 +93,7 @@ struct ClientConnection<'a> {
     upgraded: Mutex<Option<(UpgradedStream, ConnectionGuard<'a>)>>,
 }
 
-/// Serves a client's connection until it closes.
+/// Serves a client's connection until it closes. A WebSocket is also closed when its node stops responding.
 pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
     let answered = Arc::new(AtomicBool::new(false));
     let client = ClientConnection {
@@ -118,12 +118,15 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
     let parts = connection.into_parts();
     let mut stream = parts.io.into_inner().into_inner();
     let beyond = client.upgraded.lock().await.take().filter(|_| ended.is_ok());
-    let Some(((mut node, buffered), _open)) = beyond else {
+    let Some(((mut node, buffered), open)) = beyond else {
         let _ = balancer.host.timeout(CLOSE_TIMEOUT, linger(&mut stream)).await;
         return;
     };
     if node.write_all(&parts.read_buf).await.is_ok() && stream.write_all(&buffered).await.is_ok() {
-        tunnel(&balancer, stream, node).await;
+        tokio::select! {
+            () = tunnel(&balancer, stream, node) => {}
+            () = balancer.wait_until_abandoned(open.backend) => {}
+        }
     }
 }
 

@@ -1,0 +1,168 @@
+//! Handles the operator's requests that move work: drain, undrain and rebalance, and the progress of these moves.
+
+use super::Node;
+use super::clustered::review_placement;
+use actors_admin::AdminError;
+use cluster::charm::CellViewHandle;
+use cluster::node::NodeId;
+use cluster::ownership::cluster_view::ClusterView;
+use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order, OrderError, OrderRefused};
+use cluster::transport::link::roles::Role;
+use proto::refusal::Refusal;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a starting node waits for the stored drains. A store of the first release has none to report.
+const LAYOUT_TIMEOUT: Duration = Duration::from_secs(2);
+const LAYOUT_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+impl Node {
+    /// Waits until a starting node has read the stored drains, so that a drained one does not report itself ready.
+    pub async fn learn_drains(&self) {
+        let (host, placement) = (&self.context.host, &self.context.placement);
+        let deadline = host.monotonic() + LAYOUT_TIMEOUT;
+        while placement.is_clustered() && placement.layout_version() == 0 && host.monotonic() < deadline {
+            host.sleep(LAYOUT_POLL_INTERVAL).await;
+        }
+        review_placement(&self.gateway, &self.endpoint);
+    }
+
+    fn view(&self) -> Result<&CellViewHandle, AdminError> {
+        let standalone = || AdminError::Usage("cannot move work: this node is standalone".to_owned());
+        self.cluster.as_ref().map(|access| &access.view).ok_or_else(standalone)
+    }
+
+    /// Stores an order, or only checks it if the argument `dry_run` is set. Returns the moves that follow from it.
+    pub(super) async fn order(&self, verb: &str, args: &Value) -> Result<Value, AdminError> {
+        let view = self.view()?;
+        let order = self.parse_order(verb, args, &view.cluster())?;
+        let preview = Arc::new(view.preview(&order).map_err(rejected)?);
+        let (target, is_drain) = match &order {
+            Order::Drain { target, .. } => (Some(target.clone()), true),
+            Order::Undrain { target, .. } => (Some(target.clone()), false),
+            Order::Rebalance => (None, false),
+        };
+        if let Some(target) = target.as_ref().filter(|_| is_drain) {
+            self.check_gateway_remains(target, &preview)?;
+        }
+        // Plan first, because slots start to move as soon as the order is stored.
+        let mut answer = self.planned_moves(&preview, is_drain);
+        let is_dry_run = args["dry_run"] == true;
+        let cluster = if is_dry_run { preview } else { self.store_order(view, order).await? };
+        answer["dry_run"] = is_dry_run.into();
+        answer["version"] = (!is_dry_run).then(|| cluster.layout().version()).into();
+        answer["percent"] = target.as_ref().map(|target| percent(&cluster, target)).into();
+        answer["target"] = target.as_ref().map(ToString::to_string).into();
+        Ok(answer)
+    }
+
+    fn parse_order(&self, verb: &str, args: &Value, cluster: &ClusterView) -> Result<Order, AdminError> {
+        let usage = |text: &str| AdminError::Usage(format!("{text}; nothing was changed"));
+        if !matches!(args["dry_run"], Value::Null | Value::Bool(_)) {
+            return Err(usage("dry_run must be true or false"));
+        }
+        if verb == "cluster.rebalance" {
+            return Ok(Order::Rebalance);
+        }
+        let name = args["target"].as_str().ok_or_else(|| usage("target must name a cell or a node"))?;
+        let (target, origin) = (cluster.target(name).map_err(rejected)?, DrainOrigin::Operator);
+        if verb == "cluster.undrain" {
+            return Ok(Order::Undrain { target, origin });
+        }
+        let percent = match &args["percent"] {
+            Value::Null => Some(100),
+            given => given.as_u64().and_then(|percent| u32::try_from(percent).ok()),
+        };
+        let percent = percent.ok_or_else(|| usage("percent must be a whole number from 1 to 100"))?;
+        Ok(Order::Drain { target, percent, origin, by: format!("an operator, through {}", self.me.id) })
+    }
+
+    /// Refuses a drain after which no running gateway would accept clients.
+    fn check_gateway_remains(&self, target: &DrainTarget, after: &ClusterView) -> Result<(), AdminError> {
+        let Some(access) = &self.cluster else { return Ok(()) };
+        let peers = access.rpc.peers().into_keys().filter(|peer| access.rpc.roles(peer).has(Role::Gateway));
+        let gateways: Vec<NodeId> =
+            peers.chain(self.endpoint.is_open().then(|| self.me.id.clone())).collect();
+        if gateways.is_empty() || gateways.iter().any(|gateway| !after.is_drained(gateway)) {
+            return Ok(());
+        }
+        Err(AdminError::Usage(format!(
+            "cannot drain {target}: no other running gateway could accept its clients; nothing was changed"
+        )))
+    }
+
+    async fn store_order(&self, view: &CellViewHandle, order: Order) -> Result<Arc<ClusterView>, AdminError> {
+        if !view.now().members.contains(&self.me.id) {
+            return Err(AdminError::Usage(format!(
+                "{} cannot store the order, because it lacks the role channels; nothing was changed. Use another node",
+                self.me.id
+            )));
+        }
+        view.order(order).await.map_err(|error| match error {
+            OrderError::Refused(refused) => rejected(refused),
+            OrderError::Store(error) => {
+                tracing::warn!(%error, "the outcome of storing an operator's order is unknown");
+                AdminError::Refused(Refusal::Unknown)
+            }
+            other => AdminError::Refused(Refusal::Unavailable(other.to_string())),
+        })
+    }
+
+    /// Counts the slots that are not with their owner on the ring, by pair of nodes.
+    fn planned_moves(&self, cluster: &ClusterView, only_drained: bool) -> Value {
+        let table = self.context.router.table().now().clone();
+        let mut counts = BTreeMap::<(Option<NodeId>, NodeId), usize>::new();
+        for planned in cluster.planned_moves(&table) {
+            if !only_drained
+                || planned.from.as_ref().is_some_and(|from| cluster.is_drained_for(from, planned.slot))
+            {
+                *counts.entry((planned.from, planned.to)).or_default() += 1;
+            }
+        }
+        let row = |((from, to), slots): (&(Option<NodeId>, NodeId), &usize)| {
+            let from_cell = from.as_ref().and_then(|from| cluster.cell_of(from));
+            json!({ "from": from, "from_cell": from_cell, "to": to, "to_cell": cluster.cell_of(to), "slots": slots })
+        };
+        json!({ "slots": counts.values().sum::<usize>(), "moves": counts.iter().map(row).collect::<Vec<_>>() })
+    }
+
+    /// Returns the work that still has to move: away from the drained `target`, or else to its place on the ring.
+    pub(super) async fn moves_left(&self, args: &Value) -> Result<Value, AdminError> {
+        let (cluster, table) = (self.view()?.cluster(), self.context.router.table().now().clone());
+        let target =
+            args["target"].as_str().map(|name| cluster.target(name)).transpose().map_err(rejected)?;
+        let slots = match &target {
+            Some(target) => cluster.slots_left(target, &table),
+            None => cluster.planned_moves(&table).len(),
+        };
+        let version = cluster.layout().version();
+        let percent = target.map(|target| percent(&cluster, &target));
+        let mut answer = json!({ "version": version, "percent": percent, "slots": slots });
+        if slots > 0 {
+            return Ok(answer);
+        }
+        // Only now ask the gateways, so that a node that does not respond cannot delay the count of slots.
+        let (linked, stats) = (&cluster.nodes().lives, self.collect_stats().await);
+        let nodes = cluster.cells().into_values().flatten();
+        let (reachable, unreachable): (Vec<&NodeId>, Vec<&NodeId>) =
+            nodes.partition(|node| linked.contains_key(*node) || **node == self.me.id);
+        // A node of an earlier release reports no version.
+        let is_behind = |node: &&NodeId| {
+            stats.get(*node).is_none_or(|(stats, _)| (1..version).contains(&stats.layout_version))
+        };
+        answer["connections"] = stats.values().map(|(stats, _)| stats.connections_moving).sum::<u64>().into();
+        answer["behind"] = json!(reachable.into_iter().filter(is_behind).collect::<Vec<_>>());
+        answer["unreachable"] = json!(unreachable);
+        Ok(answer)
+    }
+}
+
+fn percent(cluster: &ClusterView, target: &DrainTarget) -> u8 {
+    cluster.layout().drain(target).map_or(0, |drain| drain.percent)
+}
+
+fn rejected(refused: OrderRefused) -> AdminError {
+    AdminError::Usage(refused.to_string())
+}

@@ -1,0 +1,133 @@
+//! `waggle cluster drain`, `undrain` and `rebalance`: store an order, then wait until the work has moved.
+
+use super::list;
+use super::progress::{Outcome, Wait};
+use crate::cli::request::request_or_exit_code;
+use crate::cli::table::{cell, table};
+use crate::cli::{exit, output};
+use crate::operator::Request;
+use clap::{Args, Subcommand, value_parser};
+use serde_json::{Value, json};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
+
+/// A subcommand that moves work between nodes.
+#[derive(Debug, Subcommand)]
+pub(super) enum MoveCommand {
+    /// Move the channels and clients of a cell or node to the others. The drain lasts until `undrain`.
+    Drain {
+        /// The name of a cell or node.
+        #[arg(value_name = "CELL|NODE")]
+        target: String,
+        /// The share of a cell's blocks to move, from 1 to 100. Repeat the command to raise it.
+        #[arg(long, value_name = "P", default_value_t = 100, allow_negative_numbers = true,
+              value_parser = value_parser!(u8).range(1..=100))]
+        percent: u8,
+        #[command(flatten)]
+        options: MoveOptions,
+    },
+    /// End the drain of a cell or node, and move its share of the work back.
+    Undrain {
+        /// The name of a drained cell or node.
+        #[arg(value_name = "CELL|NODE")]
+        target: String,
+        #[command(flatten)]
+        options: MoveOptions,
+    },
+    /// Move every slot to the node that the hash ring assigns to it, without waiting for a stable membership.
+    Rebalance(MoveOptions),
+}
+
+#[derive(Debug, Args)]
+pub(super) struct MoveOptions {
+    /// Show the moves and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// How long to wait for the work to move. After that, exit with code 6; the order stays in force.
+    #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..=86_400))]
+    timeout: u64,
+}
+
+impl MoveCommand {
+    pub(super) fn run(&self, node: Option<PathBuf>, is_json: bool) -> anyhow::Result<ExitCode> {
+        let (verb, mut args, options, drained) = match self {
+            Self::Drain { target, percent, options } => (
+                "cluster.drain",
+                json!({ "target": target, "percent": percent }),
+                options,
+                Some(target.as_str()),
+            ),
+            Self::Undrain { target, options } => {
+                ("cluster.undrain", json!({ "target": target }), options, None)
+            }
+            Self::Rebalance(options) => ("cluster.rebalance", json!({}), options, None),
+        };
+        args["dry_run"] = options.dry_run.into();
+        let request = Request { verb: verb.to_owned(), args };
+        let mut answer = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
+            Ok(answer) => answer,
+            // The command line is valid, so the node has refused the order because of the cluster's state.
+            Err(code) if code == ExitCode::from(exit::USAGE) => return Ok(ExitCode::FAILURE),
+            Err(code) => return Ok(code),
+        };
+        let order = answer["order"].clone();
+        if !is_json && order["slots"] != 0 {
+            output::print(format!("{}\n", moves(&order)).as_bytes())?;
+        }
+        let mut summary = format!("dry run: {} slots would move; nothing was changed", order["slots"]);
+        if !options.dry_run {
+            let wait = Wait { node, drained, order: &order, timeout: Duration::from_secs(options.timeout) };
+            match wait.run() {
+                Outcome::Moved { took, left } => {
+                    summary = self.summary(&order, took, &left["left"]);
+                    answer["took_ms"] = u64::try_from(took.as_millis()).unwrap_or(u64::MAX).into();
+                    answer["cells"] = left["cells"].clone();
+                    answer["left"] = left["left"].clone();
+                }
+                Outcome::Cancelled => {
+                    eprintln!("waggle: the drain was ended by `undrain` before all work had moved");
+                    return Ok(ExitCode::FAILURE);
+                }
+                Outcome::Unfinished(why) => {
+                    eprintln!("waggle: {why}. The order stays in force; check `waggle cluster health`");
+                    return Ok(ExitCode::from(exit::NOT_MOVED));
+                }
+            }
+        }
+        output::print(format!("{}\n", if is_json { answer.to_string() } else { summary }).as_bytes())?;
+        Ok(ExitCode::SUCCESS)
+    }
+
+    fn summary(&self, order: &Value, took: Duration, left: &Value) -> String {
+        let target = cell(&order["target"]);
+        let state = match self {
+            Self::Drain { percent: 100, .. } => format!("{target} is drained"),
+            Self::Drain { percent, .. } => format!("{target} is {percent} % drained"),
+            Self::Undrain { .. } => format!("{target} is no longer drained"),
+            Self::Rebalance(_) => "the ring is balanced".to_owned(),
+        };
+        let mut text = format!("{state}: {} slots moved in {:.1} s", order["slots"], took.as_secs_f64());
+        let silent: Vec<String> = ["unreachable", "behind"]
+            .iter()
+            .flat_map(|key| list(&left[key]))
+            .map(|node| cell(&node))
+            .collect();
+        if !silent.is_empty() {
+            text += &format!(
+                "\nno confirmation from {}: clients there move when they reconnect",
+                silent.join(", ")
+            );
+        }
+        if left["connections"].as_u64().is_some_and(|count| count > 0) {
+            text +=
+                &format!("\n{} connections were asked to leave and are still closing", left["connections"]);
+        }
+        text
+    }
+}
+
+/// Formats the planned moves, one row per pair of nodes.
+fn moves(order: &Value) -> String {
+    let row =
+        |row: &Value| ["from", "from_cell", "to", "to_cell", "slots"].map(|key| cell(&row[key])).to_vec();
+    table(&["FROM", "CELL", "TO", "CELL", "SLOTS"], list(&order["moves"]).iter().map(row).collect())
+}
