@@ -1,0 +1,77 @@
+// Builds dist/, which the server embeds.
+//
+//   node build.mjs            writes dist/
+//   node build.mjs --check    fails unless dist/ is what the source gives
+//   node build.mjs --tests    compiles the SDK's tests into build/
+
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
+import { build } from "esbuild";
+import { gemoji } from "gemoji";
+
+process.chdir(import.meta.dirname);
+
+/** Returns the emoji by category, each as its character, its names and its search words. */
+function emoji() {
+  const categories = {};
+  for (const { category, emoji, names, tags } of gemoji) {
+    categories[category] ??= [];
+    categories[category].push([emoji, names.join(" "), tags.join(" ")]);
+  }
+  return JSON.stringify(categories);
+}
+
+/** Returns the licence notices of the packages that have code or data in the bundle. */
+function licenses(inputs) {
+  const names = inputs.flatMap((path) => path.match(/node_modules\/((?:@[^/]+\/)?[^/]+)/)?.[1] ?? []);
+  const notice = (name) => {
+    const file = readdirSync(`node_modules/${name}`).find((file) => /^licen[cs]e/i.test(file));
+    if (!file) throw new Error(`the package ${name} has no licence file`);
+    return `==== ${name} ====\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8").trim()}\n`;
+  };
+  return [...new Set([...names, "gemoji"])].sort().map(notice).join("\n");
+}
+
+/** Returns the content of dist/ by file name. */
+async function bundle() {
+  const { outputFiles, metafile } = await build({
+    entryPoints: [
+      { in: "client/main.tsx", out: "app" },
+      { in: "client/styles/app.css", out: "app" },
+    ],
+    outdir: "dist",
+    bundle: true,
+    minify: true,
+    format: "esm",
+    target: "es2022",
+    legalComments: "none",
+    banner: { js: "/* Third-party licences: /licenses.txt */" },
+    metafile: true,
+    write: false,
+  });
+  return new Map([
+    ...outputFiles.map((file) => [basename(file.path), file.text]),
+    ...readdirSync("client/static").map((name) => [name, readFileSync(`client/static/${name}`, "utf8")]),
+    ["emoji.json", emoji()],
+    ["licenses.txt", licenses(Object.keys(metafile.inputs))],
+  ]);
+}
+
+if (process.argv[2] === "--tests") {
+  const options = { outdir: "build", bundle: true, format: "esm", platform: "node", packages: "external" };
+  await build({ entryPoints: ["sdk/test/*.test.ts"], ...options });
+} else if (process.argv[2] === "--check") {
+  const files = await bundle();
+  const present = new Map(readdirSync("dist").map((name) => [name, readFileSync(`dist/${name}`, "utf8")]));
+  const names = new Set([...files.keys(), ...present.keys()]);
+  const stale = [...names].filter((name) => files.get(name) !== present.get(name));
+  if (stale.length > 0) {
+    console.error(`dist/ does not match the source (${stale.join(", ")}). Run \`npm run build\` in cells/web.`);
+    process.exit(1);
+  }
+} else {
+  const files = await bundle();
+  mkdirSync("dist", { recursive: true });
+  for (const name of readdirSync("dist")) if (!files.has(name)) rmSync(`dist/${name}`);
+  for (const [name, text] of files) writeFileSync(`dist/${name}`, text);
+}

@@ -1,0 +1,281 @@
+// The connection: handshake, keep-alive, go-away and reconnection.
+
+import { Backoff, type BackoffOptions } from "./backoff.js";
+import type { Ack, Commands, LogEvent, ServerFrame, Welcome } from "./frames.js";
+import { newKey } from "./keys.js";
+import { Outbox } from "./outbox.js";
+import { RefusedError } from "./refused.js";
+import { readClose, type Socket, type SocketConstructor } from "./socket.js";
+import { Streams } from "./streams.js";
+
+const WELCOME_TIMEOUT_MS = 15_000;
+/** The time for opening a socket to a go-away's address, which this client may be unable to reach. */
+const REDIRECT_TIMEOUT_MS = 1500;
+const SILENT_INTERVALS_MAX = 3;
+const WATCHED_MAX = 1000;
+
+export interface ClientOptions {
+  /** The WebSocket URL, such as `wss://chat.example.org/connect`. */
+  url: string;
+  /** A token, or a function that is called before each connection. `renew` means that the last one was refused. */
+  token: string | ((renew: boolean) => Promise<string>);
+  /** The positions to resume from. Other channels start at their tail. */
+  cursors?: Record<string, number>;
+  /** The program's name, for the server's log. */
+  name?: string;
+  backoff?: BackoffOptions;
+  /** The default is the global `WebSocket`. Node.js 20 has none; pass the one from the `ws` package. */
+  WebSocket?: SocketConstructor;
+}
+
+/** `closed` is final. It follows `close()`, or an error that reconnecting cannot fix. */
+export type ConnectionState = "connecting" | "online" | "closed";
+
+export interface ClientEvents {
+  /** The next event of a channel. Each comes once, in order. */
+  event(channel: string, event: LogEvent): void;
+  /** The channel's position jumped, so anything derived from its events must be read again. */
+  reset(channel: string): void;
+  state(state: ConnectionState, reason?: string): void;
+  typing(channel: string, user: string): void;
+  presence(active: string[], away: string[]): void;
+}
+
+/** A client of the native protocol. It connects at once, and reconnects until it is closed. */
+export class Client {
+  state: ConnectionState = "connecting";
+  /** The latest connection's identity and limits. */
+  welcome?: Welcome;
+
+  private readonly listeners: { [Name in keyof ClientEvents]: Set<ClientEvents[Name]> } = {
+    event: new Set(),
+    reset: new Set(),
+    state: new Set(),
+    typing: new Set(),
+    presence: new Set(),
+  };
+  private readonly replies = new Map<string, (reply: ServerFrame) => void>();
+  private readonly outbox = new Outbox();
+  private readonly streams: Streams;
+  private readonly backoff: Backoff;
+  private socket?: Socket;
+  /** Counts connection attempts, so that callbacks of an abandoned one do nothing. */
+  private attempt = 0;
+  private nextId = 1;
+  /** The next step of the connection: a retry, a timeout or a ping. */
+  private timer?: ReturnType<typeof setTimeout>;
+  private goAway?: { timer: ReturnType<typeof setTimeout>; address?: string };
+  private isRedirected = false;
+  private mustRenew = false;
+  private silentIntervals = 0;
+  private watched: string[] = [];
+
+  constructor(private readonly options: ClientOptions) {
+    if (!options.WebSocket && typeof WebSocket === "undefined") {
+      throw new TypeError("this runtime has no WebSocket; pass one in the option `WebSocket`");
+    }
+    this.backoff = new Backoff(options.backoff);
+    this.streams = new Streams(options.cursors ?? {}, {
+      apply: (channel, event) => this.emit("event", channel, event),
+      reset: (channel) => this.emit("reset", channel),
+      range: (channel, after, limit) =>
+        this.request({ range: { channel, after, limit } }, (reply) => this.streams.page(channel, reply.page)),
+    });
+    void this.connect();
+  }
+
+  /** Adds a listener. Returns a function that removes it. */
+  on<Name extends keyof ClientEvents>(name: Name, listener: ClientEvents[Name]): () => void {
+    this.listeners[name].add(listener);
+    return () => this.listeners[name].delete(listener);
+  }
+
+  /**
+   * Queues a command, and resends it with the same key until the server answers. Rejects with a `RefusedError`.
+   * `onAccepted` is called if a write-behind workspace has journalled a post that has no position yet.
+   */
+  send<Name extends keyof Commands>(
+    name: Name,
+    command: Commands[Name],
+    { key = newKey(), onAccepted }: { key?: string; onAccepted?: () => void } = {},
+  ): Promise<Ack> {
+    if (this.state === "closed") return Promise.reject(new RefusedError({ code: "closed" }));
+    return this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, onAccepted);
+  }
+
+  /** Tells a conversation that the user is typing. Does nothing while offline. */
+  typing(channel: string): void {
+    if (this.state === "online") this.write({ typing: { channel } });
+  }
+
+  /** Replaces the users whose presence is reported, on this and later connections. The first 1000 count. */
+  watch(users: string[]): void {
+    this.watched = users.slice(0, WATCHED_MAX);
+    if (this.state === "online") this.write({ watch: { users: this.watched } });
+  }
+
+  /** Returns the position of the last event that a channel has emitted. */
+  cursor(channel: string): number | undefined {
+    return this.streams.cursor(channel);
+  }
+
+  /** Returns all positions, for the option `cursors` of a later client. */
+  cursors(): Record<string, number> {
+    return this.streams.cursors();
+  }
+
+  /** Replaces the connection without waiting, for example when the network has changed. */
+  reconnect(): void {
+    if (this.state !== "closed") this.retry(0);
+  }
+
+  /** Ends the client. Unanswered commands are rejected with the code `closed`. */
+  close(reason?: string): void {
+    if (this.state === "closed") return;
+    this.disconnect();
+    this.outbox.close();
+    this.setState("closed", reason);
+  }
+
+  private emit<Name extends keyof ClientEvents>(name: Name, ...values: Parameters<ClientEvents[Name]>): void {
+    for (const listener of this.listeners[name]) {
+      try {
+        Reflect.apply(listener, undefined, values);
+      } catch (error) {
+        // The error is reported as uncaught, without interrupting the rest of the delivery.
+        queueMicrotask(() => {
+          throw error;
+        });
+      }
+    }
+  }
+
+  private setState(state: ConnectionState, reason?: string): void {
+    if (state === this.state) return;
+    this.state = state;
+    this.emit("state", state, reason);
+  }
+
+  private schedule(delayMs: number, step: () => void): void {
+    clearTimeout(this.timer);
+    this.timer = setTimeout(step, delayMs);
+  }
+
+  private write(frame: object): void {
+    this.socket?.send(JSON.stringify(frame));
+  }
+
+  private request(frame: object, onReply: (reply: ServerFrame) => void): void {
+    const id = String(this.nextId++);
+    this.replies.set(id, onReply);
+    this.write({ id, ...frame });
+  }
+
+  private async connect(address?: string): Promise<void> {
+    const attempt = ++this.attempt;
+    const { url, token: source, WebSocket: Constructor = globalThis.WebSocket } = this.options;
+    this.isRedirected = Boolean(address);
+    this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
+    try {
+      const token = typeof source === "string" ? source : await source(this.mustRenew);
+      if (attempt !== this.attempt) return;
+      if (address) this.schedule(REDIRECT_TIMEOUT_MS, () => this.failed());
+      const socket: Socket = new Constructor(address || url, "waggle.v1.json");
+      this.socket = socket;
+      const isCurrent = () => attempt === this.attempt;
+      socket.addEventListener("open", () => isCurrent() && this.hello(token));
+      socket.addEventListener("message", ({ data }) => isCurrent() && this.received(String(data)));
+      socket.addEventListener("close", ({ code, reason }) => isCurrent() && this.closed(code, reason));
+      // A close event follows every error.
+      socket.addEventListener("error", () => {});
+    } catch {
+      if (attempt === this.attempt) this.failed();
+    }
+  }
+
+  private hello(token: string): void {
+    this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
+    const cursors = Object.entries(this.cursors()).map(([channel, seq]) => ({ channel, seq }));
+    // A close frame follows a refusal, and says what to do.
+    this.request({ hello: { token, cursors, client: this.options.name } }, ({ welcome }) => {
+      if (!welcome) return;
+      this.welcome = welcome;
+      this.isRedirected = false;
+      this.mustRenew = false;
+      this.backoff.reset();
+      this.keepAlive(welcome.limits.pingIntervalMs);
+      if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
+      this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
+      this.streams.follow(welcome.following ?? []);
+      if (this.socket) this.setState("online");
+    });
+  }
+
+  /** Browsers hide WebSocket pings, so the client sends its own to detect a dead connection. */
+  private keepAlive(intervalMs: number): void {
+    this.schedule(intervalMs, () => {
+      if (++this.silentIntervals >= SILENT_INTERVALS_MAX) return this.failed();
+      this.request({ ping: {} }, () => {});
+      this.keepAlive(intervalMs);
+    });
+  }
+
+  private received(text: string): void {
+    let frame: ServerFrame;
+    try {
+      frame = JSON.parse(text);
+    } catch {
+      this.failed();
+      return;
+    }
+    this.silentIntervals = 0;
+    const { re, deliver, beacon, skipTo, typed, here, goAway } = frame;
+    if (re) {
+      const onReply = this.replies.get(re);
+      if (!frame.accepted) this.replies.delete(re);
+      onReply?.(frame);
+    } else if (deliver) this.streams.deliver(deliver.channel, deliver.events ?? []);
+    else if (beacon) this.streams.beacon(beacon.tails ?? []);
+    else if (skipTo) this.streams.skipTo(skipTo.channel, Number(skipTo.seq));
+    else if (typed) this.emit("typing", typed.channel, typed.user);
+    else if (here) this.emit("presence", here.active ?? [], here.away ?? []);
+    else if (goAway) {
+      clearTimeout(this.goAway?.timer);
+      const { address, delayMs = 0 } = goAway;
+      this.goAway = { address, timer: setTimeout(() => this.retry(0, address), delayMs) };
+    }
+  }
+
+  private closed(code: number, reason: string): void {
+    const { name, isFatal, isHandover, delayMs, address } = readClose(code, reason);
+    const canRenew = typeof this.options.token !== "string" && !this.mustRenew;
+    if ((code === 4004 || code === 4005) && canRenew) {
+      this.mustRenew = true;
+      this.retry(0);
+    } else if (isFatal) this.close(name);
+    else if (isHandover && this.state === "online") this.retry(delayMs, address ?? this.goAway?.address);
+    else this.failed(delayMs, address);
+  }
+
+  /** Retries with backoff. If a go-away's address has failed, the original URL is tried at once. */
+  private failed(delayMinMs = 0, address?: string): void {
+    this.retry(this.isRedirected ? 0 : Math.max(delayMinMs, this.backoff.next()), this.isRedirected ? "" : address);
+  }
+
+  private retry(delayMs: number, address?: string): void {
+    this.disconnect();
+    this.schedule(delayMs, () => void this.connect(address));
+    this.setState("connecting");
+  }
+
+  private disconnect(): void {
+    this.attempt++;
+    clearTimeout(this.timer);
+    clearTimeout(this.goAway?.timer);
+    this.goAway = undefined;
+    this.socket?.close();
+    this.socket = undefined;
+    this.replies.clear();
+    this.outbox.disconnected();
+  }
+}

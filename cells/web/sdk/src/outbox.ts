@@ -1,0 +1,98 @@
+// The queue of commands. It keeps each one, across connections, until the server has answered it.
+
+import type { Ack, Limits, ServerFrame } from "./frames.js";
+import { RefusedError } from "./refused.js";
+
+const QUEUED_MAX = 1000;
+/** Room in a frame for its id. */
+const ID_BYTES = 32;
+
+interface Entry {
+  frame: object;
+  bytes: number;
+  /** `accepted` commands are in the gateway's journal, and no longer count as in flight. */
+  stage: "queued" | "sent" | "accepted";
+  wasSent: boolean;
+  onAccepted?: () => void;
+  resolve(ack: Ack): void;
+  reject(error: RefusedError): void;
+}
+
+type Request = (frame: object, onReply: (reply: ServerFrame) => void) => void;
+
+export class Outbox {
+  private readonly entries = new Set<Entry>();
+  private connection?: { request: Request; limits: Limits };
+  private pause?: ReturnType<typeof setTimeout>;
+
+  add(frame: object, onAccepted?: () => void): Promise<Ack> {
+    return new Promise((resolve, reject) => {
+      if (this.entries.size >= QUEUED_MAX) {
+        throw new RefusedError({ code: "queue_full", detail: `${QUEUED_MAX} commands are already waiting` });
+      }
+      const bytes = new TextEncoder().encode(JSON.stringify(frame)).length + ID_BYTES;
+      this.entries.add({ frame, bytes, stage: "queued", wasSent: false, onAccepted, resolve, reject });
+      this.flush();
+    });
+  }
+
+  /** Sends every unanswered command, oldest first. */
+  connected(request: Request, limits: Limits): void {
+    this.connection = { request, limits };
+    this.flush();
+  }
+
+  disconnected(): void {
+    this.connection = undefined;
+    for (const entry of this.entries) entry.stage = "queued";
+  }
+
+  close(): void {
+    clearTimeout(this.pause);
+    for (const { reject, wasSent } of this.entries) {
+      const state = wasSent ? "unknown" : "not_applied";
+      reject(new RefusedError({ code: "closed", detail: "the client closed before the server answered", state }));
+    }
+    this.entries.clear();
+  }
+
+  private flush(): void {
+    if (!this.connection || this.pause) return;
+    const { request, limits } = this.connection;
+    let inFlight = [...this.entries].filter((entry) => entry.stage === "sent").length;
+    for (const entry of this.entries) {
+      if (inFlight >= limits.postsInFlightMax) return;
+      if (entry.stage !== "queued") continue;
+      if (entry.bytes > limits.frameBytesMax) {
+        // The server would close the connection.
+        this.entries.delete(entry);
+        const detail = `the command is larger than ${limits.frameBytesMax} bytes`;
+        entry.reject(new RefusedError({ code: "frame_too_large", detail }));
+        continue;
+      }
+      inFlight++;
+      entry.stage = "sent";
+      entry.wasSent = true;
+      request(entry.frame, (reply) => this.replied(entry, reply));
+    }
+  }
+
+  private replied(entry: Entry, { accepted, ack, refused }: ServerFrame): void {
+    if (accepted) {
+      entry.stage = "accepted";
+      entry.onAccepted?.();
+    } else if (refused?.retryAfterMs) {
+      // The whole queue waits, so that unsent commands do not overtake this one.
+      entry.stage = "queued";
+      this.pause ??= setTimeout(() => {
+        this.pause = undefined;
+        this.flush();
+      }, refused.retryAfterMs);
+    } else {
+      this.entries.delete(entry);
+      if (ack) entry.resolve(ack);
+      else entry.reject(new RefusedError(refused ?? { code: "unexpected_reply", state: "unknown" }));
+    }
+    this.flush();
+  }
+}

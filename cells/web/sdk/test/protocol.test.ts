@@ -1,0 +1,253 @@
+// The client against a scripted socket, with a simulated clock.
+
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Backoff, Client, type ClientOptions, newKey } from "../src/index.js";
+
+const LIMITS = { frameBytesMax: 1000, postsInFlightMax: 2, textCharsMax: 500, pingIntervalMs: 10_000, followsMax: 10 };
+const URL = "ws://127.0.0.1:1/connect";
+const OTHER_URL = "ws://127.0.0.1:2/connect";
+
+const events = (...seqs: number[]) => seqs.map((seq) => ({ seq: String(seq), us: String(seq) }));
+const settle = () => new Promise((resolve) => setImmediate(resolve));
+
+function scripted(t: TestContext, options: Partial<ClientOptions> = {}) {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const sockets: FakeSocket[] = [];
+  class FakeSocket {
+    // biome-ignore lint/suspicious/noExplicitAny: the tests assert on the shape of frames.
+    sent: any[] = [];
+    listeners = new Map<string, (event: never) => void>();
+    constructor(readonly url: string) {
+      sockets.push(this);
+    }
+    send(text: string) {
+      this.sent.push(JSON.parse(text));
+    }
+    close() {}
+    addEventListener(type: string, listener: (event: never) => void) {
+      this.listeners.set(type, listener);
+    }
+    fire(type: string, event?: object) {
+      this.listeners.get(type)?.(event as never);
+    }
+    say(frame: object) {
+      this.fire("message", { data: JSON.stringify(frame) });
+    }
+    frames(kind: string) {
+      return this.sent.filter((frame) => frame[kind]);
+    }
+    welcome(following?: object[]) {
+      this.fire("open");
+      const [{ id, hello }] = this.sent;
+      this.say({ re: id, welcome: { limits: LIMITS, following: following ?? hello.cursors } });
+      return this;
+    }
+  }
+  const client = new Client({ url: URL, token: "token", cursors: { C: 0 }, WebSocket: FakeSocket, ...options });
+  const seen: string[] = [];
+  client.on("event", (channel, { seq }) => seen.push(channel + seq));
+  client.on("reset", (channel) => seen.push(`reset ${channel}`));
+  t.after(() => client.close());
+  const last = () => sockets.at(-1) as FakeSocket;
+  const post = (text: string, onAccepted?: () => void) =>
+    client.send("post", { channel: "C", content: { text } }, { onAccepted });
+  const tick = (ms: number) => t.mock.timers.tick(ms);
+  return { client, sockets, seen, last, post, tick };
+}
+
+test("drops duplicates, and repairs a gap with one request at a time", (t) => {
+  const { seen, last } = scripted(t);
+  const socket = last().welcome();
+  for (const seqs of [[1, 1, 2], [5], [2, 6]]) socket.say({ deliver: { channel: "C", events: events(...seqs) } });
+  assert.deepEqual(
+    socket.frames("range").map(({ range }) => range),
+    [{ channel: "C", after: 2, limit: 3 }],
+  );
+  socket.say({ re: socket.frames("range")[0].id, page: { channel: "C", events: events(3) } });
+  socket.say({ re: socket.frames("range")[1].id, page: { channel: "C", events: events(4, 5) } });
+  assert.deepEqual(seen, ["C1", "C2", "C3", "C4", "C5", "C6"]);
+  assert.equal(socket.frames("range").length, 2);
+});
+
+test("reads again what did not fit in the buffer", (t) => {
+  const { seen, last } = scripted(t);
+  const socket = last().welcome();
+  const all = Array.from({ length: 400 }, (_, index) => index + 1);
+  socket.say({ deliver: { channel: "C", events: events(...all.slice(1)) } });
+  socket.say({ re: socket.frames("range")[0].id, page: { channel: "C", events: events(1) } });
+  assert.deepEqual(socket.frames("range")[1].range, { channel: "C", after: 257, limit: 143 });
+  socket.say({ re: socket.frames("range")[1].id, page: { channel: "C", events: events(...all.slice(257)) } });
+  assert.deepEqual(
+    seen,
+    all.map((seq) => `C${seq}`),
+  );
+});
+
+test("requests a lost tail only after a beacon interval without events", (t) => {
+  const socket = scripted(t).last().welcome();
+  socket.say({ deliver: { channel: "C", events: events(1) } });
+  socket.say({ beacon: { tails: [{ channel: "C", seq: "2" }] } });
+  assert.equal(socket.frames("range").length, 0);
+  socket.say({ beacon: { tails: [{ channel: "C", seq: "2" }] } });
+  assert.deepEqual(socket.frames("range")[0].range, { channel: "C", after: 1, limit: 1 });
+});
+
+test("reports a jump forwards by skip_to, and one backwards by welcome", (t) => {
+  const { seen, last, tick, client } = scripted(t);
+  const socket = last().welcome();
+  socket.say({ skipTo: { channel: "C", seq: "10" } });
+  socket.say({ deliver: { channel: "C", events: events(10) } });
+  socket.say({ skipTo: { channel: "C", seq: "3" } });
+  client.reconnect();
+  tick(0);
+  last()
+    .welcome([{ channel: "C", seq: "4" }])
+    .say({ deliver: { channel: "C", events: events(5) } });
+  assert.deepEqual(seen, ["reset C", "C10", "reset C", "C5"]);
+});
+
+test("reads a conversation from its join if that happened while the client was away", (t) => {
+  const socket = scripted(t, { cursors: { "user:U": 1 } }).last();
+  socket.welcome([
+    { channel: "user:U", seq: "1" },
+    { channel: "D", seq: "9" },
+  ]);
+  socket.say({
+    deliver: { channel: "user:U", events: [{ seq: "2", conversationJoined: { channel: "D", seq: "7" } }] },
+  });
+  assert.deepEqual(socket.frames("range")[0].range, { channel: "D", after: 6, limit: 3 });
+});
+
+test("resumes with its cursors, watched users and unanswered commands", async (t) => {
+  const { client, last, post, tick } = scripted(t);
+  const posts = Promise.all([post("a"), post("b"), post("c")]);
+  client.watch(["U1"]);
+  const first = last().welcome();
+  assert.equal(first.frames("post").length, LIMITS.postsInFlightMax);
+  first.say({ re: first.frames("post")[0].id, ack: { seq: "1" } });
+  first.say({ deliver: { channel: "C", events: events(1) } });
+  first.fire("close", { code: 1006, reason: "" });
+  tick(1500);
+  const second = last().welcome();
+  assert.deepEqual(second.sent[0].hello.cursors, [{ channel: "C", seq: 1 }]);
+  assert.deepEqual(second.frames("watch"), [{ watch: { users: ["U1"] } }]);
+  assert.deepEqual(
+    second.frames("post").map(({ post }) => post),
+    first
+      .frames("post")
+      .slice(1)
+      .map(({ post }) => post),
+  );
+  for (const [index, { id }] of second.frames("post").entries())
+    second.say({ re: id, ack: { seq: String(index + 2) } });
+  assert.deepEqual(
+    (await posts).map(({ seq }) => seq),
+    ["1", "2", "3"],
+  );
+});
+
+test("retries a passing refusal with the same key, and rejects a final one", async (t) => {
+  const { last, post, tick } = scripted(t);
+  const socket = last().welcome();
+  const result = post("a");
+  socket.say({ re: socket.frames("post")[0].id, refused: { code: "ratelimited", retryAfterMs: 200 } });
+  tick(199);
+  assert.equal(socket.frames("post").length, 1);
+  tick(1);
+  assert.deepEqual(socket.frames("post")[1].post, socket.frames("post")[0].post);
+  socket.say({ re: socket.frames("post")[1].id, refused: { code: "is_archived" } });
+  await assert.rejects(result, { code: "is_archived", state: "not_applied" });
+});
+
+test("an accepted post frees its slot and still waits for its ack", async (t) => {
+  const { last, post, client } = scripted(t);
+  const socket = last().welcome();
+  const onAccepted = t.mock.fn();
+  const [first, ...rest] = [post("a", onAccepted), post("b"), post("c")];
+  socket.say({ re: socket.frames("post")[0].id, accepted: { channel: "C" } });
+  assert.deepEqual([onAccepted.mock.callCount(), socket.frames("post").length], [1, 3]);
+  socket.say({ re: socket.frames("post")[0].id, ack: { seq: "1" } });
+  assert.equal((await first)?.seq, "1");
+  client.close();
+  await Promise.all(rest.map((result) => assert.rejects(result, { code: "closed", state: "unknown" })));
+});
+
+test("refuses an oversized command and a full queue without sending", async (t) => {
+  const { last, post, client } = scripted(t);
+  const socket = last().welcome();
+  await assert.rejects(post("é".repeat(500)), { code: "frame_too_large" });
+  assert.equal(socket.frames("post").length, 0);
+  const queued = Promise.allSettled(Array.from({ length: 1000 }, () => post("a")));
+  await assert.rejects(post("a"), { code: "queue_full" });
+  client.close();
+  await queued;
+});
+
+test("follows a go-away after its delay, and falls back if the address fails", (t) => {
+  const { sockets, last, tick } = scripted(t);
+  last()
+    .welcome()
+    .say({ goAway: { delayMs: 700, address: OTHER_URL } });
+  tick(699);
+  assert.equal(sockets.length, 1);
+  tick(1);
+  tick(0);
+  last().fire("close", { code: 1006, reason: "" });
+  tick(0);
+  assert.deepEqual(
+    sockets.map(({ url }) => url),
+    [URL, OTHER_URL, URL],
+  );
+});
+
+test("waits as long as a close frame asks", (t) => {
+  const { sockets, last, tick } = scripted(t);
+  last().fire("close", { code: 4007, reason: "too_many_connections 20000" });
+  tick(19_999);
+  assert.equal(sockets.length, 1);
+  tick(1);
+  assert.equal(sockets.length, 2);
+});
+
+test("renews a refused token once, and then closes", async (t) => {
+  const token = t.mock.fn(async (renew: boolean) => String(renew));
+  const { client, last, tick } = scripted(t, { token });
+  for (const _ of [1, 2]) {
+    await settle();
+    last().fire("close", { code: 4004, reason: "not_authenticated" });
+    tick(0);
+  }
+  assert.deepEqual(
+    token.mock.calls.map((call) => call.arguments),
+    [[false], [true]],
+  );
+  assert.equal(client.state, "closed");
+});
+
+test("gives up a connection that is silent for three ping intervals", (t) => {
+  const { client, last, tick } = scripted(t);
+  last().welcome();
+  const states = [1, 2, 3].map(() => {
+    tick(LIMITS.pingIntervalMs);
+    return client.state;
+  });
+  assert.deepEqual(states, ["online", "online", "connecting"]);
+});
+
+test("backoff doubles up to its limit, with jitter", () => {
+  const backoff = new Backoff();
+  const ratios = [1, 2, 4, 8, 16, 30, 30].map((seconds) => backoff.next() / (seconds * 1000));
+  assert.ok(ratios.every((ratio) => ratio >= 1 && ratio <= 1.5));
+  assert.ok(new Set(ratios).size > 1);
+  backoff.reset();
+  assert.ok(backoff.next() <= 1500);
+});
+
+test("a key is a UUIDv7 of the current time", () => {
+  const before = Date.now();
+  const key = newKey();
+  assert.match(key, /^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
+  const time = Number.parseInt(key.slice(0, 13).replace("-", ""), 16);
+  assert.ok(before <= time && time <= Date.now());
+});
