@@ -1,0 +1,67 @@
+// Slack's attachments, which also carry link previews.
+
+import { h } from "preact";
+import { Link } from "../text/inline";
+import { InlineMrkdwn, Mrkdwn } from "../text/Mrkdwn";
+import { unescaped } from "../text/markup";
+import { Blocks } from "./Blocks";
+import { type Json, objects, string } from "./json";
+import { RemoteImage } from "./Text";
+
+const NAMED_COLOURS = new Map([
+  ["good", "var(--positive)"],
+  ["warning", "var(--accent)"],
+  ["danger", "var(--danger)"],
+]);
+
+function AttachmentField({ field }: { field: Json }) {
+  return (
+    <div class={field.short ? undefined : "wide"}>
+      <strong>{string(field.title)}</strong>
+      <Mrkdwn text={string(field.value)} />
+    </div>
+  );
+}
+
+export function Attachment({ of }: { of: Json }) {
+  const text = (name: string) => string(of[name]);
+  const hex = text("color").match(/^#?([\da-f]{6}|[\da-f]{3})$/i)?.[1];
+  const author = text("author_name") || text("service_name");
+  const hasBody = of.title || of.text || of.fields || of.blocks || of.image_url;
+  const links = objects(of.actions).filter((action) => action.url);
+  return (
+    <>
+      {text("pretext") && <Mrkdwn text={text("pretext")} />}
+      <div class="attachment" style={{ borderColor: hex ? `#${hex}` : NAMED_COLOURS.get(text("color")) }}>
+        <div>
+          {author && (
+            <div class="block-context">
+              <RemoteImage look="block-icon" url={of.author_icon} />
+              <Link url={of.author_link}>{author}</Link>
+            </div>
+          )}
+          {text("title") && (
+            <strong dir="auto">
+              <Link url={of.title_link}>{unescaped(text("title"))}</Link>
+            </strong>
+          )}
+          {(text("text") || !hasBody) && <Mrkdwn text={text("text") || text("fallback")} />}
+          {of.fields ? (
+            <div class="block-fields">{objects(of.fields).map((field) => h(AttachmentField, { field }))}</div>
+          ) : null}
+          {of.blocks ? <Blocks blocks={of.blocks} /> : null}
+          <RemoteImage look="block-image" url={of.image_url} />
+          {links.length > 0 && (
+            <div class="block-actions">{links.map(({ url, text }) => h(Link, { url, children: string(text) }))}</div>
+          )}
+          {text("footer") && (
+            <small class="muted">
+              <InlineMrkdwn text={text("footer")} />
+            </small>
+          )}
+        </div>
+        <RemoteImage look="block-thumb" url={of.thumb_url} />
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,38 @@
+import { FileText, X } from "lucide";
+import { detach, type Upload, uploadsOf } from "../state/uploads";
+import { withoutBidiControls } from "../state/users";
+import { IconButton } from "../ui/controls";
+import { fileSize } from "../ui/format";
+import { Icon } from "../ui/Icon";
+
+function UploadItem({ upload }: { upload: Upload }) {
+  const { file, progress, failure } = upload;
+  const name = withoutBidiControls(file.name);
+  const isRunning = progress.value < 1 && !failure.value;
+  return (
+    <li>
+      <Icon of={FileText} />
+      <span class="grow">
+        <bdi>{name}</bdi>
+        {isRunning ? (
+          <progress value={progress.value} aria-label={`Uploading ${name}`} />
+        ) : (
+          <small class={failure.value ? "field-error" : "muted"}>{failure.value || fileSize(file.size)}</small>
+        )}
+      </span>
+      <IconButton icon={X} label={`${isRunning ? "Cancel" : "Remove"} ${name}`} onClick={() => detach(upload)} />
+    </li>
+  );
+}
+
+export function UploadList({ draft }: { draft: string }) {
+  const list = uploadsOf(draft);
+  if (list.length === 0) return null;
+  return (
+    <ul class="uploads" aria-label="Attached files">
+      {list.map((upload) => (
+        <UploadItem key={upload} upload={upload} />
+      ))}
+    </ul>
+  );
+}

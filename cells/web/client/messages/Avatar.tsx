@@ -1,0 +1,28 @@
+import { pathOf } from "../state/http";
+import { useIsActive } from "../state/presence";
+import { displayName, user } from "../state/users";
+
+const HUES = [12, 45, 80, 150, 185, 230, 265, 300, 340];
+
+function PresenceDot({ id }: { id: string }) {
+  const isActive = useIsActive(id);
+  return <span class={`presence ${isActive ? "active" : ""}`} role="img" aria-label={isActive ? "online" : "away"} />;
+}
+
+/** A person's picture, or their initial on a colour that follows from their user name. */
+export function Avatar({ id, size = 36, withPresence }: { id: string; size?: number; withPresence?: boolean }) {
+  const found = user(id);
+  const picture = found?.profile?.[size > 36 ? "image_192" : "image_72"];
+  const hash = [...(found?.name ?? id)].reduce((sum, char) => (sum * 37 + char.charCodeAt(0)) % 9973, 0);
+  const initial = displayName(id).match(/[\p{L}\p{N}]/u)?.[0] ?? "?";
+  return (
+    <span class="avatar" style={{ "--size": `${size}px`, "--hue": String(HUES[hash % HUES.length]) }}>
+      {picture ? (
+        <img src={pathOf(picture)} alt="" />
+      ) : (
+        <span aria-hidden="true" data-initial={initial.toUpperCase()} />
+      )}
+      {withPresence && !found?.is_bot && <PresenceDot id={id} />}
+    </span>
+  );
+}

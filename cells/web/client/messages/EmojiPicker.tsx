@@ -1,0 +1,81 @@
+import { useState } from "preact/hooks";
+import { allEmoji, type Emoji, findEmoji } from "../state/emoji";
+import { load, save } from "../state/storage";
+import { EmojiGlyph } from "../text/inline";
+import { ranked } from "../ui/choices";
+import { SearchField } from "../ui/controls";
+import { closeOverlay, Layer, moveFocus, show } from "../ui/overlay";
+
+const COLUMNS = 8;
+const RESULTS_MAX = 120;
+const FAVOURITES = ["+1", "white_check_mark", "eyes", "tada", "heart", "joy", "pray", "rocket"];
+const STEPS = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -COLUMNS, ArrowDown: COLUMNS };
+
+const recentNames = () => [...new Set([...(load<string[]>("emoji") ?? []), ...FAVOURITES])].slice(0, COLUMNS);
+
+function EmojiPicker({ anchor, onPick }: { anchor: Element; onPick(name: string): void }) {
+  const [query, setQuery] = useState("");
+  const [category, setCategory] = useState("Smileys & Emotion");
+  const all = allEmoji();
+  const categories = all.filter((emoji, index) => emoji.category !== all[index - 1]?.category);
+  const shown = query
+    ? ranked(all, query.replaceAll(":", ""), (emoji) => emoji.words, RESULTS_MAX)
+    : all.filter((emoji) => emoji.category === category);
+  const pick = (name: string) => {
+    save("emoji", [...new Set([name, ...recentNames()])].slice(0, COLUMNS));
+    closeOverlay();
+    onPick(name);
+  };
+  const onKeyDown = (event: KeyboardEvent) => {
+    const isInField = event.target instanceof HTMLInputElement;
+    moveFocus(event, ".emoji-grid button", isInField ? { ArrowDown: 1 } : STEPS);
+    if (event.key !== "Enter" || !isInField || !query || !shown[0]) return;
+    event.preventDefault();
+    pick(shown[0].name);
+  };
+  const grid = (title: string, list: Emoji[]) => (
+    <>
+      <h3>{title}</h3>
+      <div class="emoji-grid">
+        {list.map(({ name }, index) => (
+          <button key={name} type="button" tabIndex={index ? -1 : 0} aria-label={name} onClick={() => pick(name)}>
+            <EmojiGlyph name={name} />
+          </button>
+        ))}
+      </div>
+    </>
+  );
+  return (
+    <Layer label="Emoji" anchor={anchor}>
+      {/* biome-ignore lint/a11y/noStaticElementInteractions: this moves the focus among the controls inside. */}
+      <div class="emoji-picker" onKeyDown={onKeyDown}>
+        <SearchField label="Search emoji" onText={setQuery} />
+        <div class="emoji-list">
+          {!query &&
+            grid(
+              "Frequently used",
+              recentNames().flatMap((name) => findEmoji(name) ?? []),
+            )}
+          {grid(query ? (shown.length ? "Results" : "No emoji matches") : category, shown)}
+        </div>
+        <div class="emoji-categories">
+          {categories.map(({ name, category: title }) => (
+            <button
+              key={title}
+              type="button"
+              aria-label={title}
+              aria-pressed={title === category}
+              onClick={() => setCategory(title)}
+            >
+              <EmojiGlyph name={name} />
+            </button>
+          ))}
+        </div>
+      </div>
+    </Layer>
+  );
+}
+
+export function pickEmoji(event: Event, onPick: (name: string) => void): void {
+  show(<EmojiPicker anchor={event.currentTarget as Element} onPick={onPick} />);
+}

@@ -1,0 +1,214 @@
+// The scrolling list of a conversation or thread. Only the rows near the viewport are in the document.
+
+import { ArrowDown } from "lucide";
+import { Component, type ComponentChildren } from "preact";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { pending, pendingIn } from "../state/pending";
+import type { Timeline } from "../state/timeline";
+import { Button } from "../ui/controls";
+import { dayName, plural } from "../ui/format";
+import { Failure, Skeleton } from "../ui/states";
+import { canEdit, editing } from "./actions";
+import { MessageRow, type MessageRowProps } from "./MessageRow";
+import { type Row, rowsOf } from "./rows";
+import { useVirtualList } from "./useVirtualList";
+
+/** The next page is requested when the viewport is this close to an end of the window. */
+const PREFETCH_ROWS = 15;
+const AT_END_PX = 4;
+
+interface ListProps {
+  timeline: Timeline;
+  label: string;
+  canAct: boolean;
+  /** The message to scroll to and highlight. */
+  targetUs?: number;
+  unreadAfterUs?: number;
+  introduction?: ComponentChildren;
+  /** Called while the newest message is on screen. */
+  onCaughtUp?(): void;
+}
+
+/** Skips rendering a row whose properties are unchanged, as most are while the list scrolls. */
+class StableRow extends Component<MessageRowProps> {
+  shouldComponentUpdate(next: MessageRowProps) {
+    return Object.entries(next).some(([name, value]) => this.props[name as keyof MessageRowProps] !== value);
+  }
+  render() {
+    return <MessageRow {...this.props} />;
+  }
+}
+
+function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps & { row: Row }) {
+  const { message, isContinued = false } = row;
+  if (!message) return <>{introduction}</>;
+  const replyCount = message.us === timeline.threadUs ? message.replies?.count : undefined;
+  return (
+    <>
+      {row.startsDay && (
+        <div class="divider day">
+          <span>{dayName(message.us)}</span>
+        </div>
+      )}
+      {row.startsUnread && (
+        <div class="divider unread">
+          <span>New messages</span>
+        </div>
+      )}
+      <StableRow {...{ timeline, message, isContinued, canAct }} isTarget={message.us === targetUs} />
+      {replyCount && (
+        <div class="divider replies">
+          <span>{plural(replyCount, "reply", "replies")}</span>
+        </div>
+      )}
+    </>
+  );
+}
+
+/** Arrow keys move between messages, and E edits one. Tab reaches the focused message's actions. */
+function onListKey(event: KeyboardEvent, timeline: Timeline): void {
+  const [list, target] = [event.currentTarget as HTMLElement, event.target as HTMLElement];
+  if ((target !== list && !target.matches("article")) || event.altKey || event.ctrlKey || event.metaKey) return;
+  const all = [...list.querySelectorAll("article")];
+  const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
+  const message = timeline.find(Number(target.dataset.us));
+  if (step) {
+    const lastVisible = () =>
+      all.findLast((one) => one.getBoundingClientRect().top < list.getBoundingClientRect().bottom);
+    const next = target === list ? lastVisible() : all[all.indexOf(target) + step];
+    next?.focus({ preventScroll: true });
+    next?.scrollIntoView({ block: "nearest" });
+  } else if (event.key === "e" && message && canEdit(message)) editing.value = { timeline, us: message.us };
+  else return;
+  event.preventDefault();
+}
+
+/** Keeps the list at its end while the reader is there, however its content or its box changes. */
+function useFollowing(timeline: Timeline, startsAtEnd: boolean) {
+  const scroller = useRef<HTMLElement>(null);
+  const [isAtEnd, setAtEnd] = useState(startsAtEnd);
+  const seen = useRef({ top: 0, size: "", isAtEnd: startsAtEnd }).current;
+  const follow = (value: boolean) => {
+    seen.isAtEnd = value;
+    timeline.isFollowing = value;
+    setAtEnd(value);
+  };
+  const onScroll = () => {
+    const list = scroller.current;
+    if (!list) return;
+    const isNearEnd = list.scrollHeight - list.clientHeight - list.scrollTop <= AT_END_PX;
+    if (isNearEnd || list.scrollTop < seen.top) follow(isNearEnd && !timeline.hasNewer);
+    seen.top = list.scrollTop;
+  };
+  const stick = () => {
+    const list = scroller.current;
+    const size = `${list?.scrollHeight}/${list?.clientHeight}/${timeline.messages.at(-1)?.us}`;
+    if (!list || size === seen.size) return;
+    seen.size = size;
+    if (seen.isAtEnd) list.scrollTop = list.scrollHeight;
+    onScroll();
+  };
+  return { scroller, isAtEnd, follow, onScroll, stick };
+}
+
+function LoadedList(props: ListProps) {
+  const { timeline, targetUs, unreadAfterUs } = props;
+  const version = timeline.changes.track();
+  const rows = useMemo(
+    () => rowsOf(timeline, pendingIn(timeline), unreadAfterUs),
+    [version, pending.value, unreadAfterUs],
+  );
+  const [start] = useState(() =>
+    rows.findIndex((row) => (targetUs ? (row.message?.us ?? 0) >= targetUs : row.startsUnread)),
+  );
+  const { scroller, isAtEnd, follow, onScroll, stick } = useFollowing(timeline, start < 0 && !timeline.hasNewer);
+  const virtualizer = useVirtualList(scroller, rows, start < 0 ? rows.length : start);
+  const items = virtualizer.getVirtualItems();
+  const toEnd = () => {
+    if (timeline.hasNewer) return void timeline.open();
+    virtualizer.scrollToEnd();
+    follow(true);
+  };
+  useLayoutEffect(() => {
+    timeline.isFollowing = isAtEnd;
+    if (start >= 0) virtualizer.scrollToIndex(start, { align: targetUs ? "center" : "start", onSettled: onScroll });
+    return () => {
+      timeline.isFollowing = true;
+    };
+  }, []);
+  useLayoutEffect(() => {
+    if (start < 0 || virtualizer.scrollRect) stick();
+  });
+  const sentCount = timeline.sentCount.value;
+  const sentBefore = useRef(sentCount).current;
+  useLayoutEffect(() => void (sentCount > sentBefore && toEnd()), [sentCount]);
+  useEffect(() => {
+    const index = rows.findIndex((row) => editing.value?.timeline === timeline && row.message?.us === editing.value.us);
+    if (index >= 0) virtualizer.scrollToIndex(index);
+  }, [editing.value]);
+  useEffect(() => {
+    if (items[0] && items[0].index < PREFETCH_ROWS) void timeline.extend("older");
+    if ((items.at(-1)?.index ?? 0) >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
+    if (isAtEnd && !timeline.hasNewer) props.onCaughtUp?.();
+  });
+  const retry = () => {
+    timeline.error = undefined;
+    timeline.changes.now();
+  };
+  return (
+    <div class={`message-list ${timeline.threadUs ? "" : "from-end"}`}>
+      <section
+        ref={scroller}
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrolling region must be reachable by keyboard.
+        tabIndex={0}
+        aria-label={props.label}
+        onScroll={onScroll}
+        onKeyDown={(event) => onListKey(event, timeline)}
+      >
+        <div class={timeline.hasOlder ? "has-older" : undefined} style={{ height: `${virtualizer.getTotalSize()}px` }}>
+          {items.map(({ key, index, start: top }) => (
+            <div key={key} class="row" data-index={index} ref={virtualizer.measureElement} style={{ top: `${top}px` }}>
+              {rows[index] && <RowContent {...props} row={rows[index]} />}
+            </div>
+          ))}
+        </div>
+      </section>
+      {timeline.error ? (
+        <Button look="floating" onClick={retry}>
+          More messages could not be loaded. Try again
+        </Button>
+      ) : (
+        !isAtEnd &&
+        (timeline.hasNewer || (virtualizer.range?.endIndex ?? Infinity) < rows.length - 1) && (
+          <Button look="floating" icon={ArrowDown} onClick={toEnd}>
+            Jump to latest
+          </Button>
+        )
+      )}
+    </div>
+  );
+}
+
+export function MessageList(props: ListProps) {
+  const { timeline, targetUs } = props;
+  timeline.changes.track();
+  // A target is scrolled to once. A window that replaces the one around it starts at its end.
+  const first = useRef<number | undefined>(undefined);
+  if (!timeline.isLoaded) {
+    return (
+      <div class="message-list">
+        {timeline.error ? <Failure error={timeline.error} retry={() => timeline.open(targetUs)} /> : <Skeleton />}
+      </div>
+    );
+  }
+  first.current ??= timeline.generation;
+  const isFirst = first.current === timeline.generation;
+  return (
+    <LoadedList
+      key={timeline.generation}
+      {...props}
+      targetUs={isFirst ? targetUs : undefined}
+      unreadAfterUs={isFirst ? props.unreadAfterUs : undefined}
+    />
+  );
+}

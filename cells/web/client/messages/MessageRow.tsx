@@ -1,0 +1,145 @@
+// One message in a list.
+
+import { Eye, Pin } from "lucide";
+import { useState } from "preact/hooks";
+import { RemoteImage } from "../blocks/Text";
+import { MessageEditor } from "../composer/MessageEditor";
+import { showProfile } from "../screens/people";
+import { myId } from "../state/http";
+import type { Message } from "../state/message";
+import { isPinned } from "../state/pins";
+import { conversationPath, permalink } from "../state/router";
+import type { Timeline } from "../state/timeline";
+import { displayName, user, withoutBidiControls } from "../state/users";
+import { EmojiGlyph } from "../text/inline";
+import { InlineMrkdwn } from "../text/Mrkdwn";
+import { safeImageUrl } from "../text/markup";
+import { dateAndTime, shortTime, timeOfDay } from "../ui/format";
+import { Icon } from "../ui/Icon";
+import { Avatar } from "./Avatar";
+import { editing, MessageActions } from "./actions";
+import { Reactions, SendFailure, ThreadSummary } from "./footers";
+import { MessageBody } from "./MessageBody";
+
+export interface MessageRowProps {
+  timeline: Timeline;
+  message: Message;
+  /** Whether it continues the previous message of the same author, and so has no header. */
+  isContinued: boolean;
+  isTarget: boolean;
+  canAct: boolean;
+}
+
+/** Only apps may post under another name or picture. Imported messages without an author have a name too. */
+const hasOwnIdentity = (message: Message) => !message.user || Boolean(user(message.user)?.is_bot);
+
+export function authorName(message: Message): string {
+  return (hasOwnIdentity(message) && withoutBidiControls(message.username ?? "")) || displayName(message.user);
+}
+
+function AuthorPicture({ message }: { message: Message }) {
+  const { iconUrl, iconEmoji } = hasOwnIdentity(message) ? message : ({} as Partial<Message>);
+  if (safeImageUrl(iconUrl)) return <RemoteImage look="app-picture" url={iconUrl} />;
+  if (!iconEmoji) return <Avatar id={message.user} />;
+  return (
+    <span class="app-picture">
+      <EmojiGlyph name={iconEmoji.replace(/^:|:$/g, "")} />
+    </span>
+  );
+}
+
+function Time({ timeline, message }: { timeline: Timeline; message: Message }) {
+  const { us, kind, threadUs, failure } = message;
+  if (kind === "pending") return <span class="time">{failure ? "" : "Sending…"}</span>;
+  if (kind === "ephemeral") return <span class="time">{timeOfDay(us)}</span>;
+  return (
+    <a class="time" href={permalink(timeline.channel, us, threadUs)} title={dateAndTime(us)} tabIndex={-1}>
+      {timeline.threadUs ? shortTime(us) : timeOfDay(us)}
+    </a>
+  );
+}
+
+function Header({ timeline, message }: { timeline: Timeline; message: Message }) {
+  return (
+    <div class="message-header">
+      <button type="button" class="author" onClick={(event) => showProfile(event, message.user)}>
+        <bdi>{authorName(message)}</bdi>
+      </button>
+      {hasOwnIdentity(message) && <span class="tag">App</span>}
+      <Time timeline={timeline} message={message} />
+      {message.kind === "ephemeral" && (
+        <span class="flag">
+          <Icon of={Eye} size={13} /> Only visible to you
+        </span>
+      )}
+      {isPinned(timeline.channel, message.us) && (
+        <span class="flag pinned">
+          <Icon of={Pin} size={13} /> Pinned
+        </span>
+      )}
+    </div>
+  );
+}
+
+export function MessageRow({ timeline, message, isContinued, isTarget, canAct }: MessageRowProps) {
+  const { channel } = timeline;
+  const { us, kind } = message;
+  // The actions exist only for the rows in use, which keeps long lists light.
+  const [isHovered, setHovered] = useState(false);
+  const [hasFocus, setFocus] = useState(false);
+  const isEditing = editing.value?.us === us && editing.value.timeline === timeline;
+  if (kind === "system") {
+    return (
+      <article class="message system" tabIndex={-1} data-us={us}>
+        <Avatar id={message.user} size={20} />
+        <p>
+          <InlineMrkdwn text={message.text} /> <Time timeline={timeline} message={message} />
+        </p>
+      </article>
+    );
+  }
+  const isHeaderless = isContinued && !isPinned(channel, us);
+  const looks = { continued: isHeaderless, target: isTarget, mentioning: message.text.includes(`<@${myId()}>`) };
+  return (
+    <article
+      class={["message", kind, ...Object.entries(looks).flatMap(([name, is]) => (is ? name : []))].join(" ")}
+      tabIndex={-1}
+      data-us={us}
+      aria-label={`${authorName(message)}, ${timeOfDay(us)}`}
+      aria-busy={message.isStreaming}
+      onPointerEnter={(event) => setHovered(event.pointerType === "mouse")}
+      onPointerLeave={() => setHovered(false)}
+      onFocusIn={() => setFocus(true)}
+      onFocusOut={({ currentTarget, relatedTarget }) =>
+        setFocus(currentTarget.contains(relatedTarget as Node) || Boolean(document.querySelector("dialog[open]")))
+      }
+    >
+      <div class="gutter">
+        {isHeaderless ? (
+          <span class="time">{timeOfDay(us).replace(/\s\D+$/, "")}</span>
+        ) : (
+          <AuthorPicture message={message} />
+        )}
+      </div>
+      <div class="message-main">
+        {!isHeaderless && <Header timeline={timeline} message={message} />}
+        {message.isBroadcast && !timeline.threadUs && (
+          <a class="replied" href={conversationPath(channel, message.threadUs)}>
+            Replied to a thread
+          </a>
+        )}
+        {isEditing ? (
+          <MessageEditor channel={channel} message={message} />
+        ) : (
+          <MessageBody channel={channel} message={message} />
+        )}
+        <Reactions channel={channel} message={message} />
+        {!timeline.threadUs && <ThreadSummary channel={channel} message={message} />}
+        <SendFailure message={message} />
+      </div>
+      {(isHovered || hasFocus) && canAct && kind === "plain" && !isEditing && (
+        <MessageActions timeline={timeline} message={message} />
+      )}
+    </article>
+  );
+}

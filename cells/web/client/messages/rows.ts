@@ -1,0 +1,45 @@
+// Turns a timeline into the rows of a list: grouping, day dividers and the line above new messages.
+
+import { myId } from "../state/http";
+import type { Message } from "../state/message";
+import type { Timeline } from "../state/timeline";
+import { dayOf } from "../ui/format";
+
+const GROUPED_WITHIN_US = 5 * 60 * 1e6;
+
+export interface Row {
+  key: string;
+  /** Absent in the row that introduces the conversation. */
+  message?: Message;
+  startsDay?: boolean;
+  startsUnread?: boolean;
+  isContinued?: boolean;
+}
+
+function continues(previous: Message, message: Message): boolean {
+  const isOrdinary = ({ kind, isBroadcast }: Message) => (kind === "plain" || kind === "pending") && !isBroadcast;
+  const isSameAuthor = previous.user === message.user && previous.username === message.username;
+  return isSameAuthor && isOrdinary(previous) && isOrdinary(message) && message.us - previous.us < GROUPED_WITHIN_US;
+}
+
+/** `unreadAfterUs` is the read mark, or undefined if no line is wanted. */
+export function rowsOf(timeline: Timeline, pending: Message[], unreadAfterUs: number | undefined): Row[] {
+  const { hasOlder, hasNewer, threadUs } = timeline;
+  const messages = hasNewer ? timeline.messages : [...timeline.messages, ...pending];
+  const isUnread = ({ us, kind, user }: Message) =>
+    us > (unreadAfterUs ?? Infinity) && kind === "plain" && user !== myId();
+  const firstUnread = messages.find(isUnread);
+  const rows = messages.map((message, index): Row => {
+    const previous = messages[index - 1];
+    const startsDay = !threadUs && (!previous || dayOf(previous.us) !== dayOf(message.us));
+    const startsUnread = message === firstUnread;
+    const isContinued =
+      previous && previous.us !== threadUs && !startsDay && !startsUnread && continues(previous, message);
+    // A message of the user's own keeps its row when it stops being pending.
+    const key = (message.user === myId() && message.key) || String(message.us);
+    return { key, message, startsDay, startsUnread, isContinued };
+  });
+  // The look of the oldest loaded message depends on one that is not loaded. Showing it would move the list later.
+  if (hasOlder) return rows.slice(1);
+  return threadUs ? rows : [{ key: "introduction" }, ...rows];
+}

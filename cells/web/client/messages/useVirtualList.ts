@@ -1,0 +1,41 @@
+// Connects the virtualiser to Preact.
+
+import { elementScroll, observeElementOffset, observeElementRect, Virtualizer } from "@tanstack/virtual-core";
+import type { RefObject } from "preact";
+import { useCallback, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
+
+const ESTIMATED_ROW_PX = 56;
+const OVERSCAN_ROWS = 6;
+const PADDING_PX = 24;
+/** What stays visible above a row that the list scrolls to. */
+const CONTEXT_PX = 48;
+
+/** Returns a virtualiser that keeps the visible rows in place when rows are added or removed at either end. */
+export function useVirtualList(scroller: RefObject<HTMLElement>, rows: { key: string }[], startIndex: number) {
+  const [, render] = useReducer<number, void>((count) => count + 1, 0);
+  const options = {
+    count: rows.length,
+    getItemKey: useCallback((index: number) => rows[index]?.key ?? String(index), [rows]),
+    getScrollElement: () => scroller.current,
+    estimateSize: () => ESTIMATED_ROW_PX,
+    initialOffset: () => startIndex * ESTIMATED_ROW_PX,
+    overscan: OVERSCAN_ROWS,
+    paddingStart: PADDING_PX,
+    paddingEnd: PADDING_PX / 3,
+    scrollPaddingStart: CONTEXT_PX,
+    anchorTo: "end" as const,
+    scrollToFn: elementScroll,
+    observeElementRect,
+    observeElementOffset,
+    onChange: () => render(),
+  };
+  const [virtualizer] = useState(() => new Virtualizer<HTMLElement, HTMLElement, string>(options));
+  // Scroll events come once a frame. If rows are added above before that, the list would return to its older offset.
+  const firstKey = useRef(rows[0]?.key);
+  if (firstKey.current !== rows[0]?.key) scroller.current?.dispatchEvent(new Event("scroll"));
+  firstKey.current = rows[0]?.key;
+  virtualizer.setOptions(options);
+  useLayoutEffect(() => virtualizer._didMount(), [virtualizer]);
+  useLayoutEffect(() => virtualizer._willUpdate());
+  return virtualizer;
+}

@@ -1,0 +1,256 @@
+// A conversation with its thread pane.
+
+import { Pin, Search, Upload, UserPlus, Users, X } from "lucide";
+import type { ComponentChildren } from "preact";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
+import { attachFiles, Composer } from "../composer/Composer";
+import { MessageList } from "../messages/MessageList";
+import { client } from "../state/connection";
+import {
+  type Conversation,
+  conversation,
+  conversationChanges,
+  isDirect,
+  label,
+  markRead,
+  refreshConversation,
+  title,
+  unreadCount,
+} from "../state/conversations";
+import { api, myId } from "../state/http";
+import { isAttended } from "../state/notifications";
+import { loadPins, pins } from "../state/pins";
+import { conversationPath, isSidebarOpen, navigate, type Route } from "../state/router";
+import { save } from "../state/storage";
+import { type Timeline, timeline } from "../state/timeline";
+import { InlineMrkdwn } from "../text/Mrkdwn";
+import { Button, IconButton } from "../ui/controls";
+import { plural } from "../ui/format";
+import { Icon } from "../ui/Icon";
+import { reporting, show } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+import { ConversationIcon } from "./ConversationIcon";
+import { addPeople, Details } from "./Details";
+import { Invitations } from "./Invitations";
+import { PageHeader } from "./PageHeader";
+
+/** With more unread messages, a conversation opens at its read mark instead of its end. */
+const UNREAD_IN_FIRST_PAGE_MAX = 50;
+
+const canWrite = (of: Conversation) => of.isMember && !of.info?.is_archived;
+
+/** A pane that attaches dropped files to its draft. */
+function DropZone({ list, isEnabled, children }: { list: Timeline; isEnabled: boolean; children: ComponentChildren }) {
+  const [isOver, setOver] = useState(false);
+  const handle = (event: DragEvent) => {
+    if (!isEnabled || !event.dataTransfer?.types.includes("Files")) return;
+    event.preventDefault();
+    setOver(event.type === "dragover");
+    if (event.type === "drop") attachFiles(list, event.dataTransfer.files);
+  };
+  return (
+    // biome-ignore lint/a11y/noStaticElementInteractions: the attach button does the same for keyboards.
+    <div class="pane" onDragOver={handle} onDrop={handle} onDragLeave={handle}>
+      {children}
+      {isOver && (
+        <div class="drop-hint">
+          <Icon of={Upload} size={32} /> Drop files to attach them
+        </div>
+      )}
+    </div>
+  );
+}
+
+function Header({ of }: { of: Conversation }) {
+  conversationChanges.track();
+  const pinned = pins.value[of.id]?.length ?? 0;
+  const members = of.info?.num_members ?? 0;
+  const search = `/client/search${isDirect(of) ? "" : `?q=${encodeURIComponent(`in:${title(of)} `)}`}`;
+  return (
+    <PageHeader>
+      <h1>
+        <button type="button" onClick={() => show(<Details of={of} first="About" />)}>
+          <ConversationIcon of={of} size={22} /> <bdi>{title(of)}</bdi>
+        </button>
+      </h1>
+      <p class="topic grow">
+        <bdi>
+          <InlineMrkdwn text={of.info?.topic?.value ?? ""} />
+        </bdi>
+      </p>
+      {!of.info?.is_im && (
+        <Button
+          look="quiet"
+          icon={Users}
+          aria-label={plural(members, "member")}
+          onClick={() => show(<Details of={of} first="Members" />)}
+        >
+          {members}
+        </Button>
+      )}
+      <Button
+        look="quiet"
+        icon={Pin}
+        aria-label={`${pinned} pinned`}
+        onClick={() => show(<Details of={of} first="Pinned" />)}
+      >
+        {pinned || ""}
+      </Button>
+      <IconButton icon={Search} label="Search" onClick={() => navigate(search)} />
+    </PageHeader>
+  );
+}
+
+function Introduction({ of }: { of: Conversation }) {
+  conversationChanges.track();
+  const direct =
+    of.others[0] === myId()
+      ? "This space is yours, for notes and drafts."
+      : "This is the start of your conversation. Nobody else can read it.";
+  return (
+    <div class="introduction">
+      <span class={of.info?.is_im ? undefined : "emblem"}>
+        <ConversationIcon of={of} size={of.info?.is_im ? 56 : 30} />
+      </span>
+      <h2>
+        {isDirect(of) ? "" : "Welcome to "}
+        <bdi>{label(of)}</bdi>
+      </h2>
+      <p class="muted" dir="auto">
+        {isDirect(of) ? direct : <InlineMrkdwn text={of.info?.purpose?.value || "This is the start of the channel."} />}
+      </p>
+      {!isDirect(of) &&
+        canWrite(of) &&
+        (of.info?.is_general ? (
+          <Button icon={UserPlus} onClick={() => show(<Invitations />)}>
+            Invite a colleague
+          </Button>
+        ) : (
+          <Button icon={UserPlus} onClick={() => reporting(addPeople(of))}>
+            Add people
+          </Button>
+        ))}
+    </div>
+  );
+}
+
+function ReadOnlyBar({ of: { id: channel, info } }: { of: Conversation }) {
+  const unarchive = () => api("conversations.unarchive", { channel }).then(() => refreshConversation(channel));
+  return (
+    <div class="read-only">
+      <p>{info?.is_archived ? "This channel is archived." : "You are not a member of this channel."}</p>
+      {info?.is_archived ? (
+        <Button onClick={() => reporting(unarchive())}>Unarchive</Button>
+      ) : (
+        !info?.is_private && (
+          <Button look="primary" onClick={() => reporting(client().send("join", { channel }))}>
+            Join channel
+          </Button>
+        )
+      )}
+    </div>
+  );
+}
+
+/** Loads the window that the visit needs: around the target, around the first unread message, or at the end. */
+function prepare(list: Timeline, of: Conversation, targetUs: number | undefined): void {
+  const isFarBehind = !list.threadUs && unreadCount(of) > UNREAD_IN_FIRST_PAGE_MAX;
+  const aroundUs = targetUs ?? (isFarBehind ? of.readUs : 0);
+  const isUsable = list.isLoaded && of.isMember && (aroundUs ? list.find(aroundUs) : !list.hasNewer);
+  if (isUsable) return;
+  list.isLoaded = false;
+  void list.open(aroundUs);
+}
+
+function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) {
+  conversationChanges.track();
+  const list = timeline(of.id);
+  useMemo(() => prepare(list, of, targetUs), [targetUs]);
+  // The line stays where it first appeared until the user leaves, or marks another message unread.
+  const line = useRef<number | undefined>(undefined);
+  const isReading = isAttended.value && !isSidebarOpen.value;
+  const isFirst = useRef(true);
+  if (of.isKeptUnread) line.current = of.readUs;
+  else if (unreadCount(of) > 0 && (isFirst.current || !isReading || !list.isFollowing)) line.current ??= of.readUs;
+  isFirst.current = false;
+  useEffect(() => {
+    save("last-conversation", of.id);
+    if (!pins.value[of.id] || !of.isMember) loadPins(of.id).catch(() => {});
+    return () => {
+      of.isKeptUnread = false;
+    };
+  }, []);
+  const onCaughtUp = () => {
+    const newest = list.messages.findLast(({ kind }) => kind !== "ephemeral");
+    if (newest && isReading && !of.isKeptUnread) markRead(of, newest.us);
+  };
+  const visit = useRef(targetUs);
+  visit.current = targetUs ?? visit.current;
+  return (
+    <DropZone list={list} isEnabled={canWrite(of)}>
+      <Header of={of} />
+      <MessageList
+        key={visit.current}
+        timeline={list}
+        label="Messages"
+        canAct={canWrite(of)}
+        targetUs={visit.current}
+        unreadAfterUs={line.current}
+        introduction={<Introduction of={of} />}
+        onCaughtUp={onCaughtUp}
+      />
+      {canWrite(of) ? <Composer timeline={list} label={`Message ${label(of)}`} /> : <ReadOnlyBar of={of} />}
+    </DropZone>
+  );
+}
+
+function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: number; targetUs?: number }) {
+  conversationChanges.track();
+  const list = timeline(of.id, threadUs);
+  useMemo(() => prepare(list, of, targetUs), [targetUs]);
+  const close = () => {
+    navigate(conversationPath(of.id));
+    requestAnimationFrame(() =>
+      document.querySelector<HTMLElement>(`article[data-us="${threadUs}"]`)?.focus({ preventScroll: true }),
+    );
+  };
+  return (
+    <aside
+      class="thread"
+      aria-label="Thread"
+      onKeyDown={(event) => event.key === "Escape" && !event.defaultPrevented && close()}
+    >
+      <DropZone list={list} isEnabled={canWrite(of)}>
+        <header class="page-header">
+          <h2>Thread</h2>
+          <p class="grow muted">
+            <bdi>{label(of)}</bdi>
+          </p>
+          <IconButton icon={X} label="Close thread" onClick={close} />
+        </header>
+        <MessageList key={targetUs} timeline={list} label="Replies" canAct={canWrite(of)} targetUs={targetUs} />
+        {canWrite(of) && <Composer timeline={list} label="Reply" />}
+      </DropZone>
+    </aside>
+  );
+}
+
+export function ConversationPage({ channel, threadUs, atUs }: Route & { channel: string }) {
+  const of = conversation(channel);
+  const { placeholder } = useLoaded(async () => (of?.info && of.isMember) || refreshConversation(channel), []);
+  if (!of?.info)
+    return (
+      <div class="pane">
+        <PageHeader>
+          <h1>Conversation</h1>
+        </PageHeader>
+        {placeholder}
+      </div>
+    );
+  return (
+    <>
+      <ChannelPane of={of} targetUs={threadUs && atUs ? threadUs : atUs} />
+      {threadUs && <ThreadPane key={threadUs} of={of} threadUs={threadUs} targetUs={atUs} />}
+    </>
+  );
+}

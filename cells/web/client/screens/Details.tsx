@@ -1,0 +1,145 @@
+// A conversation's description, members and pinned messages.
+
+import { Pin, UserPlus } from "lucide";
+import { useState } from "preact/hooks";
+import { client } from "../state/connection";
+import { type Conversation, conversationChanges, isDirect, label } from "../state/conversations";
+import { api, apiList, myId } from "../state/http";
+import { loadPins, pins } from "../state/pins";
+import { navigate } from "../state/router";
+import { displayName } from "../state/users";
+import { unescaped } from "../text/markup";
+import { ranked } from "../ui/choices";
+import { Button, Field, Form, SearchField, Tabs } from "../ui/controls";
+import { closeOverlay, confirmThen, Dialog, reporting, show } from "../ui/overlay";
+import { Empty, useLoaded } from "../ui/states";
+import { channelName } from "./channels";
+import { PEOPLE_SHOWN_MAX, PeoplePicker, PersonRow } from "./people";
+import { MessageCard } from "./Search";
+
+type Tab = "About" | "Members" | "Pinned";
+
+const membersOf = (channel: string) => apiList<string>("conversations.members", "members", { channel });
+
+export async function addPeople(of: Conversation): Promise<void> {
+  const invite = (users: string[]) =>
+    api("conversations.invite", { channel: of.id, users: users.join() }).then(closeOverlay);
+  show(
+    <PeoplePicker
+      title={`Add people to ${label(of)}`}
+      submit="Add"
+      excluded={await membersOf(of.id)}
+      onSubmit={invite}
+    />,
+  );
+}
+
+function About({ of }: { of: Conversation }) {
+  const { id: channel, info } = of;
+  const before = { topic: unescaped(info?.topic?.value ?? ""), purpose: unescaped(info?.purpose?.value ?? "") };
+  const save = async ({ name, topic, purpose }: Record<string, string>) => {
+    if (channelName(name) !== info?.name) await api("conversations.rename", { channel, name: channelName(name) });
+    if (topic !== before.topic) await api("conversations.setTopic", { channel, topic });
+    if (purpose !== before.purpose) await api("conversations.setPurpose", { channel, purpose });
+    closeOverlay();
+  };
+  const leave = () => {
+    const body = info?.is_private ? "You will need an invitation to come back." : "You can join again at any time.";
+    confirmThen({ title: `Leave ${label(of)}?`, body, yes: "Leave" }, () =>
+      reporting(
+        client()
+          .send("leave", { channel })
+          .then(() => navigate("/client/browse")),
+      ),
+    );
+  };
+  const archive = () =>
+    confirmThen(
+      { title: `Archive ${label(of)}?`, body: "Its messages stay readable, but nobody can post.", yes: "Archive" },
+      () => reporting(api("conversations.archive", { channel })),
+    );
+  return (
+    <>
+      <Form submit="Save" onSubmit={save}>
+        <Field label="Name" name="name" defaultValue={info?.name} required maxLength={80} />
+        <Field label="Topic" name="topic" defaultValue={before.topic} maxLength={250} />
+        <Field label="Description" name="purpose" defaultValue={before.purpose} maxLength={250} />
+      </Form>
+      {!info?.is_general && (
+        <div class="dialog-footer">
+          <Button look="small" onClick={leave}>
+            Leave channel
+          </Button>
+          <Button look="small" onClick={archive}>
+            Archive channel
+          </Button>
+        </div>
+      )}
+    </>
+  );
+}
+
+function Members({ of }: { of: Conversation }) {
+  const [query, setQuery] = useState("");
+  const { value, placeholder, reload } = useLoaded(() => membersOf(of.id), [of.id]);
+  const canChange = of.isMember && !isDirect(of) && !of.info?.is_archived;
+  const remove = (user: string) => reporting(api("conversations.kick", { channel: of.id, user }).then(reload));
+  if (!value) return placeholder;
+  const found = query ? ranked(value, query, displayName, PEOPLE_SHOWN_MAX) : value.slice(0, PEOPLE_SHOWN_MAX);
+  return (
+    <>
+      <div class="toolbar">
+        <SearchField label="Find members" onText={setQuery} />
+        {canChange && (
+          <Button icon={UserPlus} onClick={() => reporting(addPeople(of))}>
+            Add people
+          </Button>
+        )}
+      </div>
+      <ul class="list">
+        {found.map((id) => (
+          <PersonRow key={id} id={id}>
+            {canChange && id !== myId() && !of.info?.is_general && (
+              <Button look="small" aria-label={`Remove ${displayName(id)}`} onClick={() => remove(id)}>
+                Remove
+              </Button>
+            )}
+          </PersonRow>
+        ))}
+      </ul>
+    </>
+  );
+}
+
+function Pinned({ channel }: { channel: string }) {
+  const { placeholder } = useLoaded(() => loadPins(channel), [channel]);
+  const list = pins.value[channel];
+  if (!list) return placeholder;
+  if (list.length === 0) {
+    return (
+      <Empty icon={Pin} title="Nothing is pinned">
+        <p>Pin a message from its menu to keep it here for everyone.</p>
+      </Empty>
+    );
+  }
+  return (
+    <>
+      {list.map((message) => (
+        <MessageCard key={message.us} channel={channel} message={message} />
+      ))}
+    </>
+  );
+}
+
+export function Details({ of, first }: { of: Conversation; first: Tab }) {
+  conversationChanges.track();
+  const isEditable = of.isMember && !isDirect(of) && !of.info?.is_archived;
+  const names: Tab[] = isEditable ? ["About", "Members", "Pinned"] : ["Members", "Pinned"];
+  const [tab, setTab] = useState(names.includes(first) ? first : "Members");
+  return (
+    <Dialog label={label(of)} look="tall">
+      <Tabs names={names} current={tab} onSelect={setTab} />
+      {tab === "About" ? <About of={of} /> : tab === "Members" ? <Members of={of} /> : <Pinned channel={of.id} />}
+    </Dialog>
+  );
+}

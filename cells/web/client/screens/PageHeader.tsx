@@ -1,0 +1,19 @@
+import { Menu } from "lucide";
+import type { ComponentChildren } from "preact";
+import { conversations, mentionCount } from "../state/conversations";
+import { isSidebarOpen } from "../state/router";
+import { IconButton } from "../ui/controls";
+
+/** The bar at the top of a page. On a narrow screen it has the button for the sidebar. */
+export function PageHeader({ children }: { children: ComponentChildren }) {
+  const open = () => {
+    isSidebarOpen.value = true;
+  };
+  const look = conversations().some(mentionCount) ? "narrow-only dotted" : "narrow-only";
+  return (
+    <header class="page-header">
+      <IconButton class={look} icon={Menu} label="Show conversations" onClick={open} />
+      {children}
+    </header>
+  );
+}

@@ -1,0 +1,123 @@
+// Browsing and creating channels.
+
+import { Compass, Plus } from "lucide";
+import { useState } from "preact/hooks";
+import { client } from "../state/connection";
+import {
+  addConversation,
+  conversations,
+  fetchPublicChannels,
+  isDirect,
+  type SlackConversation,
+  title,
+} from "../state/conversations";
+import { api } from "../state/http";
+import { conversationPath, navigate } from "../state/router";
+import { plainText } from "../text/markup";
+import { ranked } from "../ui/choices";
+import { Button, Field, Form, SearchField } from "../ui/controls";
+import { plural } from "../ui/format";
+import { closeOverlay, Dialog, reporting, show } from "../ui/overlay";
+import { Empty, useLoaded } from "../ui/states";
+import { ConversationIcon } from "./ConversationIcon";
+import { PageHeader } from "./PageHeader";
+
+const CHANNELS_SHOWN_MAX = 200;
+
+export const channelName = (typed = "") => typed.trim().replace(/^#/, "").toLowerCase().replace(/\s+/g, "-");
+
+export function CreateChannel() {
+  const create = async ({ name, purpose, secret }: Record<string, string>) => {
+    const args = { name: channelName(name), is_private: Boolean(secret) };
+    const { channel } = await api<{ channel: SlackConversation }>("conversations.create", args);
+    addConversation(channel).isMember = true;
+    closeOverlay();
+    navigate(conversationPath(channel.id));
+    if (purpose) reporting(api("conversations.setPurpose", { channel: channel.id, purpose }));
+  };
+  return (
+    <Dialog label="Create a channel">
+      <Form submit="Create" onSubmit={create}>
+        <Field
+          label="Name"
+          name="name"
+          required
+          autofocus
+          maxLength={80}
+          autocomplete="off"
+          placeholder="launch-plans"
+          hint="Channels work best with one topic each."
+        />
+        <Field label="Description (optional)" name="purpose" maxLength={250} autocomplete="off" />
+        <label class="toggle">
+          <input type="checkbox" name="secret" />
+          <div>
+            Private<small>Only people who are added can find and read it.</small>
+          </div>
+        </label>
+      </Form>
+    </Dialog>
+  );
+}
+
+export function BrowsePage() {
+  const [query, setQuery] = useState("");
+  const { value, placeholder } = useLoaded(fetchPublicChannels, []);
+  const all = conversations()
+    .filter((one) => !isDirect(one) && (one.isMember || !one.info?.is_private))
+    .sort((a, b) => title(a).localeCompare(title(b)));
+  const found = ranked(all, query, (one) => `${title(one)} ${one.info?.purpose?.value ?? ""}`, CHANNELS_SHOWN_MAX);
+  const list = (
+    <ul class="list">
+      {found.map((one) => (
+        <li key={one.id}>
+          <span class="emblem">
+            <ConversationIcon of={one} />
+          </span>
+          <a class="grow" href={conversationPath(one.id)}>
+            <strong>
+              <bdi>{title(one)}</bdi> {one.info?.is_archived && <span class="tag">Archived</span>}
+            </strong>
+            <small>
+              {plural(one.info?.num_members ?? 0, "member")}{" "}
+              {one.info?.purpose?.value && <bdi>· {plainText(one.info.purpose.value)}</bdi>}
+            </small>
+          </a>
+          {one.isMember ? (
+            <span class="joined">Joined</span>
+          ) : (
+            !one.info?.is_archived && (
+              <Button
+                look="small"
+                aria-label={`Join ${title(one)}`}
+                onClick={() => reporting(client().send("join", { channel: one.id }))}
+              >
+                Join
+              </Button>
+            )
+          )}
+        </li>
+      ))}
+    </ul>
+  );
+  return (
+    <div class="pane">
+      <PageHeader>
+        <h1 class="grow">Channels</h1>
+        <Button look="primary" icon={Plus} onClick={() => show(<CreateChannel />)}>
+          Create channel
+        </Button>
+      </PageHeader>
+      <div class="page">
+        <SearchField label="Find channels" onText={setQuery} />
+        {value ? list : placeholder}
+        {value && found.length === 0 && (
+          <Empty icon={Compass} title="No channel matches">
+            <p>Try other words, or create the channel.</p>
+          </Empty>
+        )}
+        {found.length === CHANNELS_SHOWN_MAX && <p class="note">Type a name to find more channels.</p>}
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,33 @@
+import { signal } from "@preact/signals";
+
+/** The shortest time between two renderings of data that changes continuously. */
+const RENDER_INTERVAL_MS = 50;
+
+/** Notifies components of changes to mutable data. A burst of changes causes few renderings. */
+export class Changes {
+  private readonly version = signal(0);
+  private timer?: ReturnType<typeof setTimeout>;
+  private isDirty = false;
+
+  /** Subscribes the calling component, and returns a number that differs after each notification. */
+  track(): number {
+    return this.version.value;
+  }
+
+  /** Notifies at once. This is for the user's own actions. */
+  now(): void {
+    this.isDirty = false;
+    this.version.value = this.version.peek() + 1;
+  }
+
+  /** Notifies at once, unless that has just happened. */
+  soon(): void {
+    this.isDirty = true;
+    if (this.timer) return;
+    this.now();
+    this.timer = setTimeout(() => {
+      this.timer = undefined;
+      if (this.isDirty) this.soon();
+    }, RENDER_INTERVAL_MS);
+  }
+}

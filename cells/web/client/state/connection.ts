@@ -1,0 +1,41 @@
+// The page's one connection.
+
+import { signal } from "@preact/signals";
+import { Client } from "@waggle/client";
+import { token } from "./http";
+
+/** A shorter interruption is not shown. */
+const NOTICE_AFTER_MS = 2000;
+/** The first two attempts fit into the time before the notice. */
+const BACKOFF = { initialMs: 400, maxMs: 15_000 };
+
+export const notice = signal<"reconnecting" | "closed" | undefined>(undefined);
+let current: Client | undefined;
+
+export function client(): Client {
+  if (!current) throw new Error("the connection is used before signing in");
+  return current;
+}
+
+export function connect(cursors: Record<string, number>): Client {
+  const url = `${location.origin.replace(/^http/, "ws")}/connect`;
+  const created = new Client({ url, token, cursors, name: "waggle-web", backoff: BACKOFF });
+  const noticeLater = () =>
+    setTimeout(() => {
+      notice.value = "reconnecting";
+    }, NOTICE_AFTER_MS);
+  let timer = noticeLater();
+  created.on("state", (state) => {
+    clearTimeout(timer);
+    if (state === "connecting") timer = noticeLater();
+    else notice.value = state === "closed" ? "closed" : undefined;
+  });
+  // A socket can stay open long after the network has gone.
+  addEventListener("online", () => created.reconnect());
+  addEventListener("offline", () => created.reconnect());
+  document.addEventListener("visibilitychange", () => {
+    if (!document.hidden && notice.peek()) created.reconnect();
+  });
+  current = created;
+  return created;
+}

@@ -1,0 +1,78 @@
+// Emoji names. The standard set is fetched when it is first needed.
+
+import { signal } from "@preact/signals";
+import { api, pathOf } from "./http";
+
+export interface Emoji {
+  name: string;
+  /** The names and search words. */
+  words: string;
+  category: string;
+  char?: string;
+  url?: string;
+}
+
+/** Slack's names for emoji that the data set names differently. */
+const ALIASES: Record<string, string> = {
+  simple_smile: "slightly_smiling_face",
+  thinking_face: "thinking",
+  hugging_face: "hugs",
+  robot_face: "robot",
+  face_with_rolling_eyes: "roll_eyes",
+  rolling_on_the_floor_laughing: "rofl",
+  face_palm: "facepalm",
+  large_green_circle: "green_circle",
+  large_yellow_circle: "yellow_circle",
+  white_frowning_face: "frowning_face",
+};
+const SKIN_TONE_BASE = 0x1f3f9;
+
+const standard = signal<{ list: Emoji[]; byName: Map<string, Emoji> } | undefined>(undefined);
+export const customEmoji = signal<Record<string, string>>({});
+let isRequested = false;
+
+async function fetchStandard(): Promise<void> {
+  const categories: Record<string, [string, string, string][]> = await (await fetch("/emoji.json")).json();
+  const [list, byName] = [[] as Emoji[], new Map<string, Emoji>()];
+  for (const [category, entries] of Object.entries(categories)) {
+    for (const [char, names, tags] of entries) {
+      const emoji = { name: names.split(" ")[0] ?? "", words: `${names} ${tags}`, category, char };
+      list.push(emoji);
+      for (const name of names.split(" ")) byName.set(name, emoji);
+    }
+  }
+  standard.value = { list, byName };
+}
+
+function standardEmoji() {
+  if (!isRequested) {
+    isRequested = true;
+    fetchStandard().catch(() => {
+      isRequested = false;
+    });
+  }
+  return standard.value;
+}
+
+export async function refreshCustomEmoji(): Promise<void> {
+  customEmoji.value = (await api<{ emoji: Record<string, string> }>("emoji.list")).emoji;
+}
+
+/** Looks up a name, which may end with a skin tone as in `wave::skin-tone-3`. */
+export function findEmoji(fullName: string): Emoji | undefined {
+  const [name = "", tone] = fullName.split("::skin-tone-");
+  const custom = (key: string) => (Object.hasOwn(customEmoji.value, key) ? customEmoji.value[key] : undefined);
+  const target = custom(name)?.match(/^alias:(.*)/)?.[1] ?? name;
+  const url = custom(target);
+  if (url) return { name, words: name, category: "Custom", url: url.includes("/files-pub/") ? pathOf(url) : url };
+  const byName = standardEmoji()?.byName;
+  const found = byName?.get(target) ?? byName?.get(ALIASES[target] ?? "");
+  if (!found?.char || !/^[2-6]$/.test(tone ?? "")) return found;
+  const modifier = String.fromCodePoint(SKIN_TONE_BASE + Number(tone));
+  return { ...found, char: found.char.replace(/^(\p{Emoji_Modifier_Base})\ufe0f?/u, `$1${modifier}`) };
+}
+
+export function allEmoji(): Emoji[] {
+  const custom = Object.keys(customEmoji.value).flatMap((name) => findEmoji(name) ?? []);
+  return [...custom.map((emoji) => ({ ...emoji, category: "Custom" })), ...(standardEmoji()?.list ?? [])];
+}

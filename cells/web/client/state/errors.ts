@@ -1,0 +1,34 @@
+// Sentences for the error codes that people can run into.
+
+import { RequestError } from "./http";
+
+const SENTENCES: Record<string, string> = {
+  unreachable: "The server cannot be reached. Check your connection and try again.",
+  service_unavailable: "The server is unavailable for the moment. Try again shortly.",
+  ratelimited: "That was too many requests. Wait a moment and try again.",
+  channel_not_found: "This conversation does not exist, or you do not have access to it.",
+  not_in_channel: "You are not a member of this conversation.",
+  is_archived: "This channel is archived.",
+  message_not_found: "That message no longer exists.",
+  thread_not_found: "That thread no longer exists.",
+  msg_too_long: "The message is too long. Shorten it, or send it as a file.",
+  frame_too_large: "The message is too long. Shorten it, or send it as a file.",
+  name_taken: "That name is already taken. Choose another.",
+  invalid_name_specials: "Use only lower-case letters, numbers, hyphens and underscores.",
+  invalid_name_punctuation: "The name needs at least one letter or number.",
+  invalid_name_maxlength: "The name can have at most 80 characters.",
+  cant_leave_general: "Everyone stays in this channel, so you cannot leave it.",
+  command_not_found: "No app has this command. To send it as a message, start with a space.",
+  action_not_found: "The app no longer offers this action.",
+  bad_image: "That file is not a PNG, JPEG or GIF picture.",
+  file_too_large: "The file is larger than this server accepts.",
+  too_many_reactions: "This message cannot take more reactions.",
+  queue_full: "Too many changes are waiting for a connection. Try again once you are back online.",
+};
+
+export function explain(error: unknown): string {
+  if (error instanceof RequestError && error.sentence) return error.sentence;
+  const code = (error as { code?: unknown } | undefined)?.code;
+  if (typeof code !== "string") return "Something went wrong. Try again, or reload the page.";
+  return SENTENCES[code] ?? `The server refused this: ${code.replaceAll("_", " ")}.`;
+}

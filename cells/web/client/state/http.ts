@@ -1,0 +1,118 @@
+// Requests to the page's own server: the cookie routes under /web/, and the Web API with a short-lived token.
+
+import { signal } from "@preact/signals";
+import { Backoff, newKey } from "@waggle/client";
+import type { SlackUser } from "./users";
+
+const ATTEMPTS_MAX = 5;
+const REQUEST_TIMEOUT_MS = 30_000;
+const TOKEN_MARGIN_S = 60;
+
+export interface Session {
+  token: string;
+  expires_in: number;
+  has_password: boolean;
+  needs_current_password?: boolean;
+  team: { id: string; name: string; domain: string };
+  user: SlackUser;
+}
+
+export const session = signal<Session | undefined>(undefined);
+let tokenUntilMs = 0;
+
+export const myId = () => session.peek()?.user.id ?? "";
+
+/** A failed request. `code` is the server's error, or `unreachable`. */
+export class RequestError extends Error {
+  constructor(
+    readonly code: string,
+    /** A sentence from the server that can be shown. */
+    readonly sentence?: string,
+  ) {
+    super(sentence ?? code);
+  }
+}
+
+async function post<Result>(path: string, init: RequestInit): Promise<Result> {
+  const body = await fetch(path, { method: "POST", signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...init })
+    .then((response) => response.json())
+    .catch(() => ({ error: "unreachable" }));
+  if (!body.ok) throw new RequestError(body.error, body.message);
+  return body;
+}
+
+/** Repeats a request that is safe to repeat while it fails for a passing reason, such as a failover. */
+export async function retrying<Result>(request: () => Promise<Result>): Promise<Result> {
+  const backoff = new Backoff({ initialMs: 300 });
+  const passing = ["unreachable", "service_unavailable", "internal_error", "token_expired"];
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await request();
+    } catch (error) {
+      if (attempt === ATTEMPTS_MAX || !(error instanceof RequestError && passing.includes(error.code))) throw error;
+      if (error.code === "token_expired") tokenUntilMs = 0;
+      await new Promise((resolve) => setTimeout(resolve, backoff.next()));
+    }
+  }
+}
+
+/** Calls a cookie route. */
+export function web<Result>(route: string, body: object = {}): Promise<Result> {
+  return post(`/web/${route}`, { headers: { "content-type": "application/json" }, body: JSON.stringify(body) });
+}
+
+export function adoptSession({ token, expires_in, has_password, needs_current_password, team, user }: Session): void {
+  tokenUntilMs = Date.now() + Math.max(expires_in - TOKEN_MARGIN_S, expires_in / 2) * 1000;
+  session.value = { token, expires_in, has_password, needs_current_password, team, user };
+}
+
+/** Returns a valid token. If the session has ended or is now another user's, the page starts again. */
+export async function token(renew = false): Promise<string> {
+  if (renew || Date.now() > tokenUntilMs) {
+    const renewed = await web<Session>("token").catch((error) => {
+      if (error.code !== "not_signed_in") throw error;
+    });
+    if (!renewed || renewed.user.id !== myId() || renewed.team.id !== session.peek()?.team.id) {
+      location.assign("/");
+      throw new RequestError("not_signed_in");
+    }
+    adoptSession(renewed);
+  }
+  return session.peek()?.token ?? "";
+}
+
+/** Calls a Web API method. Retries share one idempotency key. */
+export function api<Result>(method: string, args: Record<string, unknown> | FormData = {}): Promise<Result> {
+  const key = newKey();
+  const text = (value: unknown) => (typeof value === "object" ? JSON.stringify(value) : String(value));
+  const body =
+    args instanceof FormData
+      ? args
+      : new URLSearchParams(
+          Object.entries(args).flatMap(([name, value]) => (value == null ? [] : [[name, text(value)]])),
+        );
+  return retrying(async () =>
+    post(`/api/${method}`, { body, headers: { authorization: `Bearer ${await token()}`, "idempotency-key": key } }),
+  );
+}
+
+const LIST_PAGES_MAX = 20;
+
+/** Reads a listing that has cursors, up to 20,000 entries. */
+export async function apiList<Entry>(method: string, field: string, args: object = {}): Promise<Entry[]> {
+  type Listing = Record<string, Entry[]> & { response_metadata?: { next_cursor?: string } };
+  const entries: Entry[] = [];
+  let cursor: string | undefined;
+  for (let page = 0; page < LIST_PAGES_MAX; page++) {
+    const listing = await api<Listing>(method, { ...args, limit: 999, cursor });
+    entries.push(...(listing[field] ?? []));
+    cursor = listing.response_metadata?.next_cursor;
+    if (!cursor) break;
+  }
+  return entries;
+}
+
+/** Returns the path of one of the server's URLs, whose host may differ from the one that the page came from. */
+export function pathOf(url: string): string {
+  return url.replace(/^https?:\/\/[^/]+\/*/, "/");
+}

@@ -1,0 +1,50 @@
+// Who is online among the people on screen, and who is typing.
+
+import { signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import { client } from "./connection";
+
+const WATCH_DELAY_MS = 150;
+const TYPING_SHOWN_MS = 5000;
+
+const active = signal<ReadonlySet<string>>(new Set());
+/** The number of components that show each user. */
+const shown = new Map<string, number>();
+let watchTimer: ReturnType<typeof setTimeout> | undefined;
+
+function count(user: string, step: number): void {
+  const total = (shown.get(user) ?? 0) + step;
+  if (total > 0) shown.set(user, total);
+  else shown.delete(user);
+  clearTimeout(watchTimer);
+  watchTimer = setTimeout(() => client().watch([...shown.keys()]), WATCH_DELAY_MS);
+}
+
+/** Returns whether a user is online, and watches the user for as long as the component is mounted. */
+export function useIsActive(user: string): boolean {
+  useEffect(() => {
+    count(user, 1);
+    return () => count(user, -1);
+  }, [user]);
+  return active.value.has(user);
+}
+
+export function presenceChanged(nowActive: string[], nowAway: string[]): void {
+  active.value = new Set([...active.value, ...nowActive].filter((user) => !nowAway.includes(user)));
+}
+
+export const typists = signal<{ channel: string; user: string }[]>([]);
+
+export function stoppedTyping(channel: string, user: string): void {
+  const rest = typists.value.filter((other) => other.channel !== channel || other.user !== user);
+  if (rest.length < typists.value.length) typists.value = rest;
+}
+
+export function startedTyping(channel: string, user: string): void {
+  stoppedTyping(channel, user);
+  const entry = { channel, user };
+  typists.value = [...typists.value, entry];
+  setTimeout(() => {
+    typists.value = typists.value.filter((other) => other !== entry);
+  }, TYPING_SHOWN_MS);
+}

@@ -1,0 +1,58 @@
+// The address bar as state.
+
+import { computed, signal } from "@preact/signals";
+import { toTs, toUs } from "./message";
+
+export interface Route {
+  page: "home" | "conversation" | "browse" | "people" | "search" | "mentions";
+  channel?: string;
+  threadUs?: number;
+  /** The message to scroll to and highlight. */
+  atUs?: number;
+  query?: string;
+}
+
+export const address = signal(new URL(location.href));
+/** Whether a narrow screen shows the sidebar instead of the page. */
+export const isSidebarOpen = signal(false);
+
+export const route = computed((): Route => {
+  const { pathname, searchParams } = address.value;
+  const [, top, name = "", third = "", fourth] = pathname.split("/");
+  if (top === "archives") {
+    const threadUs = toUs(searchParams.get("thread_ts") ?? "0") || undefined;
+    return { page: "conversation", channel: name, atUs: Number(third.slice(1)) || undefined, threadUs };
+  }
+  if (top !== "client" || !name) return { page: "home" };
+  if (name === "browse" || name === "people" || name === "search" || name === "mentions") {
+    return { page: name, query: searchParams.get("q") ?? "" };
+  }
+  return { page: "conversation", channel: name, threadUs: (third === "thread" && Number(fourth)) || undefined };
+});
+
+export function navigate(path: string, replace = false): void {
+  const isSame = path === location.pathname + location.search;
+  history[replace || isSame ? "replaceState" : "pushState"](null, "", path);
+  address.value = new URL(location.href);
+  isSidebarOpen.value = false;
+}
+
+export const conversationPath = (channel: string, threadUs?: number) =>
+  `/client/${encodeURIComponent(channel)}${threadUs ? `/thread/${threadUs}` : ""}`;
+
+export const permalink = (channel: string, us: number, threadUs?: number) =>
+  `/archives/${channel}/p${us}${threadUs ? `?thread_ts=${toTs(threadUs)}` : ""}`;
+
+/** Follows the browser's history, and handles links within the client without loading the page again. */
+export function startRouter(): void {
+  addEventListener("popstate", () => {
+    address.value = new URL(location.href);
+  });
+  addEventListener("click", (event) => {
+    const link = (event.target as Element).closest?.("a");
+    if (!link || event.defaultPrevented || event.ctrlKey || event.metaKey || event.shiftKey) return;
+    if (link.origin !== location.origin || !/^\/(client|archives)(\/|$)/.test(link.pathname)) return;
+    event.preventDefault();
+    navigate(link.pathname + link.search);
+  });
+}

@@ -1,0 +1,117 @@
+// Loads the workspace, and routes each event to the state that it changes.
+
+import type { LogEvent } from "@waggle/client";
+import { object } from "../blocks/json";
+import { dropModal, keepModal, modals, refreshOffers } from "./apps";
+import { connect } from "./connection";
+import {
+  addConversation,
+  applyToConversation,
+  conversationChanges,
+  conversations,
+  ensureConversation,
+  marked,
+  mentioned,
+  refreshConversation,
+  type SlackConversation,
+  undescribedConversations,
+} from "./conversations";
+import { customEmoji, refreshCustomEmoji } from "./emoji";
+import { adoptSession, myId, retrying, type Session, web } from "./http";
+import { fromEvent } from "./message";
+import { notify } from "./notifications";
+import { discardPending, restorePending } from "./pending";
+import { isPinned, loadPins, pins } from "./pins";
+import { presenceChanged, startedTyping, stoppedTyping } from "./presence";
+import { timelinesOf } from "./timeline";
+import { addUsers, refreshUser, type SlackUser } from "./users";
+
+interface Boot extends Session {
+  cursors: { channel: string; seq: number }[];
+  conversations: SlackConversation[];
+  users: SlackUser[];
+  users_complete: boolean;
+  emoji: Record<string, string>;
+  views: { id: string; type: string; previous_view_id?: string }[];
+}
+
+/** Runs a refresh that nobody waits for. If it fails, the screen keeps what it has. */
+const inBackground = (refresh: Promise<unknown>) => void refresh.catch(() => {});
+
+function reloadTimelines(channel: string): void {
+  for (const one of timelinesOf(channel)) if (one.isLoaded) void one.open();
+}
+
+function conversationEvent(channel: string, event: LogEvent): void {
+  applyToConversation(channel, event);
+  for (const one of timelinesOf(channel)) one.apply(event);
+  if (event.posted) {
+    if (event.sender === myId()) discardPending(event.key ?? "");
+    stoppedTyping(channel, event.sender ?? "");
+    const message = fromEvent(event);
+    if (message && !event.past && !event.posted.content?.redacted) notify(ensureConversation(channel), message);
+  }
+  const target = Number((event.edited ?? event.deleted)?.targetUs);
+  const changesPins = event.itemKept?.item?.pin || event.itemDropped?.kind === "ITEM_KIND_PIN";
+  if (pins.value[channel] && (changesPins || isPinned(channel, target))) inBackground(loadPins(channel));
+}
+
+function userEvent(event: LogEvent): void {
+  const { conversationJoined: joined, conversationLeft: left, whispered, itemKept, itemDropped } = event;
+  if (joined) {
+    ensureConversation(joined.channel).isMember = true;
+    inBackground(refreshConversation(joined.channel));
+    reloadTimelines(joined.channel);
+  } else if (left) {
+    Object.assign(ensureConversation(left.channel), { isMember: false, head: undefined, mentions: [] });
+    conversationChanges.soon();
+  } else if (event.marked) marked(event);
+  else if (event.mentioned) mentioned(event.mentioned.channel, Number(event.mentioned.targetUs));
+  else if (whispered) for (const one of timelinesOf(whispered.channel)) one.apply(event);
+  else if (itemKept?.item?.view) keepModal(itemKept.id, itemKept.item.view);
+  else if (itemDropped?.kind === "ITEM_KIND_VIEW") dropModal(itemDropped.id);
+}
+
+function workspaceEvent({ userAdded, userChanged, itemKept, itemDropped }: LogEvent): void {
+  if (userAdded) {
+    const { user: id, name, realName, bot, admin } = userAdded;
+    addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
+  } else if (userChanged) inBackground(refreshUser(userChanged.user));
+  else if (itemKept?.item?.emoji || itemDropped?.kind === "ITEM_KIND_EMOJI") inBackground(refreshCustomEmoji());
+  else if (itemKept?.item?.command || itemDropped?.kind === "ITEM_KIND_COMMAND") inBackground(refreshOffers());
+}
+
+function reset(channel: string): void {
+  // The user's and the workspace's log are the source of everything else. Drafts and pending messages are stored.
+  if (channel.includes(":")) location.reload();
+  else reloadTimelines(channel);
+}
+
+/** Loads the signed-in user's workspace and connects. Rejects with `not_signed_in` if there is no session. */
+export async function start(): Promise<void> {
+  const boot = await retrying(() => web<Boot>("boot"));
+  adoptSession(boot);
+  addUsers([boot.user, ...boot.users], boot.users_complete);
+  boot.conversations.forEach(addConversation);
+  customEmoji.value = boot.emoji;
+  modals.value = boot.views
+    .filter((view) => view.type === "modal")
+    .map((view) => ({ id: view.id, body: object(view), previous: view.previous_view_id, errors: {} }));
+  const positions = [...boot.cursors, ...boot.conversations.map(({ id, seq = 0 }) => ({ channel: id, seq }))];
+  const client = connect(Object.fromEntries(positions.map(({ channel, seq }) => [channel, seq])));
+  client.on("event", (channel, event) => {
+    if (channel.startsWith("user:")) userEvent(event);
+    else if (channel.startsWith("ws:")) workspaceEvent(event);
+    else conversationEvent(channel, event);
+  });
+  client.on("reset", reset);
+  client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
+  client.on("presence", presenceChanged);
+  client.on("state", (state) => {
+    if (state !== "online") return;
+    inBackground(refreshOffers());
+    for (const id of undescribedConversations()) inBackground(refreshConversation(id));
+    for (const { id } of conversations()) for (const one of timelinesOf(id)) if (one.error) void one.open();
+  });
+  restorePending();
+}

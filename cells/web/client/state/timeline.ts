@@ -1,0 +1,244 @@
+// A contiguous window of a conversation or thread. Pages of history extend it, and events keep it current.
+
+import { signal } from "@preact/signals";
+import type { LogEvent } from "@waggle/client";
+import { Changes } from "./changes";
+import { api } from "./http";
+import {
+  fromContent,
+  fromEvent,
+  fromSlack,
+  type Message,
+  type SlackMessage,
+  toTs,
+  withReaction,
+  withReply,
+} from "./message";
+
+const PAGE_MESSAGES = 60;
+const THREAD_PAGE_MESSAGES = 500;
+/** The size of the window. Beyond it, messages are dropped at the end that is further from the reader. */
+const MESSAGES_MAX = 1200;
+const MESSAGES_AFTER_TRIM = 900;
+/** The events kept for replay while a page is on its way. With more, the page is read again. */
+const REPLAYED_MAX = 20_000;
+const PARENTS_REFRESHED_MAX = 10;
+const TIMELINES_MAX = 40;
+
+interface Page {
+  messages: Message[];
+  hasMore: boolean;
+}
+
+export class Timeline {
+  /** Oldest first. A thread starts with its parent. */
+  messages: Message[] = [];
+  hasOlder = false;
+  hasNewer = false;
+  isLoaded = false;
+  error: unknown;
+  /** Whether the reader is at the newest message, or is not looking. */
+  isFollowing = true;
+  /** Increases when the window is replaced, so that the list positions itself again. */
+  generation = 0;
+  readonly changes = new Changes();
+  /** Counts what the user has sent here. Each makes the list scroll to its end. */
+  readonly sentCount = signal(0);
+
+  private isPaging = false;
+  private latestOpen = 0;
+  private readonly replays = new Set<LogEvent[]>();
+
+  constructor(
+    readonly channel: string,
+    readonly threadUs: number,
+  ) {}
+
+  find(us: number): Message | undefined {
+    const found = this.messages[this.position(us)];
+    return found?.us === us ? found : undefined;
+  }
+
+  /** Replaces the window with the newest messages, or with those around a time. */
+  async open(aroundUs = 0): Promise<void> {
+    const ticket = ++this.latestOpen;
+    this.error = undefined;
+    this.changes.now();
+    const request = async (): Promise<[Page | undefined, Page | undefined]> => {
+      if (this.threadUs) return [undefined, await this.page({})];
+      if (!aroundUs) return [await this.page({}), undefined];
+      const ts = toTs(aroundUs);
+      return Promise.all([this.page({ latest: ts, inclusive: true }), this.page({ oldest: ts })]);
+    };
+    await this.load(request, ([older, newer]) => {
+      if (ticket !== this.latestOpen) return;
+      const ephemeral = this.messages.filter((message) => message.kind === "ephemeral");
+      this.messages = [...(older?.messages ?? []), ...(newer?.messages ?? [])];
+      this.hasOlder = older?.hasMore ?? false;
+      this.hasNewer = newer?.hasMore ?? false;
+      this.isLoaded = true;
+      this.generation++;
+      for (const message of ephemeral) this.add(message);
+    });
+  }
+
+  /** Extends the window by a page, if there is one and none is on its way. */
+  async extend(side: "older" | "newer"): Promise<void> {
+    const isOlder = side === "older";
+    const edge = this.messages.at(isOlder ? 0 : -1);
+    if (this.isPaging || this.error || !(isOlder ? this.hasOlder : this.hasNewer)) return;
+    if (!edge) return this.open();
+    this.isPaging = true;
+    const { generation } = this;
+    await this.load(
+      () => this.page({ [isOlder ? "latest" : "oldest"]: toTs(edge.us) }),
+      ({ messages, hasMore }) => {
+        if (generation !== this.generation || this.messages.at(isOlder ? 0 : -1)?.us !== edge.us) return;
+        if (isOlder) {
+          this.messages = [...messages, ...this.messages];
+          this.hasOlder = hasMore;
+        } else {
+          this.messages = [...this.messages, ...messages.filter((message) => message.us > edge.us)];
+          this.hasNewer = hasMore;
+        }
+        this.trim(isOlder ? "newer" : "older");
+      },
+    );
+    this.isPaging = false;
+    this.changes.now();
+  }
+
+  apply(event: LogEvent): void {
+    for (const replay of this.replays) if (replay.length <= REPLAYED_MAX) replay.push(event);
+    if (!this.isLoaded) return;
+    if (event.deleted) this.refreshParents(Number(event.deleted.targetUs));
+    this.change(event);
+    this.changes.soon();
+  }
+
+  update(us: number, change: (message: Message) => Message | undefined): void {
+    const index = this.position(us);
+    const before = this.messages[index];
+    if (before?.us !== us) return;
+    const after = change(before);
+    this.messages.splice(index, 1, ...(after ? [after] : []));
+  }
+
+  private async page(bounds: object): Promise<Page> {
+    const { channel, threadUs } = this;
+    const [method, args] = threadUs
+      ? ["conversations.replies", { ts: toTs(threadUs), limit: THREAD_PAGE_MESSAGES }]
+      : ["conversations.history", { limit: PAGE_MESSAGES }];
+    const page = await api<{ messages: SlackMessage[]; has_more: boolean }>(method, { channel, ...args, ...bounds });
+    return { messages: page.messages.map(fromSlack).sort((a, b) => a.us - b.us), hasMore: page.has_more };
+  }
+
+  /** A response may predate events that arrived while it was on its way, so these are applied again after it. */
+  private async load<Result>(request: () => Promise<Result>, use: (result: Result) => void): Promise<void> {
+    const replay: LogEvent[] = [];
+    this.replays.add(replay);
+    try {
+      const result = await request();
+      if (replay.length > REPLAYED_MAX) return void this.load(request, use);
+      use(result);
+      for (const event of replay) this.change(event);
+    } catch (error) {
+      this.error = error;
+    } finally {
+      this.replays.delete(replay);
+      this.changes.now();
+    }
+  }
+
+  /** Applies an event. Doing so twice has no further effect. */
+  private change(event: LogEvent): void {
+    const { edited, deleted, reacted, unreacted, itemDropped, sender = "" } = event;
+    const added = fromEvent(event);
+    const reaction = reacted ?? unreacted;
+    if (added) {
+      if (added.threadUs && event.posted) this.update(added.threadUs, (parent) => withReply(parent, added));
+      // A message that was deleted before this client received it has no content.
+      if (!event.posted?.content?.redacted) this.add(added);
+    } else if (edited && !edited.content?.redacted) {
+      const isEdited = !edited.unfurled && !edited.content?.streamed;
+      const content = fromContent(edited.content);
+      this.update(Number(edited.targetUs), (old) => ({ ...old, ...content, isEdited: old.isEdited || isEdited }));
+    } else if (deleted) {
+      this.update(
+        Number(deleted.targetUs),
+        ({ us, replies }) => replies && { us, replies, user: "", text: "", kind: "tombstone" },
+      );
+    } else if (reaction) {
+      this.update(Number(reaction.targetUs), (old) => withReaction(old, reaction.name, sender, Boolean(reacted)));
+    } else if (itemDropped?.kind === "ITEM_KIND_SHARED_FILE") {
+      const [id, us] = itemDropped.id.split(":");
+      const dropped = (old: Message) => old.files?.map((file) => (file.id === id ? { ...file, path: "" } : file));
+      this.update(Number(us), (old) => ({ ...old, files: dropped(old) }));
+    }
+  }
+
+  private add(message: Message): void {
+    const belongs = this.threadUs ? message.threadUs === this.threadUs : !message.threadUs || message.isBroadcast;
+    const index = this.position(message.us);
+    const isOutside = (this.hasNewer && index === this.messages.length) || (this.hasOlder && index === 0);
+    if (!belongs || isOutside || this.messages[index]?.us === message.us) return;
+    this.messages.splice(index, 0, message);
+    this.trim(this.isFollowing ? "older" : "newer");
+  }
+
+  /** A thread is never trimmed at its start, because its replies can only be read forwards. */
+  private trim(side: "older" | "newer"): void {
+    if (this.messages.length <= MESSAGES_MAX || this.threadUs) return;
+    if (side === "older") {
+      this.messages = this.messages.slice(-MESSAGES_AFTER_TRIM);
+      this.hasOlder = true;
+    } else {
+      this.messages = this.messages.slice(0, MESSAGES_MAX);
+      this.hasNewer = true;
+    }
+  }
+
+  /** A deletion does not name its thread, so the summaries of the threads that may have had it are read again. */
+  private refreshParents(deletedUs: number): void {
+    const deleted = this.find(deletedUs);
+    const mayContain = ({ us, replies }: Message) =>
+      deleted ? us === deleted.threadUs : replies && us < deletedUs && deletedUs <= replies.latestUs;
+    for (const { us } of this.messages.filter(mayContain).slice(-PARENTS_REFRESHED_MAX)) {
+      const args = { channel: this.channel, ts: toTs(us), limit: 1 };
+      void this.load(
+        () => api<{ messages: SlackMessage[] }>("conversations.replies", args).catch(() => undefined),
+        (page) => {
+          const parent = page?.messages[0];
+          if (parent) this.update(us, (old) => ({ ...old, replies: fromSlack(parent).replies }));
+        },
+      );
+    }
+  }
+
+  /** Returns the index of the first message at or after a time. */
+  private position(us: number): number {
+    let [low, high] = [0, this.messages.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.messages[middle]?.us ?? 0) < us) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+/** The cached timelines, least recently used first. */
+const cache = new Map<string, Timeline>();
+
+export function timeline(channel: string, threadUs = 0): Timeline {
+  const key = `${channel}/${threadUs}`;
+  const found = cache.get(key) ?? new Timeline(channel, threadUs);
+  cache.delete(key);
+  cache.set(key, found);
+  for (const oldest of cache.keys()) if (cache.size > TIMELINES_MAX) cache.delete(oldest);
+  return found;
+}
+
+export function timelinesOf(channel: string): Timeline[] {
+  return [...cache.values()].filter((one) => one.channel === channel);
+}

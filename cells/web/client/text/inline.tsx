@@ -1,0 +1,58 @@
+// The inline parts of messages: links, mentions and emoji.
+
+import type { ComponentChildren } from "preact";
+import { showProfile } from "../screens/people";
+import { findEmoji } from "../state/emoji";
+import { myId } from "../state/http";
+import { conversationPath } from "../state/router";
+import { withoutBidiControls } from "../state/users";
+import { dateAndTime } from "../ui/format";
+import { referenceText, safeImageUrl, safeUrl, splitReference, unescaped } from "./markup";
+
+/** A link to a URL from a message. An unsafe URL leaves only the text. */
+export function Link({ url, children }: { url: unknown; children: ComponentChildren }) {
+  const href = safeUrl(url);
+  if (!href) return <>{children}</>;
+  return (
+    <a href={href} title={href} target="_blank" rel="noopener noreferrer">
+      <bdi>{children}</bdi>
+    </a>
+  );
+}
+
+export function EmojiGlyph({ name }: { name: string }) {
+  const emoji = findEmoji(name);
+  const url = emoji?.url?.startsWith("/") ? emoji.url : safeImageUrl(emoji?.url);
+  if (url) return <img class="emoji" src={url} alt={`:${name}:`} title={`:${name}:`} loading="lazy" />;
+  if (!emoji?.char) return <>:{name}:</>;
+  return (
+    <span class="emoji" title={`:${name}:`}>
+      {emoji.char}
+    </span>
+  );
+}
+
+/** Renders the inside of `<…>`. */
+export function Reference({ inside }: { inside: string }) {
+  const [target] = splitReference(inside);
+  const id = target.slice(1);
+  const text = withoutBidiControls(unescaped(referenceText(inside)));
+  const seconds = target.match(/^!date\^(\d{1,11})\^/)?.[1];
+  if (seconds) return <>{dateAndTime(Number(seconds) * 1e6)}</>;
+  if (target.startsWith("@")) {
+    return (
+      <button type="button" class={`mention ${id === myId() ? "me" : ""}`} onClick={(event) => showProfile(event, id)}>
+        <bdi>{text}</bdi>
+      </button>
+    );
+  }
+  if (target.startsWith("#")) {
+    return (
+      <a class="mention" href={conversationPath(id)}>
+        <bdi>{text}</bdi>
+      </a>
+    );
+  }
+  if (target.startsWith("!")) return <bdi class="mention me">{text}</bdi>;
+  return <Link url={unescaped(target)}>{text}</Link>;
+}

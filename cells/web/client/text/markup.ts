@@ -1,0 +1,86 @@
+// Conversions between Slack's markup and what people type and read.
+
+import { conversation, conversations, isDirect } from "../state/conversations";
+import { activeUsers, displayName, user } from "../state/users";
+
+export const REFERENCE = /<([^<>\n]+)>/g;
+export const BARE_URL = /https?:\/\/[^\s<>`|]*[^\s<>`|.,;:!?'"*_~()\]](?:\([^\s<>`|()]*\))?/;
+const EVERYONE = ["here", "channel", "everyone"];
+
+export const escaped = (text: string) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
+export const unescaped = (text: string) =>
+  text.replaceAll("&lt;", "<").replaceAll("&gt;", ">").replaceAll("&amp;", "&");
+
+/** Returns a URL that is safe as a link, or nothing if its scheme could run code or it is not absolute. */
+export function safeUrl(url: unknown, schemes = ["http:", "https:", "mailto:", "tel:"]): string | undefined {
+  const parsed = typeof url === "string" && URL.canParse(url) ? new URL(url) : undefined;
+  return parsed && schemes.includes(parsed.protocol) ? parsed.href : undefined;
+}
+
+export const safeImageUrl = (url: unknown) => safeUrl(url, ["http:", "https:"]);
+
+/** Splits the inside of `<target|label>`. */
+export function splitReference(inside: string): [target: string, label: string] {
+  const bar = inside.indexOf("|");
+  return bar < 0 ? [inside, ""] : [inside.slice(0, bar), inside.slice(bar + 1)];
+}
+
+/** Returns the words that stand for a reference. */
+export function referenceText(inside: string): string {
+  const [target, label] = splitReference(inside);
+  const id = target.slice(1);
+  if (target.startsWith("@")) return `@${displayName(id)}`;
+  if (target.startsWith("#")) return `#${conversation(id)?.info?.name ?? (label || "channel")}`;
+  if (target.startsWith("!") && EVERYONE.includes(id)) return `@${id}`;
+  return label || target;
+}
+
+export const plainText = (text: string) => unescaped(text.replace(REFERENCE, (_, inside) => referenceText(inside)));
+
+const TYPED = new RegExp(
+  [
+    /(?<code>```[\s\S]+?```|`[^`\n]+`)/,
+    /\[(?<label>[^[\]\n]+)\]\((?<href>(?:https?:\/\/|mailto:)[^\s()|]+)\)/,
+    new RegExp(`(?<url>${BARE_URL.source})`),
+    /(?<![\p{L}\p{N}])(?<sigil>[@#])(?<name>[\p{L}\p{M}\p{N}._-]{1,100})/u,
+    /[&<>]/,
+  ]
+    .map((part) => part.source)
+    .join("|"),
+  "gu",
+);
+
+function reference(sigil: string, name: string): string | undefined {
+  if (sigil === "#") {
+    const found = conversations().find((one) => !isDirect(one) && one.info?.name === name);
+    return found && `<#${found.id}|${name}>`;
+  }
+  const found = activeUsers().find((one) => one.name === name);
+  return EVERYONE.includes(name) ? `<!${name}>` : found && `<@${found.id}>`;
+}
+
+/** Converts typed text to markup: `@ada`, `#general`, URLs and `[label](url)` become references. */
+export function toMarkup(typed: string): string {
+  return typed.replace(TYPED, (whole, ...rest) => {
+    const { label, href, url, sigil, name } = rest.at(-1) as Record<string, string | undefined>;
+    if (label && href) return `<${escaped(href)}|${escaped(label)}>`;
+    if (url) return `<${escaped(url)}>`;
+    if (!sigil || !name) return escaped(whole);
+    // Punctuation after a name is not part of it.
+    for (const candidate of [name, name.replace(/[._-]+$/, "")]) {
+      const found = reference(sigil, candidate.toLowerCase());
+      if (found) return found + name.slice(candidate.length);
+    }
+    return whole;
+  });
+}
+
+/** Converts markup to the text that `toMarkup` turns back into it. */
+export function toTyped(markup: string): string {
+  const typed = (_: string, inside: string) => {
+    const [target, label] = splitReference(inside);
+    if (target.startsWith("@")) return `@${user(target.slice(1))?.name ?? (label || target.slice(1))}`;
+    return label && !/^[#!]/.test(target) ? `[${label}](${target})` : referenceText(inside);
+  };
+  return unescaped(markup.replace(REFERENCE, typed));
+}

@@ -1,0 +1,111 @@
+// Buttons and form controls.
+
+import { type IconNode, Search } from "lucide";
+import type { ButtonHTMLAttributes, ComponentChildren, InputHTMLAttributes } from "preact";
+import { useId, useState } from "preact/hooks";
+import { explain } from "../state/errors";
+import { Icon } from "./Icon";
+
+type ButtonProps = ButtonHTMLAttributes<HTMLButtonElement>;
+
+export function Button({ look, icon, children, ...rest }: ButtonProps & { look?: string; icon?: IconNode }) {
+  return (
+    <button type="button" class={`button ${look ?? ""}`} {...rest}>
+      {icon && <Icon of={icon} size={16} />}
+      {children}
+    </button>
+  );
+}
+
+export function IconButton({ icon, label, ...rest }: ButtonProps & { icon: IconNode; label: string }) {
+  return (
+    <button type="button" aria-label={label} title={label} {...rest} class={`icon-button ${rest.class ?? ""}`}>
+      <Icon of={icon} />
+    </button>
+  );
+}
+
+type InputProps = Omit<InputHTMLAttributes<HTMLInputElement>, "role" | "list"> & { label: string };
+
+export function Field({ label, hint, ...rest }: InputProps & { hint?: string }) {
+  const id = useId();
+  return (
+    <div class="field">
+      <label for={id}>{label}</label>
+      <input id={id} class="input" dir="auto" aria-describedby={hint && `${id}-hint`} {...(rest as object)} />
+      {hint && <small id={`${id}-hint`}>{hint}</small>}
+    </div>
+  );
+}
+
+export function SearchField({ label, onText, ...rest }: InputProps & { onText?: (text: string) => void }) {
+  return (
+    <div class="search-field">
+      <Icon of={Search} />
+      <input
+        type="text"
+        dir="auto"
+        autocomplete="off"
+        aria-label={label}
+        placeholder={label}
+        onInput={(event) => onText?.(event.currentTarget.value)}
+        {...(rest as object)}
+      />
+    </div>
+  );
+}
+
+interface FormProps {
+  submit: string;
+  /** Receives the named fields. A rejection is shown in the form, which keeps its input. */
+  onSubmit(values: Record<string, string>, form: HTMLFormElement): Promise<unknown>;
+  children?: ComponentChildren;
+}
+
+export function Form({ submit, onSubmit, children }: FormProps) {
+  const [isBusy, setBusy] = useState(false);
+  const [error, setError] = useState("");
+  const run = async (form: HTMLFormElement) => {
+    if (isBusy) return;
+    setBusy(true);
+    setError("");
+    const values = Object.fromEntries([...new FormData(form)].map(([name, value]) => [name, String(value)]));
+    await onSubmit(values, form).catch((failure) => setError(explain(failure)));
+    setBusy(false);
+  };
+  return (
+    <form
+      class="form"
+      onSubmit={(event) => {
+        event.preventDefault();
+        void run(event.currentTarget);
+      }}
+    >
+      {children}
+      {error && (
+        <p class="form-error" role="alert">
+          {error}
+        </p>
+      )}
+      <Button type="submit" look="primary" aria-busy={isBusy}>
+        {submit}
+      </Button>
+    </form>
+  );
+}
+
+export function Tabs<Name extends string>(props: {
+  names: Name[];
+  current: Name;
+  onSelect(name: NoInfer<Name>): void;
+}) {
+  return (
+    <div class="tabs">
+      {props.names.map((name) => (
+        <button key={name} type="button" aria-pressed={name === props.current} onClick={() => props.onSelect(name)}>
+          {name}
+        </button>
+      ))}
+    </div>
+  );
+}

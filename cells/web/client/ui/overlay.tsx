@@ -1,0 +1,196 @@
+// Dialogs, popovers, menus and toasts. Native <dialog> elements trap and restore the focus.
+
+import { signal } from "@preact/signals";
+import { type IconNode, X } from "lucide";
+import { type ComponentChildren, Fragment } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { explain } from "../state/errors";
+import { Button, IconButton } from "./controls";
+import { Icon } from "./Icon";
+
+const TOAST_MS = 5000;
+const EDGE_PX = 8;
+
+const overlay = signal<{ content: ComponentChildren; id: number } | undefined>(undefined);
+const toastText = signal("");
+let shownCount = 0;
+let toastTimer: ReturnType<typeof setTimeout> | undefined;
+
+/** Shows a dialog or popover in place of the current one. */
+export function show(content: ComponentChildren): void {
+  closeOverlay();
+  overlay.value = { content, id: ++shownCount };
+}
+
+export function closeOverlay(): void {
+  // Closing at once returns the focus before the caller moves it elsewhere.
+  document.querySelector<HTMLDialogElement>(".overlay > dialog")?.close();
+  overlay.value = undefined;
+}
+
+export function toast(text: string): void {
+  toastText.value = text;
+  clearTimeout(toastTimer);
+  toastTimer = setTimeout(() => {
+    toastText.value = "";
+  }, TOAST_MS);
+}
+
+/** Shows the error if an action fails. */
+export function reporting(action: Promise<unknown>): void {
+  action.catch((error) => toast(explain(error)));
+}
+
+/** Copies text. Browsers have no clipboard on plain HTTP, so the text is then shown for copying by hand. */
+export async function copy(text: string, done: string): Promise<void> {
+  try {
+    await navigator.clipboard.writeText(text);
+    toast(done);
+  } catch {
+    prompt("Copy this:", text);
+  }
+}
+
+const showAboveDialogs = (element: HTMLElement | null) =>
+  queueMicrotask(() => element?.isConnected && element.showPopover());
+
+export function Overlays() {
+  return (
+    <div class="overlay">
+      {overlay.value && <Fragment key={overlay.value.id}>{overlay.value.content}</Fragment>}
+      <div role="status">
+        {toastText.value && (
+          <p key={toastText.value} class="toast" popover="manual" ref={showAboveDialogs}>
+            {toastText.value}
+          </p>
+        )}
+      </div>
+    </div>
+  );
+}
+
+interface LayerProps {
+  label: string;
+  look?: string;
+  /** The element next to which a popover opens. */
+  anchor?: Element;
+  onClose?(): void;
+  children: ComponentChildren;
+}
+
+function place(dialog: HTMLElement, anchor: DOMRect): void {
+  const { offsetWidth: width, offsetHeight: height } = dialog;
+  const below = anchor.bottom + 4;
+  const top = below + height + EDGE_PX > innerHeight ? anchor.top - height - 4 : below;
+  const left = anchor.left + width + EDGE_PX > innerWidth ? anchor.right - width : anchor.left;
+  dialog.style.setProperty("--top", `${Math.max(EDGE_PX, top)}px`);
+  dialog.style.setProperty("--left", `${Math.max(EDGE_PX, left)}px`);
+}
+
+/** A modal surface without a title bar. It closes on Escape, and on a press outside it. */
+export function Layer({ label, look = "", anchor, onClose = closeOverlay, children }: LayerProps) {
+  const ref = useRef<HTMLDialogElement>(null);
+  useLayoutEffect(() => {
+    const dialog = ref.current;
+    const rectangle = anchor?.getBoundingClientRect();
+    dialog?.showModal();
+    if (dialog && rectangle) place(dialog, rectangle);
+    return () => dialog?.close();
+  }, [anchor]);
+  return (
+    <dialog
+      ref={ref}
+      class={`${anchor ? "popover" : "dialog"} ${look}`}
+      aria-label={label}
+      onCancel={(event) => {
+        if (event.target !== ref.current) return;
+        event.preventDefault();
+        onClose();
+      }}
+      onMouseDown={(event) => event.target === ref.current && onClose()}
+    >
+      <div>{children}</div>
+    </dialog>
+  );
+}
+
+export function Dialog({ children, ...layer }: LayerProps) {
+  return (
+    <Layer {...layer}>
+      <div class="dialog-title">
+        <h2 dir="auto">{layer.label}</h2>
+        <IconButton icon={X} label="Close" onClick={layer.onClose ?? closeOverlay} />
+      </div>
+      <div class="dialog-body">{children}</div>
+    </Layer>
+  );
+}
+
+interface Question {
+  title: string;
+  body: ComponentChildren;
+  yes: string;
+  no?: string;
+  look?: string;
+}
+
+export function confirmThen({ title, body, yes, no = "Cancel", look = "danger" }: Question, act: () => void): void {
+  const confirmed = () => {
+    closeOverlay();
+    act();
+  };
+  show(
+    <Dialog label={title}>
+      <div>{body}</div>
+      <div class="dialog-actions">
+        <Button onClick={closeOverlay}>{no}</Button>
+        <Button look={look} autofocus onClick={confirmed}>
+          {yes}
+        </Button>
+      </div>
+    </Dialog>,
+  );
+}
+
+/** Moves the focus among the elements that match a selector. Returns whether the key was an arrow key. */
+export function moveFocus(event: KeyboardEvent, selector: string, steps: Record<string, number>): boolean {
+  const step = steps[event.key];
+  if (!step) return false;
+  const all = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>(selector)];
+  const index = all.indexOf(document.activeElement as HTMLElement);
+  all[index < 0 ? 0 : index + step]?.focus();
+  event.preventDefault();
+  return true;
+}
+
+export interface MenuItem {
+  label: string;
+  icon?: IconNode;
+  isDanger?: boolean;
+  act(): void;
+}
+
+/** Opens a menu next to the control that received an event. */
+export function showMenu(event: Event, label: string, items: (MenuItem | false | undefined)[]): void {
+  const entry = (item: MenuItem) => (
+    <button
+      type="button"
+      role="menuitem"
+      class={item.isDanger ? "danger" : undefined}
+      onClick={() => {
+        closeOverlay();
+        item.act();
+      }}
+    >
+      {item.icon && <Icon of={item.icon} size={16} />}
+      <bdi>{item.label}</bdi>
+    </button>
+  );
+  show(
+    <Layer label={label} anchor={event.currentTarget as Element}>
+      <div class="menu" role="menu" onKeyDown={(key) => moveFocus(key, "button", { ArrowDown: 1, ArrowUp: -1 })}>
+        {items.map((item) => item && entry(item))}
+      </div>
+    </Layer>,
+  );
+}
