@@ -1,1 +1,28 @@
-//! The store engine for Cassandra and ScyllaDB.
+//! The store engine for Cassandra and ScyllaDB. `docs/design/cassandra.md` explains the design.
+//!
+//! [`CassandraStore`] is written against the [`statement::Statements`] trait, and takes time and tasks from its host.
+//! The simulator can therefore run it. [`connect`] supplies the statements of a real database, and `cql.rs` holds the
+//! data model.
+
+mod config;
+mod cql;
+mod database;
+mod driver;
+mod engine;
+mod error;
+pub mod schema;
+pub mod statement;
+mod tls;
+
+pub use config::{Address, Config};
+pub use database::Database;
+pub use engine::{CassandraStore, Limits};
+pub use error::OpenError;
+
+use cluster::host::Host;
+
+/// Connects to the database, verifies its commit log and schema, and returns the store. Creates a missing keyspace.
+pub async fn connect(host: &Host, config: &Config) -> Result<CassandraStore, OpenError> {
+    let statements = Database::connect(host, config).await?.open().await?;
+    Ok(CassandraStore::new(host.clone(), statements, config.limits()))
+}

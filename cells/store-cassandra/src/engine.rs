@@ -1,0 +1,249 @@
+//! The engine: the store contract on a database that has no transactions across partitions.
+//!
+//! A log's head is its only conditional row. An append swaps in the new head together with a redo record, and then
+//! applies that record by idempotent plain writes. Any process that reads a head completes those writes if necessary.
+
+mod active;
+mod append;
+mod claims;
+mod coalescer;
+mod gate;
+mod heads;
+mod keys;
+mod listings;
+mod locks;
+mod logs;
+mod messages;
+mod records;
+mod redo;
+mod retention;
+mod rows;
+mod snapshots;
+
+use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned};
+use actors_store::{
+    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
+    ReactionCount, Store, StoreFuture,
+};
+use cluster::host::Host;
+use cluster::ownership::slots::Slot;
+use coalescer::Coalescer;
+use futures::TryFutureExt;
+use gate::Gate;
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::ts::Micros;
+use proto::v1::{
+    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow, TokenRow,
+    UserRow, WorkspaceRow,
+};
+use rows::all;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Limits on the statements of one process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Limits {
+    /// How long a statement may take, and how long it may wait for its turn.
+    pub timeout: Duration,
+    /// Maximum number of concurrent statements.
+    pub statements_max: usize,
+}
+
+/// A store on Cassandra or ScyllaDB. Any number of processes may use one keyspace. Clones share their state.
+#[derive(Clone)]
+pub struct CassandraStore(Arc<Shared>);
+
+struct Shared {
+    host: Host,
+    gate: Arc<Gate>,
+    selects: Coalescer<Select, Arc<Vec<Row>>>,
+    gets: Coalescer<Get, Option<Versioned>>,
+    locks: locks::Locks,
+    heads: Mutex<heads::SettledHeads>,
+    slots: Mutex<BTreeMap<Slot, active::SlotActivity>>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl CassandraStore {
+    /// Creates a store on these statements.
+    pub fn new(host: Host, statements: Arc<dyn Statements>, limits: Limits) -> Self {
+        let gate = Gate::new(host.clone(), statements, limits);
+        let (for_selects, for_gets) = (gate.clone(), gate.clone());
+        let select = move |select: Select| -> StoreFuture<Arc<Vec<Row>>> {
+            let gate = for_selects.clone();
+            Box::pin(async move { Ok(Arc::new(gate.run("select", |to| to.select(select)).await?)) })
+        };
+        let get = move |get: Get| -> StoreFuture<Option<Versioned>> {
+            let gate = for_gets.clone();
+            Box::pin(async move { Ok(gate.run("get", |to| to.get(get)).await?) })
+        };
+        Self(Arc::new(Shared {
+            selects: Coalescer::new(host.clone(), select),
+            gets: Coalescer::new(host.clone(), get),
+            host,
+            gate,
+            locks: locks::Locks::default(),
+            heads: Mutex::default(),
+            slots: Mutex::default(),
+        }))
+    }
+}
+
+/// Returns a future that owns the store and the log, and calls an asynchronous method with them.
+macro_rules! on_log {
+    ($store:ident.$method:ident($log:ident $(, $argument:expr)*)) => {{
+        let (store, log) = ($store.clone(), $log.clone());
+        Box::pin(async move { store.$method(&log $(, $argument)*).await })
+    }};
+}
+
+impl Store for CassandraStore {
+    fn append(&self, append: Append) -> StoreFuture<Appended> {
+        actors_store::fence::assert_valid_append(&append);
+        let store = self.clone();
+        Box::pin(async move { store.run_append(append).await })
+    }
+    fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
+        Box::pin(self.settle(log, ReadMode::Quorum).map_ok(|head| head.map(|head| (head.bucket, head.head))))
+    }
+    fn heads(&self, logs: Vec<LogId>) -> StoreFuture<Vec<Option<Head>>> {
+        let heads = all(logs.iter().map(|log| self.settle(log, ReadMode::Quorum)).collect());
+        Box::pin(heads.map_ok(|heads| heads.into_iter().map(|head| Some(head?.head)).collect()))
+    }
+    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        on_log!(self.activation_snapshot(log))
+    }
+    fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
+        on_log!(self.read_log(log, after, limit))
+    }
+    fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
+        self.read_keys(log, bucket)
+    }
+    fn directory(&self, log: &LogId, limit: usize) -> StoreFuture<Vec<(u32, BucketRow)>> {
+        on_log!(self.read_directory(log, limit))
+    }
+    fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
+        on_log!(self.read_messages(log, range))
+    }
+    fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
+        self.message_rows(keys::of_log(Table::Thread, log, parent_us), range)
+    }
+    fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
+        on_log!(self.read_message(log, us))
+    }
+    fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
+        on_log!(self.read_reactions(log, from_us, to_us))
+    }
+    fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
+        let key = keys::reaction(us, name, user);
+        on_log!(self.has_reaction(log, us, key))
+    }
+    fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
+        self.record(keys::whole_log(Table::Member, log), keys::text(user.as_str()))
+    }
+    fn memberships(
+        &self,
+        workspace: &WorkspaceId,
+        user: &UserId,
+        channels: Vec<ConversationId>,
+    ) -> StoreFuture<Vec<Option<MemberRow>>> {
+        let read = |channel| self.member(&LogId::of_conversation(workspace, channel), user);
+        Box::pin(all(channels.iter().map(read).collect()))
+    }
+    fn members(&self, log: &LogId, after: Option<UserId>, limit: usize) -> StoreFuture<ListPage<UserId, MemberRow>> {
+        self.page(keys::whole_log(Table::Member, log), after, limit)
+    }
+    fn joined(
+        &self,
+        workspace: &WorkspaceId,
+        user: &UserId,
+        after: Option<ConversationId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ConversationId, JoinedRow>> {
+        self.page(keys::whole_log(Table::Joined, &LogId::of_user(workspace, user)), after, limit)
+    }
+    fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
+        self.named_rows(keys::whole_log(Table::Mark, &LogId::of_user(workspace, user)), None, usize::MAX)
+    }
+    fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
+        self.record(keys::of_workspace(Table::User, workspace), keys::text(user.as_str()))
+    }
+    fn conversation(&self, workspace: &WorkspaceId, channel: &ConversationId) -> StoreFuture<Option<ConversationRow>> {
+        self.record(keys::of_workspace(Table::Conversation, workspace), keys::text(channel.as_str()))
+    }
+    fn users(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<UserId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<UserId, UserRow>> {
+        self.page(keys::of_workspace(Table::User, workspace), after, limit)
+    }
+    fn conversations(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<ConversationId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ConversationId, ConversationRow>> {
+        self.page(keys::of_workspace(Table::Conversation, workspace), after, limit)
+    }
+    fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
+        self.named_rows(keys::global(Table::Workspace, 0u64), None, usize::MAX)
+    }
+    fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
+        self.record(keys::of_token(hash), keys::text(hash))
+    }
+    fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
+        let store = self.clone();
+        Box::pin(async move { store.read_tokens(after, limit).await })
+    }
+    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        let read = |hash: String| -> StoreFuture<_> {
+            let store = self.clone();
+            Box::pin(async move { store.login_snapshot(&hash).await })
+        };
+        Box::pin(all(hashes.into_iter().map(read).collect()))
+    }
+    fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
+        self.record(keys::of_log(Table::Item, log, kind as u64), keys::text(id))
+    }
+    fn items(
+        &self,
+        log: &LogId,
+        kind: ItemKind,
+        after: Option<String>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<String, ItemRow>> {
+        self.page(keys::of_log(Table::Item, log, kind as u64), after, limit)
+    }
+    fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
+        let row = self.record::<DueRow>(keys::of_due(log), keys::text(&keys::log_name(log)));
+        Box::pin(row.map_ok(Option::unwrap_or_default))
+    }
+    fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
+        let store = self.clone();
+        Box::pin(async move { store.read_all_due(after, limit).await })
+    }
+    fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
+        self.active_logs(slot, minute, minute, 1)
+    }
+    fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<LogId, Head>> {
+        let (store, slots) = (self.clone(), slots.clone());
+        Box::pin(async move { store.read_last_active(slots, after, limit).await })
+    }
+    fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
+        on_log!(self.drop_log_rows(log, before_us, keep))
+    }
+    fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
+        on_log!(self.drop_views(log, before_us))
+    }
+}

@@ -1,0 +1,164 @@
+//! Every statement passes this gate, which limits concurrency and duration, and holds the circuit breaker.
+
+use super::Limits;
+use crate::statement::{Get, ReadMode, Register, StatementError, StatementFuture, Statements};
+use actors_store::StoreError;
+use cluster::host::Host;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// The breaker opens after this many statements have failed while no other statement succeeded.
+const FAILURES_MAX: u32 = 3;
+/// While the breaker is open, a probe starts at this interval.
+const PROBE_INTERVAL: Duration = Duration::from_millis(200);
+/// The number of statements that may wait for each one that may run.
+const WAITING_PER_RUNNING: usize = 32;
+
+/// Why a statement has no result.
+pub enum Failure {
+    /// The statement was not sent.
+    NotSent(StoreError),
+    /// The statement was sent, so a write may take effect.
+    Sent(StatementError),
+}
+
+impl From<Failure> for StoreError {
+    /// Converts the failure of a statement that commits nothing.
+    fn from(failure: Failure) -> Self {
+        match failure {
+            Failure::NotSent(error) => error,
+            Failure::Sent(error) => Self::Unavailable(error.to_string()),
+        }
+    }
+}
+
+#[derive(Default)]
+struct Breaker {
+    /// The number of statements that have succeeded.
+    successes: u64,
+    /// The number of statements that were sent since the last success, and have failed.
+    failures: u32,
+    /// The last failure, if the breaker is open.
+    open: Option<StatementError>,
+    /// Whether the task that sends probes is running.
+    is_probing: bool,
+}
+
+pub struct Gate {
+    host: Host,
+    statements: Arc<dyn Statements>,
+    timeout: Duration,
+    running: Semaphore,
+    /// Counts the statements that run or wait.
+    admitted: Semaphore,
+    breaker: Mutex<Breaker>,
+}
+
+impl Gate {
+    pub fn new(host: Host, statements: Arc<dyn Statements>, limits: Limits) -> Arc<Self> {
+        metrics::gauge!("waggle_cassandra_breaker_open").set(0.0);
+        Arc::new(Self {
+            host,
+            statements,
+            timeout: limits.timeout,
+            running: Semaphore::new(limits.statements_max),
+            admitted: Semaphore::new(limits.statements_max * (1 + WAITING_PER_RUNNING)),
+            breaker: Mutex::default(),
+        })
+    }
+
+    /// Runs one statement.
+    pub async fn run<T>(
+        self: &Arc<Self>,
+        kind: &'static str,
+        send: impl FnOnce(&dyn Statements) -> StatementFuture<T>,
+    ) -> Result<T, Failure> {
+        self.check_closed()?;
+        let busy = || Failure::NotSent(StoreError::Busy);
+        let _admitted = self.admitted.try_acquire().map_err(|_| busy())?;
+        let _running = match self.running.try_acquire() {
+            Ok(permit) => permit,
+            Err(_) => {
+                let permit = self.host.timeout(self.timeout, self.running.acquire()).await;
+                self.check_closed()?;
+                permit.ok().and_then(Result::ok).ok_or_else(busy)?
+            }
+        };
+        let successes = super::lock(&self.breaker).successes;
+        metrics::counter!("waggle_cassandra_statements_total", "kind" => kind).increment(1);
+        let result = self.host.timeout(self.timeout, send(&*self.statements)).await.unwrap_or_else(|_| {
+            let waited = self.timeout.as_millis();
+            Err(StatementError::Unreachable(format!("the database did not respond within {waited} ms")))
+        });
+        match &result {
+            Ok(_) => self.succeeded(),
+            Err(error) => {
+                metrics::counter!("waggle_cassandra_statement_failures_total", "kind" => kind).increment(1);
+                tracing::debug!(kind, %error, "a database statement failed");
+                self.failed(error, successes);
+            }
+        }
+        result.map_err(Failure::Sent)
+    }
+
+    /// Fails if the breaker is open.
+    pub fn check_closed(&self) -> Result<(), Failure> {
+        match &super::lock(&self.breaker).open {
+            None => Ok(()),
+            Some(cause) => Err(Failure::NotSent(StoreError::Unavailable(format!(
+                "the database is down, and requests resume when it responds ({cause})"
+            )))),
+        }
+    }
+
+    fn succeeded(&self) {
+        let mut breaker = super::lock(&self.breaker);
+        (breaker.successes, breaker.failures) = (breaker.successes + 1, 0);
+        if breaker.open.take().is_some() {
+            metrics::gauge!("waggle_cassandra_breaker_open").set(0.0);
+            tracing::info!("the database responds again");
+        }
+    }
+
+    /// Records a failure. It does not count if another statement succeeded meanwhile, as happens when one replica fails.
+    fn failed(self: &Arc<Self>, error: &StatementError, successes_at_start: u64) {
+        let mut breaker = super::lock(&self.breaker);
+        if breaker.successes != successes_at_start || matches!(error, StatementError::Rejected(_)) {
+            return;
+        }
+        breaker.failures = breaker.failures.saturating_add(1);
+        if breaker.failures < FAILURES_MAX || breaker.open.replace(error.clone()).is_some() {
+            return;
+        }
+        metrics::gauge!("waggle_cassandra_breaker_open").set(1.0);
+        tracing::warn!(%error, "the database is not responding; refusing requests until it does");
+        if !std::mem::replace(&mut breaker.is_probing, true) {
+            drop(breaker);
+            self.host.spawn("database probes", probe_until_closed(Arc::downgrade(self), self.host.clone()));
+        }
+    }
+}
+
+/// Sends probes while the breaker is open. They overlap, so that one that hangs does not delay the recovery.
+async fn probe_until_closed(gate: Weak<Gate>, host: Host) {
+    loop {
+        host.sleep(PROBE_INTERVAL).await;
+        let Some(gate) = gate.upgrade() else { return };
+        {
+            let mut breaker = super::lock(&gate.breaker);
+            if breaker.open.is_none() {
+                breaker.is_probing = false;
+                return;
+            }
+        }
+        // A random key spreads the probes over the replicas.
+        let key = format!("probe-{}", host.entropy().next_u64());
+        let probe = gate.statements.get(Get { register: Register::Cell, key, mode: ReadMode::Quorum });
+        host.spawn("database probe", async move {
+            if let Ok(Ok(_)) = gate.host.timeout(gate.timeout, probe).await {
+                gate.succeeded();
+            }
+        });
+    }
+}

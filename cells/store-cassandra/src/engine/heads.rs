@@ -1,0 +1,130 @@
+//! Reads the heads of logs. No tail leaves the engine before the plain writes of its append are done.
+//!
+//! A head is *settled* once those writes are known to be done. The engine replaces only settled heads, so a redo record
+//! is never overwritten while it is needed.
+
+use super::records::{LogHead, Progress};
+use super::rows::{APPLIED, Writes};
+use super::{CassandraStore, keys, lock};
+use crate::statement::{Get, ReadMode, Register, Versioned};
+use actors_store::{LogId, StoreError, StoreFuture};
+use futures::future::try_join;
+use std::collections::BTreeMap;
+
+/// The cache holds up to twice this number of heads.
+const CACHED_HEADS_MAX: usize = 32 * 1024;
+
+/// The newest settled heads that this process has seen. Another process may have appended since.
+#[derive(Default)]
+pub struct SettledHeads {
+    recent: BTreeMap<LogId, LogHead>,
+    older: BTreeMap<LogId, LogHead>,
+}
+
+impl SettledHeads {
+    pub fn get(&self, log: &LogId) -> Option<&LogHead> {
+        self.recent.get(log).or_else(|| self.older.get(log))
+    }
+
+    fn covers(&self, log: &LogId, head: &LogHead) -> bool {
+        self.get(log).is_some_and(|settled| settled.head.tail >= head.head.tail)
+    }
+
+    fn insert(&mut self, log: &LogId, head: &LogHead) {
+        if self.covers(log, head) {
+            return;
+        }
+        if self.recent.len() >= CACHED_HEADS_MAX {
+            self.older = std::mem::take(&mut self.recent);
+        }
+        self.recent.insert(log.clone(), head.clone());
+    }
+}
+
+impl CassandraStore {
+    pub(super) async fn get(
+        &self,
+        register: Register,
+        key: &str,
+        mode: ReadMode,
+    ) -> Result<Option<Versioned>, StoreError> {
+        self.0.gate.check_closed()?;
+        self.0.gets.read(Get { register, key: key.to_owned(), mode }).await
+    }
+
+    /// Returns a log's settled head.
+    pub(super) fn settle(&self, log: &LogId, mode: ReadMode) -> StoreFuture<Option<LogHead>> {
+        let (store, log) = (self.clone(), log.clone());
+        Box::pin(async move {
+            let Some(head) = store.read_head(&log, mode).await? else { return Ok(None) };
+            if !lock(&store.0.heads).covers(&log, &head) {
+                // If this process is appending or repairing, its result makes the repair unnecessary.
+                let _turn = store.0.locks.turn(Register::Head, &keys::log_name(&log)).await;
+                store.repair(&log, &head).await?;
+            }
+            Ok(Some(head))
+        })
+    }
+
+    /// Returns a log's settled head after a serial read, to a caller that has the log's turn.
+    pub(super) async fn settle_in_turn(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
+        let Some(head) = self.read_head(log, ReadMode::Serial).await? else { return Ok(None) };
+        self.repair(log, &head).await?;
+        Ok(Some(head))
+    }
+
+    /// Reads a head. Caches it if the log's marker shows that it is settled.
+    async fn read_head(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
+        let name = keys::log_name(log);
+        let (mut stored, applied) =
+            try_join(self.get(Register::Head, &name, mode), self.progress(log, APPLIED)).await?;
+        let is_behind = |stored: &Option<Versioned>| stored.as_ref().map_or(0, |at| at.version) < applied.position;
+        // The two reads are concurrent, so the marker may belong to a later append.
+        if is_behind(&stored) {
+            stored = self.get(Register::Head, &name, mode).await?;
+        }
+        if is_behind(&stored) {
+            let why = format!("it is missing or outdated, because the log has {} events", applied.position);
+            return Err(Register::Head.damaged(&name, why));
+        }
+        let Some(stored) = stored else { return Ok(None) };
+        let head: LogHead = Register::Head.open(&name, &stored.record)?;
+        if head.head.tail != stored.version {
+            return Err(Register::Head.damaged(&name, "its version is not its tail"));
+        }
+        if applied.position == stored.version {
+            lock(&self.0.heads).insert(log, &head);
+        }
+        Ok(Some(head))
+    }
+
+    /// Completes the append that wrote this head, unless it is known to be complete.
+    async fn repair(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+        if lock(&self.0.heads).covers(log, head) {
+            return Ok(());
+        }
+        let (name, tail) = (keys::log_name(log), head.head.tail);
+        let stored = self.get(Register::Head, &name, ReadMode::WithRedo).await?;
+        let stored = stored.ok_or_else(|| Register::Head.damaged(&name, "it has disappeared"))?;
+        // A record that was replaced or cleared had been applied before.
+        if stored.version == tail && !stored.redo.is_empty() {
+            let redo = Register::Head.open(&name, &stored.redo)?;
+            Box::pin(self.apply(log, tail, redo, Writes::default())).await?;
+            metrics::counter!("waggle_cassandra_repairs_total").increment(1);
+        }
+        self.mark_settled(log, head);
+        Ok(())
+    }
+
+    /// Records that a head is settled: in this process at once, and in the database in the background.
+    pub(super) fn mark_settled(&self, log: &LogId, head: &LogHead) {
+        lock(&self.0.heads).insert(log, head);
+        let marker = self.write_marker(log, head);
+        // Without the marker, the next reader only repeats the writes.
+        self.0.host.spawn("database marker", async move { drop(marker.await) });
+    }
+
+    pub(super) fn write_marker(&self, log: &LogId, head: &LogHead) -> StoreFuture<()> {
+        self.write(Writes::progress(log, APPLIED, Progress { position: head.head.tail, bucket: head.bucket }))
+    }
+}

@@ -1,0 +1,46 @@
+//! Queues this process's writers of one register. Concurrent Paxos rounds on a row would abort each other.
+
+use crate::statement::Register;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use tokio::sync::OwnedMutexGuard;
+
+type Key = (Register, String);
+
+/// The locks that are held or waited for, each with the number of its holders and waiters.
+#[derive(Default)]
+pub struct Locks(Mutex<BTreeMap<Key, (Arc<tokio::sync::Mutex<()>>, usize)>>);
+
+pub struct Turn<'a> {
+    locks: &'a Locks,
+    key: Key,
+    guard: Option<OwnedMutexGuard<()>>,
+}
+
+impl Locks {
+    /// Waits until all earlier callers have dropped their turn.
+    pub async fn turn(&self, register: Register, key: &str) -> Turn<'_> {
+        let key = (register, key.to_owned());
+        let lock = {
+            let mut locks = super::lock(&self.0);
+            let (lock, users) = locks.entry(key.clone()).or_default();
+            *users += 1;
+            lock.clone()
+        };
+        // The turn exists before the wait, so that a cancelled wait is counted off too.
+        let mut turn = Turn { locks: self, key, guard: None };
+        turn.guard = Some(lock.lock_owned().await);
+        turn
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let mut locks = super::lock(&self.locks.0);
+        let Some((_, users)) = locks.get_mut(&self.key) else { return };
+        *users -= 1;
+        if *users == 0 {
+            locks.remove(&self.key);
+        }
+    }
+}

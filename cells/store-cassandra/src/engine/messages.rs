@@ -1,0 +1,120 @@
+//! Reads messages, replies and reactions. The directory maps their times to the buckets that hold them.
+
+use super::rows::{PAGE_ROWS_MAX, VIEWS_FIRST};
+use super::{CassandraStore, keys};
+use crate::statement::{Partition, Row, Select, Table};
+use actors_store::page::{ReactionCounter, rows_max};
+use actors_store::{LogId, MessageRange, ReactionCount, StoreError, StoreFuture};
+use futures::future::try_join;
+use proto::id::UserId;
+use proto::ts::Micros;
+use proto::v1::{MessageRow, ReactionRow, ReplyOfRow};
+
+impl CassandraStore {
+    /// Returns the bucket that holds the rows with this time, if there are any.
+    async fn bucket_at(&self, log: &LogId, us: Micros) -> Result<u32, StoreError> {
+        if us == 0 {
+            return Ok(0);
+        }
+        Ok(self.entries(log, us, 1).await?.pop().map_or(0, |entry| entry.bucket))
+    }
+
+    /// Returns the first and the last bucket of a time range.
+    async fn buckets_between(&self, log: &LogId, from_us: Micros, to_us: Micros) -> Result<(u32, u32), StoreError> {
+        let (first, last) = try_join(self.bucket_at(log, from_us), self.bucket_at(log, to_us)).await?;
+        Ok((first.min(last), last))
+    }
+
+    /// Returns the first bucket from `first` to `last` that retention has not emptied, or `last`.
+    async fn skip_dropped(&self, log: &LogId, first: u32, last: u32) -> Result<u32, StoreError> {
+        if first == last {
+            return Ok(first);
+        }
+        Ok(self.progress(log, VIEWS_FIRST).await?.bucket.clamp(first, last))
+    }
+
+    pub(super) fn message_rows(&self, partition: Partition, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
+        let select = partition.between(range.from_us, range.to_us, PAGE_ROWS_MAX);
+        self.records(Select { descending: range.newest_first, ..select }, rows_max(range.limit))
+    }
+
+    pub(super) async fn read_messages(
+        &self,
+        log: &LogId,
+        range: MessageRange,
+    ) -> Result<Vec<MessageRow>, StoreError> {
+        let limit = rows_max(range.limit);
+        if range.from_us > range.to_us || limit == 0 {
+            return Ok(Vec::new());
+        }
+        let (first, last) = self.buckets_between(log, range.from_us, range.to_us).await?;
+        let read = |bucket: u32, limit| {
+            self.message_rows(keys::of_log(Table::Message, log, bucket), MessageRange { limit, ..range })
+        };
+        // The most frequent read, that of the newest messages, usually ends in the first bucket.
+        let mut rows = if range.newest_first { read(last, limit).await? } else { Vec::new() };
+        if rows.len() == limit {
+            return Ok(rows);
+        }
+        let first = self.skip_dropped(log, first, last).await?;
+        let buckets: Vec<u32> =
+            if range.newest_first { (first..last).rev().collect() } else { (first..=last).collect() };
+        for bucket in buckets {
+            rows.extend(read(bucket, limit - rows.len()).await?);
+            if rows.len() == limit {
+                break;
+            }
+        }
+        Ok(rows)
+    }
+
+    pub(super) async fn read_message(&self, log: &LogId, us: Micros) -> Result<Option<MessageRow>, StoreError> {
+        let bucket = self.bucket_at(log, us).await?;
+        let shown = self.record(keys::of_log(Table::Message, log, bucket), keys::number(us));
+        let reply_of = self.record(keys::of_log(Table::ReplyOf, log, bucket), keys::number(us));
+        match try_join(shown, reply_of).await? {
+            (None, Some(ReplyOfRow { parent_us })) => {
+                self.record(keys::of_log(Table::Thread, log, parent_us), keys::number(us)).await
+            }
+            (shown, _) => Ok(shown),
+        }
+    }
+
+    pub(super) async fn read_reactions(
+        &self,
+        log: &LogId,
+        from_us: Micros,
+        to_us: Micros,
+    ) -> Result<Vec<ReactionCount>, StoreError> {
+        if from_us > to_us {
+            return Ok(Vec::new());
+        }
+        let (first, last) = self.buckets_between(log, from_us, to_us).await?;
+        let mut counter = ReactionCounter::default();
+        for bucket in self.skip_dropped(log, first, last).await?..=last {
+            let mut reactions = Vec::new();
+            let visit = |partition: &Partition, row: &Row| {
+                let ReactionRow { seq } = partition.open(row)?;
+                let key = parse_reaction(&row.key);
+                reactions.push((key.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?, seq));
+                Ok(true)
+            };
+            let select = keys::of_log(Table::Reaction, log, bucket).between(from_us, to_us, PAGE_ROWS_MAX);
+            self.scan(select, visit).await?;
+            reactions.sort_unstable();
+            reactions.into_iter().for_each(|((us, name, user), seq)| counter.add(us, &name, user, seq));
+        }
+        Ok(counter.finish())
+    }
+
+    pub(super) async fn has_reaction(&self, log: &LogId, us: Micros, key: Vec<u8>) -> Result<bool, StoreError> {
+        let partition = keys::of_log(Table::Reaction, log, self.bucket_at(log, us).await?);
+        Ok(self.record::<ReactionRow>(partition, key).await?.is_some())
+    }
+}
+
+fn parse_reaction(key: &[u8]) -> Option<(Micros, String, UserId)> {
+    let (us, text) = keys::parse_number_and_text(key)?;
+    let (name, user) = text.rsplit_once(' ')?;
+    Some((us, name.to_owned(), UserId::parse(user).ok()?))
+}

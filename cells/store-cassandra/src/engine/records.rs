@@ -1,0 +1,99 @@
+//! The records that only this engine stores. All others are in `record.proto`, whose kinds are below 100.
+
+use prost::Message;
+use proto::record::Record;
+use proto::v1::{Head, SlotRow};
+use std::collections::BTreeMap;
+
+/// The record in a log's head.
+#[derive(Clone, PartialEq, Message)]
+pub struct LogHead {
+    #[prost(message, required, tag = "1")]
+    pub head: Head,
+    /// The newest bucket.
+    #[prost(uint32, tag = "2")]
+    pub bucket: u32,
+    /// The time of that bucket's first event, which is its key in the directory.
+    #[prost(uint64, tag = "3")]
+    pub first_us: u64,
+}
+
+/// A row of `directory`. It never changes, so the end of a bucket is recorded in the row of the next one.
+#[derive(Clone, PartialEq, Message)]
+pub struct DirectoryEntry {
+    #[prost(uint32, tag = "1")]
+    pub bucket: u32,
+    #[prost(uint64, tag = "2")]
+    pub first_seq: u64,
+    #[prost(uint64, tag = "3")]
+    pub first_us: u64,
+    /// The last head of the previous bucket.
+    #[prost(message, optional, tag = "4")]
+    pub previous: Option<Head>,
+}
+
+/// A row of `idempotency_key`.
+#[derive(Clone, PartialEq, Message)]
+pub struct KeyRow {
+    #[prost(fixed64, tag = "1")]
+    pub key_high: u64,
+    #[prost(fixed64, tag = "2")]
+    pub key_low: u64,
+    #[prost(uint64, tag = "3")]
+    pub seq: u64,
+    #[prost(uint64, tag = "4")]
+    pub us: u64,
+    #[prost(fixed64, tag = "5")]
+    pub body: u64,
+}
+
+/// A row of `progress` or `active_slot`. It is stamped with its position, so it never moves back.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub struct Progress {
+    #[prost(uint64, tag = "1")]
+    pub position: u64,
+    /// The bucket at that position, in the rows of retention.
+    #[prost(uint32, tag = "2")]
+    pub bucket: u32,
+}
+
+/// The plain writes of an append.
+#[derive(Clone, PartialEq, Message)]
+pub struct Redo {
+    #[prost(message, repeated, tag = "1")]
+    pub writes: Vec<RedoWrite>,
+    /// The seqs of earlier events that the append redacts.
+    #[prost(uint64, repeated, tag = "2")]
+    pub redacted: Vec<u64>,
+}
+
+/// Stores a row, soft-deletes it if `value` is empty, or deletes the rows from `key` to `before` if that is set.
+#[derive(Clone, PartialEq, Message)]
+pub struct RedoWrite {
+    #[prost(uint32, tag = "1")]
+    pub table: u32,
+    #[prost(string, tag = "2")]
+    pub scope: String,
+    #[prost(uint64, tag = "3")]
+    pub part: u64,
+    #[prost(bytes = "vec", tag = "4")]
+    pub key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "5")]
+    pub value: Vec<u8>,
+    #[prost(bytes = "vec", tag = "6")]
+    pub before: Vec<u8>,
+}
+
+/// The record of a partition of the slot table: the claims, by slot number.
+#[derive(Clone, PartialEq, Message)]
+pub struct SlotRows {
+    #[prost(btree_map = "uint32, message", tag = "1")]
+    pub rows: BTreeMap<u32, SlotRow>,
+}
+
+macro_rules! kinds {
+    ($($record:ident = $kind:literal),+) => {
+        $(impl Record for $record { const KIND: u8 = $kind; })+
+    };
+}
+kinds!(LogHead = 100, DirectoryEntry = 101, KeyRow = 102, Progress = 103, Redo = 104, SlotRows = 105);

@@ -1,0 +1,177 @@
+//! Compiles an append into its redo record, and applies such records.
+//!
+//! A record holds only the final state of each row. Its writes are stamped with the log's new tail, so applying it
+//! again, late or concurrently with a later append gives the same result.
+
+use super::records::{DirectoryEntry, KeyRow, LogHead, Redo, RedoWrite};
+use super::rows::{Writes, all};
+use super::{CassandraStore, keys};
+use crate::statement::{Change, Partition, Register, Row, Table};
+use actors_store::row_keys::{bucket_of, kind_of};
+use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash, redact};
+use proto::id::ChannelId;
+use proto::record::Record;
+use proto::v1::{Event, ItemKind, LogRow, ReactionRow, ReplyOfRow};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The lowest timestamp of an ordinary write. Read as microseconds, all timestamps lie in the past, as ScyllaDB demands.
+const STAMP_BASE: u64 = 1 << 48;
+/// A timestamp above those of all appends, for rows that must never return.
+pub const STAMP_FINAL: u64 = 1 << 49;
+
+/// The order of the writes that are stamped with one tail.
+#[derive(Clone, Copy)]
+pub enum Phase {
+    RangeDeletes,
+    Rows,
+    Retention,
+}
+
+/// Returns the timestamp of a write at a log's tail.
+pub fn stamp(tail: u64, phase: Phase) -> u64 {
+    STAMP_BASE + tail * 4 + phase as u64
+}
+
+/// The state that an append leaves in each row that it touches.
+#[derive(Default)]
+struct Compiler {
+    rows: BTreeMap<(Partition, Vec<u8>), Vec<u8>>,
+    /// The messages whose earlier reactions are deleted.
+    cleared: BTreeSet<(Partition, u64)>,
+    redacted: BTreeSet<u64>,
+}
+
+/// Returns the writes of an append that follows the head `previous`.
+pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
+    let (mut compiler, log) = (Compiler::default(), &append.log);
+    append.views.iter().for_each(|view| compiler.view(log, view));
+    append.events.iter().for_each(|event| compiler.event(append, event.clone()));
+    if previous.is_none_or(|previous| previous.bucket != append.bucket) {
+        let Event { seq: first_seq, us: first_us, .. } = append.events[0];
+        let previous = previous.map(|previous| previous.head.clone());
+        let entry = DirectoryEntry { bucket: append.bucket, first_seq, first_us, previous };
+        compiler.put(keys::whole_log(Table::Directory, log), keys::number(first_us), &entry);
+    }
+    let write = |Partition { table, scope, part }, key, value, before| RedoWrite {
+        table: table as u32,
+        scope,
+        part,
+        key,
+        value,
+        before,
+    };
+    let rows = compiler.rows.into_iter().map(|((at, key), value)| write(at, key, value, Vec::new()));
+    let ranges = compiler.cleared.into_iter().map(|(at, us)| write(at, keys::number(us), Vec::new(), keys::beyond(us)));
+    let redacted = compiler.redacted.into_iter().filter(|seq| (1..=append.tail).contains(seq)).collect();
+    Redo { writes: rows.chain(ranges).collect(), redacted }
+}
+
+impl Compiler {
+    fn put<R: Record>(&mut self, partition: Partition, key: Vec<u8>, record: &R) {
+        let Row { key, value } = partition.seal(key, record);
+        self.rows.insert((partition, key), value);
+    }
+
+    fn remove(&mut self, partition: Partition, key: Vec<u8>) {
+        self.rows.insert((partition, key), Vec::new());
+    }
+
+    fn event(&mut self, append: &Append, mut event: Event) {
+        let (log, seq) = (&append.log, event.seq);
+        if !event.key.is_empty() {
+            let key = key_hash(&event.sender, &event.key);
+            let (key_high, key_low) = ((key >> 64) as u64, key as u64);
+            let row = KeyRow { key_high, key_low, seq, us: event.us, body: body_hash(&event) };
+            self.put(keys::of_log(Table::IdempotencyKey, log, append.bucket), keys::number(seq), &row);
+        }
+        if self.redacted.contains(&seq) {
+            redact(&mut event);
+        }
+        let row = LogRow { event: Some(event), batch: append.batch.0.to_vec(), ..LogRow::default() };
+        self.put(keys::of_log(Table::Log, log, bucket_of(seq)), keys::number(seq), &row);
+    }
+
+    fn view(&mut self, log: &LogId, view: &ViewWrite) {
+        let bucket = |table, bucket: &u32| keys::of_log(table, log, *bucket);
+        let thread = |parent_us: u64| keys::of_log(Table::Thread, log, parent_us);
+        let items = |kind: ItemKind| keys::of_log(Table::Item, log, kind as u64);
+        let own = |table| keys::whole_log(table, log);
+        let shared = |table| keys::of_workspace(table, &log.workspace);
+        let (number, text) = (keys::number, keys::text);
+        match view {
+            ViewWrite::Message(row) => self.put(bucket(Table::Message, &row.bucket), number(row.us), row),
+            ViewWrite::MessageGone { bucket: at, us } => self.remove(bucket(Table::Message, at), number(*us)),
+            ViewWrite::Reply(row) => {
+                let parent = ReplyOfRow { parent_us: row.thread_us };
+                self.put(bucket(Table::ReplyOf, &row.bucket), number(row.us), &parent);
+                self.put(thread(row.thread_us), number(row.us), row);
+            }
+            // The row in `reply_of` holds no content, and stays until retention drops its bucket.
+            ViewWrite::ReplyGone { parent_us, us } => self.remove(thread(*parent_us), number(*us)),
+            ViewWrite::Reaction { bucket: at, us, name, user, seq } => {
+                self.put(bucket(Table::Reaction, at), keys::reaction(*us, name, user), &ReactionRow { seq: *seq });
+            }
+            ViewWrite::ReactionGone { bucket: at, us, name, user } => {
+                self.remove(bucket(Table::Reaction, at), keys::reaction(*us, name, user));
+            }
+            ViewWrite::ReactionsGone { bucket: at, us } => {
+                let (partition, prefix) = (bucket(Table::Reaction, at), number(*us));
+                self.rows.retain(|(of, key), _| *of != partition || !key.starts_with(&prefix));
+                self.cleared.insert((partition, *us));
+            }
+            ViewWrite::Member { user, row } => self.put(own(Table::Member), text(user.as_str()), row),
+            ViewWrite::MemberGone { user } => self.remove(own(Table::Member), text(user.as_str())),
+            ViewWrite::Joined { channel, row } => self.put(own(Table::Joined), text(channel.as_str()), row),
+            ViewWrite::Mark { channel, row } => self.put(own(Table::Mark), text(channel.as_str()), row),
+            ViewWrite::Token { hash, row } => self.put(keys::of_token(hash), text(hash), row),
+            ViewWrite::User { user, row } => self.put(shared(Table::User), text(user.as_str()), row),
+            ViewWrite::Conversation { channel, row } => {
+                self.put(shared(Table::Conversation), text(channel.as_str()), row);
+            }
+            ViewWrite::Workspace(row) => {
+                self.put(keys::global(Table::Workspace, 0u64), text(log.workspace.as_str()), row);
+            }
+            ViewWrite::Item { id, row } => self.put(items(kind_of(row)), text(id), row),
+            ViewWrite::ItemGone { kind, id } => self.remove(items(*kind), text(id)),
+            ViewWrite::Due(row) if row.dues.is_empty() => self.remove(keys::of_due(log), text(&keys::log_name(log))),
+            ViewWrite::Due(row) => self.put(keys::of_due(log), text(&keys::log_name(log)), row),
+            ViewWrite::Redact { rows } => self.redacted.extend(rows.iter().map(|(_, seq)| seq)),
+        }
+    }
+}
+
+impl CassandraStore {
+    /// Applies the redo record of the append that ended at `tail`, together with other writes.
+    pub(super) async fn apply(
+        &self,
+        log: &LogId,
+        tail: u64,
+        redo: Redo,
+        mut writes: Writes,
+    ) -> Result<(), StoreError> {
+        for RedoWrite { table, scope, part, key, value, before } in redo.writes {
+            let Some(&table) = Table::ALL.iter().find(|known| **known as u32 == table) else {
+                let why = format!("its last append writes table {table}, which only a newer version knows");
+                return Err(Register::Head.damaged(&keys::log_name(log), why));
+            };
+            let (mut stamp, change) = match before.is_empty() {
+                true => (stamp(tail, Phase::Rows), Change::Put(Row { key, value })),
+                false => (stamp(tail, Phase::RangeDeletes), Change::DeleteRange { from: key, before }),
+            };
+            // The workspace's log creates a conversation's row. Every write of the conversation's own log replaces it.
+            if table == Table::Conversation && matches!(log.channel, ChannelId::Workspace(_)) {
+                stamp -= STAMP_BASE;
+            }
+            writes.add(Partition { table, scope, part }, stamp, change);
+        }
+        let partition = |seq: u64| keys::of_log(Table::Log, log, bucket_of(seq));
+        let reads = redo.redacted.iter().map(|seq| self.record::<LogRow>(partition(*seq), keys::number(*seq)));
+        let reads: Vec<_> = reads.collect();
+        for (seq, row) in redo.redacted.iter().zip(all(reads).await?) {
+            let Some(mut row) = row else { continue };
+            row.event.iter_mut().for_each(redact);
+            writes.put(partition(*seq), keys::number(*seq), stamp(tail, Phase::Rows), &row);
+        }
+        self.write(writes).await
+    }
+}

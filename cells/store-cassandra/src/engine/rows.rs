@@ -1,0 +1,186 @@
+//! Reads and writes of plain rows, on which the rest of the engine is built.
+
+use super::records::Progress;
+use super::{CassandraStore, keys};
+use crate::statement::{Batch, Change, Partition, Row, Select, Table, Write};
+use actors_store::page::rows_max;
+use actors_store::{ListPage, LogId, StoreError, StoreFuture};
+use futures::{StreamExt, TryStreamExt, stream};
+use proto::record::Record;
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+/// The pages of a scan double in size up to this number of rows.
+pub const PAGE_ROWS_MAX: usize = 1024;
+/// Maximum number of concurrent requests in each step of one store operation.
+pub const FAN_OUT_MAX: usize = 32;
+/// A batch takes no further write beyond this size in bytes. ScyllaDB rejects large batches that span tables.
+const BATCH_BYTES_MAX: usize = 256 * 1024;
+
+/// The `progress` row with the tail up to which all plain writes are done.
+pub const APPLIED: &str = "applied";
+/// The `progress` row with the first seq and bucket that retention has left in the log.
+pub const LOG_FIRST: &str = "log_first";
+/// The `progress` row with the seq and bucket before which the log's rows are deleted. It follows [`LOG_FIRST`].
+pub const LOG_DELETED: &str = "log_deleted";
+/// The `progress` row with the first bucket that retention has left in the views.
+pub const VIEWS_FIRST: &str = "views_first";
+
+/// Runs requests with bounded concurrency, and returns their results in order.
+pub async fn all<T>(requests: Vec<StoreFuture<T>>) -> Result<Vec<T>, StoreError> {
+    stream::iter(requests).buffered(FAN_OUT_MAX).try_collect().await
+}
+
+/// Plain writes, grouped by partition key.
+#[derive(Default)]
+pub struct Writes(BTreeMap<(String, u64), Vec<Write>>);
+
+impl Writes {
+    pub fn add(&mut self, partition: Partition, stamp: u64, change: Change) {
+        let Partition { table, scope, part } = partition;
+        self.0.entry((scope, part)).or_default().push(Write { table, stamp, change });
+    }
+
+    pub fn put<R: Record>(&mut self, partition: Partition, key: Vec<u8>, stamp: u64, record: &R) {
+        let row = partition.seal(key, record);
+        self.add(partition, stamp, Change::Put(row));
+    }
+
+    /// Raises one of a log's `progress` rows.
+    pub fn progress(log: &LogId, name: &str, progress: Progress) -> Self {
+        let mut writes = Self::default();
+        writes.put(keys::whole_log(Table::Progress, log), keys::text(name), progress.position, &progress);
+        writes
+    }
+
+    fn into_batches(self) -> Vec<Batch> {
+        let mut batches = Vec::new();
+        for ((scope, part), writes) in self.0 {
+            let mut bytes = BATCH_BYTES_MAX;
+            for write in writes {
+                let size = scope.len()
+                    + match &write.change {
+                        Change::Put(row) => row.key.len() + row.value.len(),
+                        Change::DeleteRange { from, before } => from.len() + before.len(),
+                        Change::DeletePartition => 0,
+                    };
+                if bytes + size > BATCH_BYTES_MAX {
+                    batches.push(Batch { scope: scope.clone(), part, writes: Vec::new() });
+                    bytes = 0;
+                }
+                bytes += size;
+                batches.last_mut().expect("the first write starts a batch").writes.push(write);
+            }
+        }
+        batches
+    }
+}
+
+impl CassandraStore {
+    /// Applies plain writes, in parallel and in no particular order.
+    pub(super) fn write(&self, writes: Writes) -> StoreFuture<()> {
+        let send = |batch: Batch| -> StoreFuture<()> {
+            let gate = self.0.gate.clone();
+            Box::pin(async move { Ok(gate.run("write", |statements| statements.write(batch)).await?) })
+        };
+        let requests: Vec<_> = writes.into_batches().into_iter().map(send).collect();
+        Box::pin(async move { all(requests).await.map(drop) })
+    }
+
+    /// Passes the rows of a range to `visit` until it returns false. Skips soft-deleted rows.
+    pub(super) async fn scan(
+        &self,
+        mut select: Select,
+        mut visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
+    ) -> Result<(), StoreError> {
+        // A bound may come from a client. No stored key is this long, so shortening it selects the same rows.
+        select.from.truncate(keys::KEY_BYTES_MAX + 1);
+        select.before.truncate(keys::KEY_BYTES_MAX + 1);
+        while select.limit > 0 && select.from < select.before {
+            self.0.gate.check_closed()?;
+            let rows = self.0.selects.read(select.clone()).await?;
+            for row in rows.iter().filter(|row| !row.value.is_empty()) {
+                if !visit(&select.partition, row)? {
+                    return Ok(());
+                }
+            }
+            match rows.last().filter(|_| rows.len() >= select.limit) {
+                None => break,
+                Some(last) if select.descending => select.before.clone_from(&last.key),
+                Some(last) => select.from = keys::after(&last.key),
+            }
+            select.limit = select.limit.max((select.limit * 2).min(PAGE_ROWS_MAX));
+        }
+        Ok(())
+    }
+
+    /// Returns the first `count` records of a range.
+    pub(super) fn records<R: Record + 'static>(&self, select: Select, count: usize) -> StoreFuture<Vec<R>> {
+        let store = self.clone();
+        Box::pin(async move {
+            let mut records = Vec::new();
+            let select = Select { limit: select.limit.min(count), ..select };
+            let visit = |partition: &Partition, row: &Row| {
+                records.push(partition.open(row)?);
+                Ok(records.len() < count)
+            };
+            store.scan(select, visit).await?;
+            Ok(records)
+        })
+    }
+
+    /// Returns the record with this key.
+    pub(super) fn record<R: Record + 'static>(&self, partition: Partition, key: Vec<u8>) -> StoreFuture<Option<R>> {
+        let found = self.records(Select { before: keys::after(&key), from: key, ..partition.all(1) }, 1);
+        Box::pin(async move { Ok(found.await?.pop()) })
+    }
+
+    /// Returns one of a log's `progress` rows. It is zero if it was never written.
+    pub(super) fn progress(&self, log: &LogId, name: &str) -> StoreFuture<Progress> {
+        let found = self.record(keys::whole_log(Table::Progress, log), keys::text(name));
+        Box::pin(async move { Ok(found.await?.unwrap_or_default()) })
+    }
+
+    /// Returns the first `count` rows after `after` in a partition whose keys are text.
+    pub(super) fn named_rows<K: FromStr + Send + 'static, R: Record + 'static>(
+        &self,
+        partition: Partition,
+        after: Option<&str>,
+        count: usize,
+    ) -> StoreFuture<Vec<(K, R)>> {
+        let (store, mut select) = (self.clone(), partition.all(count.min(PAGE_ROWS_MAX)));
+        if let Some(after) = after {
+            select.from = keys::after(&keys::text(after));
+        }
+        Box::pin(async move {
+            let mut rows = Vec::new();
+            let visit = |partition: &Partition, row: &Row| {
+                let name = keys::parse_text(&row.key).and_then(|name| name.parse().ok());
+                let name = name.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
+                rows.push((name, partition.open(row)?));
+                Ok(rows.len() < count)
+            };
+            store.scan(select, visit).await?;
+            Ok(rows)
+        })
+    }
+
+    /// Returns a page of a partition whose keys are text.
+    pub(super) fn page<K: FromStr + ToString + Send + 'static, R: Record + 'static>(
+        &self,
+        partition: Partition,
+        after: Option<K>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<K, R>> {
+        let (after, limit) = (after.map(|after| after.to_string()), rows_max(limit));
+        let rows = self.named_rows(partition, after.as_deref(), limit + 1);
+        Box::pin(async move { Ok(first_page(rows.await?, limit)) })
+    }
+}
+
+/// Returns the first `limit` rows as a page.
+pub fn first_page<K, V>(mut rows: Vec<(K, V)>, limit: usize) -> ListPage<K, V> {
+    let more = rows.len() > limit;
+    rows.truncate(limit);
+    ListPage { rows, more }
+}

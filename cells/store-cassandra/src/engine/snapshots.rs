@@ -1,0 +1,122 @@
+//! Builds consistent snapshots from several reads. The order of the reads takes the place of a transaction.
+
+use super::records::LogHead;
+use super::rows::{LOG_FIRST, all};
+use super::{CassandraStore, keys};
+use crate::statement::{ReadMode, Register, Table};
+use actors_store::{
+    ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX, Store,
+    StoreError, StoreFuture,
+};
+use futures::future::{try_join, try_join3, try_join5};
+use proto::id::{ChannelId, UserId, WorkspaceId};
+use proto::v1::{MemberRow, WorkspaceRow};
+
+/// Maximum number of attempts at a snapshot of a log that keeps changing.
+const ATTEMPTS_MAX: usize = 4;
+
+impl CassandraStore {
+    /// Settles a log, reads its rows, and verifies that the head has not moved. Rows are written only after their head,
+    /// so the rows then belong to exactly that head.
+    pub(super) async fn activation_snapshot(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let (head, first) = try_join(self.settle(log, ReadMode::Serial), self.progress(log, LOG_FIRST)).await?;
+            let snapshot = Box::pin(self.rows_at(log, head.as_ref(), first.position)).await?;
+            let now = self.get(Register::Head, &keys::log_name(log), ReadMode::Quorum).await?;
+            if now.map(|now| now.version) == head.map(|head| head.head.tail) {
+                return Ok(snapshot);
+            }
+        }
+        Err(StoreError::Busy)
+    }
+
+    async fn rows_at(
+        &self,
+        log: &LogId,
+        head: Option<&LogHead>,
+        first: u64,
+    ) -> Result<ActivationSnapshot, StoreError> {
+        let (tail, followed) = head.map_or((0, 0), |head| (head.head.tail, head.head.followed));
+        let keys_before = |distance: u32| -> StoreFuture<_> {
+            match head.and_then(|head| head.bucket.checked_sub(distance)) {
+                Some(bucket) => self.read_keys(log, bucket),
+                None => Box::pin(std::future::ready(Ok(Vec::new()))),
+            }
+        };
+        let (older_keys, keys, directory, unfollowed, about) = try_join5(
+            keys_before(1),
+            keys_before(0),
+            self.buckets(log, head, first, READ_ROWS_MAX),
+            self.log_page(log, tail, first, followed, READ_ROWS_MAX),
+            self.aggregate_rows(log),
+        )
+        .await?;
+        let head = head.map(|head| (head.bucket, head.head.clone()));
+        Ok(ActivationSnapshot { head, older_keys, keys, directory, unfollowed, about })
+    }
+
+    async fn aggregate_rows(&self, log: &LogId) -> Result<AggregateRows, StoreError> {
+        let (workspace, max) = (&log.workspace, READ_ROWS_MAX);
+        Ok(match &log.channel {
+            ChannelId::Conversation(channel) => {
+                let (row, members) =
+                    try_join(self.conversation(workspace, channel), self.members(log, None, max)).await?;
+                AggregateRows::Conversation { row, members }
+            }
+            ChannelId::Workspace(_) => {
+                let partition = keys::global(Table::Workspace, 0u64);
+                let row = self.record::<WorkspaceRow>(partition, keys::text(workspace.as_str()));
+                let (row, users, conversations) =
+                    try_join3(row, self.users(workspace, None, max), self.conversations(workspace, None, max))
+                        .await?;
+                AggregateRows::Workspace { row: row.map(|row| (workspace.clone(), row)), users, conversations }
+            }
+            ChannelId::User(user) => {
+                let (joined, marks) =
+                    try_join(self.joined(workspace, user, None, max), self.marks(workspace, user)).await?;
+                AggregateRows::User { joined, marks }
+            }
+        })
+    }
+
+    /// Reads a token again after the tail of its user's log. A revocation is then either visible in the token, or among
+    /// the events that follow that tail.
+    pub(super) async fn login_snapshot(&self, hash: &str) -> Result<Option<LoginSnapshot>, StoreError> {
+        let Some(token) = self.token(hash).await? else { return Ok(None) };
+        let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user)) else {
+            return Ok(Some(LoginSnapshot { token, ..LoginSnapshot::default() }));
+        };
+        let own = self.tail(&LogId::of_user(&workspace, &user)).await?;
+        let joined = self.joined(&workspace, &user, None, READ_ROWS_MAX);
+        let (token, row, joined) = try_join3(self.token(hash), self.user(&workspace, &user), joined).await?;
+        let Some(token) = token else { return Ok(None) };
+        let channels: Vec<_> = joined.rows.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
+        let reads: Vec<_> =
+            channels.iter().map(|id| self.membership(LogId::of_conversation(&workspace, id), user.clone())).collect();
+        let memberships = all(reads).await?;
+        let rows = channels.into_iter().zip(memberships).filter_map(|(id, found)| Some((id, found?))).collect();
+        Ok(Some(LoginSnapshot { token, user: row, own, stays: ListPage { rows, more: joined.more } }))
+    }
+
+    async fn tail(&self, log: &LogId) -> Result<u64, StoreError> {
+        Ok(self.settle(log, ReadMode::Quorum).await?.map_or(0, |head| head.head.tail))
+    }
+
+    /// Reads a conversation's tail and then a member's row. If the member joined by that tail, they had not left by it.
+    fn membership(&self, log: LogId, user: UserId) -> StoreFuture<Option<MembershipSnapshot>> {
+        let store = self.clone();
+        Box::pin(async move {
+            for _ in 0..ATTEMPTS_MAX {
+                let tail = store.tail(&log).await?;
+                match store.member(&log, &user).await? {
+                    None => return Ok(None),
+                    Some(MemberRow { seq: since, .. }) if since <= tail => {
+                        return Ok(Some(MembershipSnapshot { since, tail }));
+                    }
+                    Some(_) => {}
+                }
+            }
+            Err(StoreError::Busy)
+        })
+    }
+}

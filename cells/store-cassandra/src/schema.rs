@@ -1,0 +1,187 @@
+//! Inspects a keyspace, and brings it to the schema version of this build.
+
+mod migrate;
+
+pub use migrate::Step;
+
+use crate::error::during;
+use crate::{Config, Database, OpenError, cql};
+use futures::future::join_all;
+use scylla::cluster::Node;
+use scylla::deserialize::row::DeserializeRow;
+use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
+use scylla::serialize::row::SerializeRow;
+use scylla::statement::Consistency;
+use scylla::statement::unprepared::Statement;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The schema version that this build needs.
+pub const VERSION: usize = cql::MIGRATIONS.len();
+/// The number of replicas of a new keyspace. With fewer, the loss of one node stops the store.
+const REPLICAS: usize = 3;
+
+/// The state of a keyspace and of the nodes that hold it.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Report {
+    /// The keyspace's name.
+    pub keyspace: String,
+    /// The local data centre.
+    pub datacenter: String,
+    /// The keyspace's replication settings. Empty if the keyspace does not exist.
+    pub replication: BTreeMap<String, String>,
+    /// The number of replicas in the local data centre. 0 if the keyspace does not exist.
+    pub replicas: usize,
+    /// Whether the keyspace's writes pass through the commit log.
+    pub durable_writes: bool,
+    /// The nodes of the local data centre.
+    pub nodes: Vec<NodeReport>,
+    /// The keyspace's schema version. 0 if its tables have not been created.
+    pub schema_version: usize,
+    /// The schema version that this build needs.
+    pub needed_version: usize,
+}
+
+/// A node of the database.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct NodeReport {
+    /// The node's CQL address.
+    pub address: String,
+    /// The node's rack.
+    pub rack: String,
+    /// `batch`, `group` or `periodic`. `None` if the node did not say.
+    pub commit_log: Option<String>,
+}
+
+impl Report {
+    /// Fails unless acknowledged writes survive a power failure, or the configuration accepts that they may not.
+    pub(crate) fn require_durability(&self, config: &Config) -> Result<(), OpenError> {
+        match self.durability_risk().filter(|_| !config.accept_periodic_commit_log) {
+            Some((risk, remedy)) => Err(OpenError::NotDurable(risk, remedy)),
+            None => Ok(()),
+        }
+    }
+
+    fn durability_risk(&self) -> Option<(String, &'static str)> {
+        let periodic = self.nodes.iter().filter(|node| node.commit_log.as_deref() == Some("periodic"));
+        let periodic: Vec<&str> = periodic.map(|node| node.address.as_str()).collect();
+        if !periodic.is_empty() {
+            let risk = format!("the commit log is periodic on {}", periodic.join(", "));
+            return Some((risk, "Set `commitlog_sync: batch` on every database node"));
+        }
+        if self.nodes.iter().all(|node| node.commit_log.is_none()) {
+            let risk = "no database node reported its commit log mode, which may be periodic".to_owned();
+            return Some((risk, "Let the role read system_views.settings (on ScyllaDB, system.config)"));
+        }
+        let risk = format!("keyspace {} bypasses the commit log", self.keyspace);
+        (!self.durable_writes).then_some((risk, "Alter it to `durable_writes = true`"))
+    }
+
+    /// Returns the weaknesses with which a node starts nevertheless.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if (1..REPLICAS).contains(&self.replicas) {
+            warnings.push(format!(
+                "keyspace {} has only {} of the recommended {REPLICAS} replicas, so the loss of one database node \
+                 stops the store and may lose data; add nodes, raise the replication factor and run a full repair",
+                self.keyspace, self.replicas
+            ));
+        }
+        if self.replication.get("class").is_some_and(|class| class.ends_with("SimpleStrategy")) {
+            warnings.push(format!(
+                "keyspace {} uses SimpleStrategy, which ignores racks; use NetworkTopologyStrategy",
+                self.keyspace
+            ));
+        }
+        let silent = self.nodes.iter().filter(|node| node.commit_log.is_none());
+        warnings.extend(silent.map(|node| format!("database node {} did not report its commit log mode", node.address)));
+        let risk = self.durability_risk();
+        warnings.extend(risk.map(|(risk, _)| format!("{risk}, so a power failure could lose acknowledged messages")));
+        warnings
+    }
+}
+
+pub(crate) fn refuse_newer(keyspace: &str, found: usize) -> Result<(), OpenError> {
+    if found > VERSION {
+        return Err(OpenError::NewerSchema { keyspace: keyspace.to_owned(), found, supported: VERSION });
+    }
+    Ok(())
+}
+
+impl Database {
+    /// Reports the keyspace's replication and schema version, and each node's commit log mode. Changes nothing.
+    pub async fn check(&self) -> Result<Report, OpenError> {
+        let settings = self.keyspace_settings().await?;
+        let exists = settings.is_some();
+        let (replication, durable_writes) = settings.unwrap_or((BTreeMap::new(), true));
+        let replicas = replication.get(&self.datacenter).or_else(|| replication.get("replication_factor"));
+        let replicas = replicas.and_then(|count| count.parse().ok()).unwrap_or(0);
+        let (keyspace, datacenter) = (self.keyspace.clone(), self.datacenter.clone());
+        if exists && replicas == 0 {
+            return Err(OpenError::NoReplicas { keyspace, datacenter });
+        }
+        let nodes: Vec<_> = self.nodes().into_iter().map(|node| self.node_report(node)).collect();
+        let nodes = join_all(nodes).await;
+        let schema_version = self.schema_version().await?;
+        let needed_version = VERSION;
+        Ok(Report { keyspace, datacenter, replication, replicas, durable_writes, nodes, schema_version, needed_version })
+    }
+
+    /// Returns the keyspace's replication settings and `durable_writes`, if it exists.
+    async fn keyspace_settings(&self) -> Result<Option<(BTreeMap<String, String>, bool)>, OpenError> {
+        let rows = self.query(local(cql::KEYSPACE), (self.keyspace.clone(),)).await;
+        Ok(rows.map_err(during("read the keyspace's settings"))?.pop())
+    }
+
+    async fn node_report(&self, node: Arc<Node>) -> NodeReport {
+        let mut statement = local(if self.is_scylla() { cql::COMMIT_LOG_SCYLLA } else { cql::COMMIT_LOG_CASSANDRA });
+        let target = SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(node.clone()), None);
+        statement.set_load_balancing_policy(Some(target));
+        let mode = self.query::<(String,)>(statement, ()).await.ok().and_then(|mut rows| rows.pop());
+        NodeReport {
+            address: node.address.to_string(),
+            rack: node.rack.clone().unwrap_or_default(),
+            commit_log: mode.map(|(mode,)| mode.trim_matches('"').to_owned()),
+        }
+    }
+
+    /// Returns the schema version. Fails if the keyspace holds another application's tables.
+    async fn schema_version(&self) -> Result<usize, OpenError> {
+        let tables = self.query::<(String,)>(local(cql::TABLE_NAMES), (self.keyspace.clone(),)).await;
+        let tables: Vec<String> =
+            tables.map_err(during("list the keyspace's tables"))?.into_iter().map(|(name,)| name).collect();
+        let has = |table: &str| tables.iter().any(|name| name == table);
+        // The lock's table is always the first one to be created.
+        if let Some(table) = tables.first().filter(|_| !has(cql::LOCK_TABLE)) {
+            return Err(OpenError::ForeignKeyspace { keyspace: self.keyspace.clone(), table: table.clone() });
+        }
+        if !has(cql::VERSION_TABLE) {
+            return Ok(0);
+        }
+        let mut statement = Statement::new(cql::schema_cql(&self.keyspace).get_version);
+        statement.set_is_idempotent(true);
+        let version = self.query::<(i32,)>(statement, ()).await.map_err(during("read the schema version"))?.pop();
+        Ok(version.map_or(0, |(version,)| version.cast_unsigned() as usize))
+    }
+
+    async fn query<R>(&self, statement: Statement, values: impl SerializeRow) -> Result<Vec<R>, String>
+    where
+        R: for<'frame> DeserializeRow<'frame, 'frame>,
+    {
+        let result = Box::pin(self.session.query_unpaged(statement, values)).await;
+        let rows = result.map_err(|error| error.to_string())?.into_rows_result().map_err(|error| error.to_string())?;
+        let typed = rows.rows::<R>().map_err(|error| error.to_string())?;
+        typed.collect::<Result<_, _>>().map_err(|error| error.to_string())
+    }
+}
+
+/// Returns a query of a table that each node keeps for itself.
+fn local(text: &str) -> Statement {
+    let mut statement = Statement::new(text);
+    statement.set_consistency(Consistency::One);
+    statement.set_is_idempotent(true);
+    statement
+}

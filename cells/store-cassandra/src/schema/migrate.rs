@@ -1,0 +1,123 @@
+//! Applies schema changes. A lock in the keyspace lets one process at a time do so, because Cassandra does not order
+//! concurrent changes.
+
+use super::{REPLICAS, VERSION, refuse_newer};
+use crate::driver::was_applied;
+use crate::error::during;
+use crate::{Database, OpenError, cql};
+use scylla::serialize::row::SerializeRow;
+use serde::Serialize;
+use std::time::Duration;
+
+/// How long a process waits for the lock.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(300);
+/// The delay between two attempts to take it.
+const LOCK_RETRY_DELAY: Duration = Duration::from_millis(500);
+/// The number of failed statements after which a waiting process gives up. A new table is not on all nodes at once.
+const LOCK_FAILURES_MAX: u32 = 20;
+
+/// The change from one schema version to the next.
+#[derive(Debug, Clone, Serialize)]
+#[non_exhaustive]
+pub struct Step {
+    /// The version after the change.
+    pub version: usize,
+    /// What it does.
+    pub summary: &'static str,
+    /// Its CQL.
+    pub statements: Vec<String>,
+}
+
+impl Database {
+    /// Returns the steps that [`Self::migrate`] would take. Changes nothing.
+    pub async fn pending_steps(&self) -> Result<Vec<Step>, OpenError> {
+        let mut steps = self.steps_after(self.schema_version().await?)?;
+        if let Some(first) = steps.first_mut().filter(|step| step.version == 1) {
+            let preparation = self.preparation().await?;
+            first.statements.splice(..0, preparation);
+        }
+        Ok(steps)
+    }
+
+    /// Brings the keyspace to this build's version, and returns the steps that were pending. Can be repeated after an
+    /// interruption.
+    pub async fn migrate(&self) -> Result<Vec<Step>, OpenError> {
+        let pending = self.pending_steps().await?;
+        if pending.is_empty() {
+            return Ok(pending);
+        }
+        for statement in self.preparation().await? {
+            self.change_schema(statement).await?;
+        }
+        let (cql, holder) = (cql::schema_cql(&self.keyspace), self.host.entropy().next_u64().cast_signed());
+        self.lock(&cql.lock, holder).await?;
+        let migrated = Box::pin(self.migrate_locked(&cql, holder)).await;
+        // If this fails, the lock expires.
+        let _ = self.conditional(&cql.unlock, (holder,)).await;
+        migrated?;
+        Box::pin(self.session.refresh_metadata()).await.map_err(during("read the new schema"))?;
+        Ok(pending)
+    }
+
+    fn steps_after(&self, found: usize) -> Result<Vec<Step>, OpenError> {
+        refuse_newer(&self.keyspace, found)?;
+        let step = |version: usize| {
+            let migration = &cql::MIGRATIONS[version - 1];
+            let own = (version == 1).then(|| cql::schema_cql(&self.keyspace).create_version);
+            let statements = own.into_iter().chain((migration.statements)(&self.keyspace)).collect();
+            Step { version, summary: migration.summary, statements }
+        };
+        Ok((found + 1..=VERSION).map(step).collect())
+    }
+
+    /// Returns the statements that precede the lock. A role may lack the permission to create a keyspace that exists.
+    async fn preparation(&self) -> Result<Vec<String>, OpenError> {
+        let (keyspace, is_scylla) = (&self.keyspace, self.is_scylla());
+        let is_missing = self.keyspace_settings().await?.is_none();
+        let create = cql::create_keyspace(keyspace, &self.datacenter, REPLICAS.min(self.nodes().len()), is_scylla);
+        Ok(is_missing.then_some(create).into_iter().chain([cql::create_lock(keyspace, is_scylla)]).collect())
+    }
+
+    async fn migrate_locked(&self, cql: &cql::SchemaCql, holder: i64) -> Result<(), OpenError> {
+        let lost = || OpenError::Locked(self.keyspace.clone());
+        for Step { version, summary, statements } in self.steps_after(self.schema_version().await?)? {
+            tracing::info!(keyspace = self.keyspace, version, summary, "changing the database schema");
+            for statement in statements {
+                self.lock(&cql.lock, holder).await?;
+                self.change_schema(statement).await?;
+            }
+            let (version, previous) = (version as i32, Some(version as i32 - 1).filter(|previous| *previous > 0));
+            self.conditional(&cql.set_version, (version, previous)).await?.then_some(()).ok_or_else(lost)?;
+        }
+        Ok(())
+    }
+
+    /// Takes the lock or renews it. Waits while another process holds it.
+    async fn lock(&self, statement: &str, holder: i64) -> Result<(), OpenError> {
+        let (until, mut failures) = (self.host.monotonic() + LOCK_TIMEOUT, 0);
+        while self.host.monotonic() < until {
+            for expected in [Some(holder), None] {
+                match self.conditional(statement, (holder, expected)).await {
+                    Ok(true) => return Ok(()),
+                    Ok(false) => {}
+                    Err(error) if failures == LOCK_FAILURES_MAX => return Err(error),
+                    Err(_) => failures += 1,
+                }
+            }
+            self.host.sleep(LOCK_RETRY_DELAY).await;
+        }
+        Err(OpenError::Locked(self.keyspace.clone()))
+    }
+
+    /// Runs a schema change, and waits until all nodes have it.
+    async fn change_schema(&self, statement: String) -> Result<(), OpenError> {
+        let changed = Box::pin(self.session.query_unpaged(statement, ())).await;
+        changed.map(drop).map_err(during("create or change the keyspace and its tables"))
+    }
+
+    async fn conditional(&self, statement: &str, values: impl SerializeRow) -> Result<bool, OpenError> {
+        const ACTION: &str = "record the progress of the schema change";
+        let result = Box::pin(self.session.query_unpaged(statement, values)).await;
+        was_applied(result.map_err(during(ACTION))?).map_err(during(ACTION))
+    }
+}
