@@ -3,6 +3,7 @@
 mod cluster_mode;
 mod credential_reloader;
 mod data_directory;
+mod database;
 mod journal;
 mod name_check;
 mod peer_tracker;
@@ -24,13 +25,11 @@ use crate::telemetry::Telemetry;
 use crate::{config, operator};
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
-use actors_store::Store;
 use actors_store::remote::RemoteStore;
 use cells_http::{Gateway, Phase, listener, tls::Tls};
-use cells_store_redb::{RedbStore, SharedClaims};
+use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, NameError, Node as Me, NodeId};
-use cluster::ownership::claims::Claims;
 use cluster::transport::link::roles::Roles;
 use std::{
     collections::BTreeSet,
@@ -69,6 +68,9 @@ pub enum BootError {
     /// The store cannot be opened.
     #[error("cannot open the store: {0}")]
     Store(#[from] cells_store_redb::OpenError),
+    /// The database cannot be used.
+    #[error(transparent)]
+    Database(#[from] cells_store_cassandra::OpenError),
     /// A node or cell name is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
@@ -135,6 +137,7 @@ impl RunningNode {
         let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
         host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
+        let database = database::connect(&host, &config).await?;
         let me = Me {
             id: NodeId::parse(&config.node.name)?,
             boot: BootId(host.entropy().next_u64()),
@@ -147,7 +150,7 @@ impl RunningNode {
             false => None,
         };
         let has = |role| config.node.has_role(role);
-        let store = match has("store") {
+        let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
             false => None,
         };
@@ -160,8 +163,8 @@ impl RunningNode {
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
-            let (started, seeded) =
-                start_and_bootstrap(&host, &config, &me, store.as_ref(), handles.as_ref()).await?;
+            let own = database::engine(database, store.clone(), handles.is_some());
+            let (started, seeded) = start_and_bootstrap(&host, &config, &me, own, handles.as_ref()).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             if let Some(folder) = config.files_folder(directory.path()).filter(|_| has("gateway")) {
                 let blobs =
@@ -239,17 +242,16 @@ async fn start_node(
     host: &Host,
     config: &Config,
     me: &Me,
-    own: Option<&RedbStore>,
+    own: Option<database::Engine>,
     handles: Option<&ClusterMembership>,
 ) -> Result<Node, BootError> {
-    let (data_store, claims): (Arc<dyn Store>, Arc<dyn Claims>) = match (own, handles) {
+    let (data_store, claims): database::Engine = match (&own, handles) {
         (None, Some(handles)) => {
             let link = StoreLink::new(handles.rpc.clone(), NodeId::parse(&config.cluster.store)?);
             let remote = RemoteStore::new(Arc::new(link));
             (Arc::new(remote.clone()), Arc::new(remote))
         }
-        (Some(own), None) => (Arc::new(own.clone()), Arc::new(own.clone())),
-        (Some(own), Some(_)) => (Arc::new(own.clone()), Arc::new(SharedClaims(own.clone()))),
+        (Some(own), _) => own.clone(),
         (None, None) => unreachable!("the configuration was validated"),
     };
     if let (None, Some(handles)) = (own, handles) {
@@ -301,7 +303,7 @@ async fn start_and_bootstrap(
     host: &Host,
     config: &Config,
     me: &Me,
-    own: Option<&RedbStore>,
+    own: Option<database::Engine>,
     handles: Option<&ClusterMembership>,
 ) -> Result<(Node, Option<Bootstrap>), BootError> {
     let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();

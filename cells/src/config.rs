@@ -41,6 +41,8 @@ pub struct Config {
     pub gateway: cells_http::config::Config,
     /// The embedded store.
     pub storage: StorageConfig,
+    /// Cassandra or ScyllaDB, in place of the embedded store.
+    pub cassandra: cells_store_cassandra::Config,
     /// Uploaded files.
     pub files: crate::blobs::Config,
     /// Outbound HTTP requests to apps: the section `outbound`.
@@ -292,7 +294,10 @@ impl Config {
                 ROLES.join(", ")
             ));
         }
-        self.cluster.check(&self.node).map_err(ConfigError::Senseless)?;
+        self.cluster.check(&self.node, self.cassandra.is_enabled()).map_err(ConfigError::Senseless)?;
+        if self.cassandra.is_enabled() {
+            self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
+        }
         let actors = &self.actors;
         for (name, url) in [("public_url", &actors.public_url), ("gateway_url", &actors.gateway_url)] {
             let is_own = name == "gateway_url" && url == OWN_URL;

@@ -1,6 +1,7 @@
 //! Runs real `waggle serve` processes on 127.0.0.1, each with its own data directory, and provides operator and HTTP
 //! clients for them. Processes are killed only by the pid they were started with.
 
+pub mod cassandra;
 pub mod fault_proxy;
 pub mod http;
 pub mod lan;

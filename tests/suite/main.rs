@@ -2,6 +2,7 @@
 
 mod accounts;
 mod archive;
+mod cassandra;
 mod core;
 mod disk;
 mod fold;

@@ -1,9 +1,10 @@
 //! The store contract: one set of tests that runs on every engine. The engines are the in-memory store, the same store
-//! behind the wire protocol, redb on a simulated disk, and redb on a real file.
+//! behind the wire protocol, redb on a simulated disk, redb on a real file, and a real Cassandra.
 
 mod appends;
 mod bodies;
 mod builders;
+mod cassandra;
 mod claims;
 mod damage;
 mod differential;
@@ -109,6 +110,7 @@ macro_rules! contract {
         mod memory { $($(#[test] fn $test() { super::on_memory(super::$part::$test); })+)+ }
         mod wire { $($(#[test] fn $test() { super::on_remote_store(super::$part::$test); })+)+ }
         mod redb { $($(#[test] fn $test() { super::on_redb(super::$part::$test); })+)+ }
+        mod on_cassandra { $($(#[test] fn $test() { super::cassandra::on_engine(super::$part::$test); })+)+ }
         mod file { $($(#[test] fn $test() { super::on_a_file(super::$part::$test); })+)+ }
     };
 }

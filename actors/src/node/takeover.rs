@@ -29,12 +29,20 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
     let active = last_active(&context, &slots).await;
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
     context.router.activate_all(seed_tails_and_select_pending(&context, active)).await;
+    // Reading a head may complete an unfinished append, whose schedule was not visible before.
+    let reload_schedules = || context.host.spawn("due", super::timers::take_over(context.clone(), true));
+    if !exclusive && !tails.is_empty() {
+        reload_schedules();
+    }
     let delays = if exclusive { &[] } else { &LATE_APPEND_CHECKS[..] };
     for wait in delays {
         context.host.sleep(*wait).await;
         let mut moved = last_active(&context, &slots).await;
         moved.retain(|(log, head)| tails.insert(log.clone(), head.tail) != Some(head.tail));
         moved.iter().for_each(|(log, head)| context.router.tail_seen(log, head.tail));
+        if !moved.is_empty() {
+            reload_schedules();
+        }
         // The follow-ups must run even if the channel has no subscribers.
         context.router.activate_all(seed_tails_and_select_pending(&context, moved)).await;
     }

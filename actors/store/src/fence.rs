@@ -20,6 +20,11 @@ pub const ACTIVE_PRUNED_MAX: usize = 2;
 /// The third covers a forward clock jump, which can start a new minute at any moment.
 pub const LAST_ACTIVE_MINUTES: usize = 3;
 
+/// A channel adds no event to a batch beyond this [`payload_bytes`]. Cassandra stores a whole append in one row.
+pub const PAYLOAD_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// An allowance for the key and the small fields of a view row.
+const VIEW_ROW_BYTES: usize = 256;
+
 /// The effect of an accepted append on the log's buckets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum BucketAction {
@@ -114,6 +119,17 @@ pub fn content_mut(event: &mut Event) -> Option<&mut Content> {
 pub fn event_bytes(event: &Event) -> usize {
     let apart = content(event).map_or(0, Message::encoded_len);
     event.encoded_len() - if apart > INLINE_BODY_MAX { apart } else { 0 }
+}
+
+/// Returns the approximate size of an event and its view writes, including all contents.
+pub fn payload_bytes(event: &Event, views: &[ViewWrite]) -> usize {
+    let content = |view: &ViewWrite| match view {
+        ViewWrite::Message(row) | ViewWrite::Reply(row) => row.encoded_len(),
+        ViewWrite::Item { row, .. } => row.encoded_len(),
+        ViewWrite::User { row, .. } => row.encoded_len(),
+        _ => 0,
+    };
+    event.encoded_len() + views.iter().map(|view| VIEW_ROW_BYTES + content(view)).sum::<usize>()
 }
 
 /// The reason why an append is invalid.

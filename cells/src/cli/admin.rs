@@ -4,6 +4,7 @@ mod app;
 mod archive;
 mod cluster;
 mod list;
+mod store;
 
 use super::table;
 use crate::operator::Request;
@@ -13,6 +14,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use cluster::Cluster;
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
+use store::{DatabaseCommand, StoreCommand};
 
 /// Create workspaces, users, tokens and channels on a running node.
 #[derive(Debug, Args)]
@@ -50,9 +52,9 @@ enum AdminCommand {
     /// Manage a workspace's custom emoji.
     #[command(subcommand)]
     Emoji(Emoji),
-    /// Inspect the stored data.
+    /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
-    Store(Store),
+    Store(StoreCommand),
     /// Import a Slack export. Existing data is left unchanged.
     Import(Import),
     /// Export a workspace in Slack's export format.
@@ -233,16 +235,11 @@ enum Emoji {
     },
 }
 
-#[derive(Debug, Subcommand)]
-enum Store {
-    /// Count the stored data, by workspace.
-    Stat,
-}
-
 impl Admin {
     pub(super) fn run(self) -> ExitCode {
         let request = match self.noun.request() {
             Ok(request) => request,
+            Err(SpecialCommand::Database(command)) => return command.run(self.json),
             Err(SpecialCommand::Cluster(cluster)) => return run_offline(cluster, self.json),
             Err(SpecialCommand::Import(import)) => return import.run(self.node, self.json),
             Err(SpecialCommand::Export(export)) => return export.run(self.node, self.json),
@@ -300,6 +297,7 @@ fn as_list(result: &Value) -> Option<&Vec<Value>> {
 
 /// A command that sends several requests to a node, or none.
 enum SpecialCommand {
+    Database(DatabaseCommand),
     Cluster(Cluster),
     Import(Import),
     Export(Export),
@@ -364,7 +362,8 @@ impl AdminCommand {
             Self::Emoji(Emoji::Remove { name, workspace }) => {
                 ("emoji.remove", json!({ "name": name, "workspace": workspace }))
             }
-            Self::Store(Store::Stat) => ("store.stat", json!({})),
+            Self::Store(StoreCommand::Stat) => ("store.stat", json!({})),
+            Self::Store(StoreCommand::Database(command)) => return Err(SpecialCommand::Database(command)),
             Self::Cluster(cluster) => return Err(SpecialCommand::Cluster(cluster)),
             Self::Import(import) => return Err(SpecialCommand::Import(import)),
             Self::Export(export) => return Err(SpecialCommand::Export(export)),

@@ -7,6 +7,10 @@ use std::path::PathBuf;
 /// Settings that are not specific to one command.
 #[derive(Debug, Args)]
 pub(super) struct Settings {
+    /// Keep the data in Cassandra or ScyllaDB: cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE [default: the embedded
+    /// store].
+    #[arg(long, value_name = "URL")]
+    store: Option<String>,
     /// Initial content for an empty data directory.
     #[arg(long, value_enum)]
     bootstrap: Option<Bootstrap>,
@@ -25,6 +29,7 @@ impl Settings {
     /// Collects all configuration sources: the file, the environment, the command's own flags, and the shared flags.
     pub(super) fn sources<const N: usize>(self, file: Option<PathBuf>, own: [Flag; N]) -> Sources {
         let these = [
+            ("--store", "cassandra", "url", self.store),
             ("--bootstrap", "node", "bootstrap", self.bootstrap.map(value_name)),
             ("--log-format", "log", "format", self.log_format.map(value_name)),
         ];

@@ -45,9 +45,10 @@ impl Cluster {
     }
 
     /// Validates the constraints that types cannot express. The error names the setting.
-    pub(super) fn check(&self, node: &Node) -> Result<(), String> {
+    pub(super) fn check(&self, node: &Node, has_database: bool) -> Result<(), String> {
+        let is_missing = |role: &str| !node.has_role(role) && (role != "store" || !has_database);
         if !self.is_clustered() {
-            if let Some(missing) = ROLES.iter().find(|role| !node.has_role(role)) {
+            if let Some(missing) = ROLES.iter().find(|role| is_missing(role)) {
                 return Err(format!(
                     "node.roles: a node without role {missing:?} needs other nodes: set cluster.credentials"
                 ));
@@ -74,7 +75,16 @@ impl Cluster {
                 node.roles.join(", ")
             ));
         }
+        if has_database && !node.has_role("gateway") && !node.has_role("channels") {
+            return Err(
+                "node.roles: with cassandra.url, a node needs role \"gateway\" or \"channels\"".into()
+            );
+        }
         match (node.has_role("store"), self.store.as_str()) {
+            (_, "") if has_database => Ok(()),
+            _ if has_database => {
+                Err("cluster.store: must be empty, because with cassandra.url there is no store node".into())
+            }
             (true, "") => Ok(()),
             (true, name) if name == node.name => Ok(()),
             (true, other) => {

@@ -3,11 +3,12 @@ use std::fmt::Write;
 use std::fs;
 
 /// Each section's name, the source file that defines it, and its struct's name.
-const SECTIONS: [(&str, &str, &str); 8] = [
+const SECTIONS: [(&str, &str, &str); 9] = [
     ("node", include_str!("../config.rs"), "Node"),
     ("cluster", include_str!("cluster.rs"), "Cluster"),
     ("gateway", include_str!("../../http/src/config.rs"), "Config"),
     ("storage", include_str!("../../store-redb/src/lib.rs"), "StorageConfig"),
+    ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),
     ("files", include_str!("../blobs.rs"), "Config"),
     ("outbound", include_str!("../http_client.rs"), "Config"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),

@@ -72,8 +72,14 @@ impl Config {
     pub fn check(&self) -> Result<Address, OpenError> {
         let is_set = |path: &PathBuf| !path.as_os_str().is_empty();
         let rules = [
-            ((100..=600_000).contains(&self.timeout_ms), "cassandra.timeout_ms: must be between 100 and 600000"),
-            ((1..=32_768).contains(&self.statements_max), "cassandra.statements_max: must be between 1 and 32768"),
+            (
+                (100..=600_000).contains(&self.timeout_ms),
+                "cassandra.timeout_ms: must be between 100 and 600000",
+            ),
+            (
+                (1..=32_768).contains(&self.statements_max),
+                "cassandra.statements_max: must be between 1 and 32768",
+            ),
             (
                 self.username.is_empty() != is_set(&self.password_file),
                 "cassandra.username and cassandra.password_file: set both or neither",
@@ -111,12 +117,17 @@ impl Address {
     fn parse(url: &str) -> Result<Self, String> {
         // No error repeats such a URL, which may contain a password.
         if url.contains(['@', '?']) {
-            return Err("it takes no credentials or options; set cassandra.username and cassandra.password_file".into());
+            return Err(
+                "it takes no credentials or options; set cassandra.username and cassandra.password_file"
+                    .into(),
+            );
         }
         let rest = url.strip_prefix(SCHEME).ok_or_else(|| format!("{url:?} does not start with {SCHEME}"))?;
         let (hosts, keyspace) = rest.split_once('/').ok_or_else(|| format!("{url:?} names no keyspace"))?;
         let is_plain = keyspace.starts_with(|first: char| first.is_ascii_lowercase())
-            && keyspace.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
+            && keyspace
+                .bytes()
+                .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_');
         if !is_plain || keyspace.len() > KEYSPACE_BYTES_MAX {
             return Err(format!(
                 "the keyspace {keyspace:?} must start with a letter and have at most {KEYSPACE_BYTES_MAX} lower-case \
@@ -133,7 +144,9 @@ fn with_port(host: &str) -> Result<String, String> {
         Some((name, port)) => (name, port.parse().ok().filter(|port| *port != 0)),
         None => (host, Some(DEFAULT_PORT)),
     };
-    let is_name = !name.is_empty() && !name.contains(char::is_whitespace) && name.contains(':') == name.starts_with('[');
+    let is_name = !name.is_empty()
+        && !name.contains(char::is_whitespace)
+        && name.contains(':') == name.starts_with('[');
     let port = port.filter(|_| is_name).ok_or_else(|| format!("{host:?} is not a host with a port"))?;
     Ok(format!("{name}:{port}"))
 }

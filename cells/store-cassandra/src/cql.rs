@@ -101,7 +101,8 @@ pub fn table_cql(keyspace: &str, table: Table) -> TableCql {
     let range = format!("{partition} AND {key} >= ? AND {key} < ?");
     let select =
         |order| format!("SELECT {key}, value FROM {table} WHERE {range} ORDER BY {key} {order} LIMIT ?");
-    let update = |using| format!("UPDATE {table} USING {using} SET value = ? WHERE {partition} AND {key} = ?");
+    let update =
+        |using| format!("UPDATE {table} USING {using} SET value = ? WHERE {partition} AND {key} = ?");
     TableCql {
         create: format!(
             "CREATE TABLE IF NOT EXISTS {table} ({scope} text, {part} bigint, {key} blob, value blob, \
@@ -139,8 +140,12 @@ pub fn register_cql(keyspace: &str, which: Register) -> RegisterCql {
         ),
         get: format!("SELECT version, record FROM {table} WHERE {key} = ?"),
         get_with_redo: format!("SELECT version, record, redo FROM {table} WHERE {key} = ?"),
-        insert: format!("INSERT INTO {table} (version, record, redo, {key}) VALUES (?, ?, ?, ?) IF NOT EXISTS"),
-        update: format!("UPDATE {table} SET version = ?, record = ?, redo = ? WHERE {key} = ? IF version = ?"),
+        insert: format!(
+            "INSERT INTO {table} (version, record, redo, {key}) VALUES (?, ?, ?, ?) IF NOT EXISTS"
+        ),
+        update: format!(
+            "UPDATE {table} SET version = ?, record = ?, redo = ? WHERE {key} = ? IF version = ?"
+        ),
         list_first: format!("SELECT {key} FROM {table} LIMIT ?"),
         list_next: format!("SELECT {key} FROM {table} WHERE token({key}) > token(?) LIMIT ?"),
     }
@@ -193,7 +198,9 @@ pub fn create_lock(keyspace: &str, is_scylla: bool) -> String {
     let hex = format!("{:032x}", xxhash_rust::xxh3::xxh3_128(format!("{keyspace}.{LOCK_TABLE}").as_bytes()));
     let id = [&hex[..8], &hex[8..12], &hex[12..16], &hex[16..20], &hex[20..]].join("-");
     let options = if is_scylla { String::new() } else { format!(" WITH ID = '{id}'") };
-    format!("CREATE TABLE IF NOT EXISTS \"{keyspace}\".{LOCK_TABLE} (name text PRIMARY KEY, holder bigint){options}")
+    format!(
+        "CREATE TABLE IF NOT EXISTS \"{keyspace}\".{LOCK_TABLE} (name text PRIMARY KEY, holder bigint){options}"
+    )
 }
 
 /// A step from one schema version to the next. Its statements are idempotent, so an interrupted step can be repeated.
@@ -213,9 +220,11 @@ pub const MIGRATIONS: &[Migration] = &[Migration {
 
 // ---- The database's own tables ----
 
-pub const KEYSPACE: &str = "SELECT replication, durable_writes FROM system_schema.keyspaces WHERE keyspace_name = ?";
+pub const KEYSPACE: &str =
+    "SELECT replication, durable_writes FROM system_schema.keyspaces WHERE keyspace_name = ?";
 pub const TABLE_NAMES: &str = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = ?";
 /// The commit log mode of the node that receives the statement, on Cassandra 4.0 and later.
-pub const COMMIT_LOG_CASSANDRA: &str = "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'";
+pub const COMMIT_LOG_CASSANDRA: &str =
+    "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'";
 /// The same on ScyllaDB, where the value is a JSON string.
 pub const COMMIT_LOG_SCYLLA: &str = "SELECT value FROM system.config WHERE name = 'commitlog_sync'";

@@ -11,7 +11,8 @@ use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
 use scylla::cluster::Node;
 use scylla::errors::{
-    ConnectionError, ConnectionPoolError, ConnectionSetupRequestErrorKind, DbError, MetadataError, NewSessionError,
+    ConnectionError, ConnectionPoolError, ConnectionSetupRequestErrorKind, DbError, MetadataError,
+    NewSessionError,
 };
 use scylla::policies::load_balancing::DefaultPolicy;
 use scylla::policies::speculative_execution::SimpleSpeculativeExecutionPolicy;
@@ -60,7 +61,13 @@ impl Database {
         let datacenter = local_datacenter(&session, &config.datacenter)?;
         profile.map_to_another_profile(execution_profile(&datacenter, timeout));
         let session = Arc::new(session);
-        Ok(Self { host: host.clone(), config: config.clone(), session, keyspace: address.keyspace, datacenter })
+        Ok(Self {
+            host: host.clone(),
+            config: config.clone(),
+            session,
+            keyspace: address.keyspace,
+            datacenter,
+        })
     }
 
     /// Verifies the commit log and the schema, creates a missing keyspace, and prepares the engine's statements.
@@ -106,8 +113,10 @@ impl Database {
 /// Routes each statement to a replica in the local data centre, and never to another data centre: conditional writes in
 /// two of them would not exclude each other.
 fn execution_profile(datacenter: &str, timeout: Duration) -> ExecutionProfile {
-    let routing =
-        DefaultPolicy::builder().prefer_datacenter(datacenter.to_owned()).permit_dc_failover(false).token_aware(true);
+    let routing = DefaultPolicy::builder()
+        .prefer_datacenter(datacenter.to_owned())
+        .permit_dc_failover(false)
+        .token_aware(true);
     let second_try = SimpleSpeculativeExecutionPolicy { max_retry_count: 1, retry_interval: timeout / 8 };
     ExecutionProfile::builder()
         .consistency(Consistency::LocalQuorum)
@@ -120,7 +129,8 @@ fn execution_profile(datacenter: &str, timeout: Duration) -> ExecutionProfile {
 
 fn local_datacenter(session: &Session, wanted: &str) -> Result<String, OpenError> {
     let state = session.get_cluster_state();
-    let all: BTreeSet<&str> = state.get_nodes_info().iter().filter_map(|node| node.datacenter.as_deref()).collect();
+    let all: BTreeSet<&str> =
+        state.get_nodes_info().iter().filter_map(|node| node.datacenter.as_deref()).collect();
     let all: Vec<&str> = all.into_iter().collect();
     match (wanted, &all[..]) {
         ("", [only]) => Ok((*only).to_owned()),

@@ -2,8 +2,8 @@
 
 use crate::cql;
 use crate::statement::{
-    Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Table,
-    Versioned, Write,
+    Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap,
+    Table, Versioned, Write,
 };
 use futures::future::try_join_all;
 use scylla::client::session::Session;
@@ -52,8 +52,10 @@ impl Driver {
     pub async fn prepare(session: Arc<Session>, keyspace: &str) -> Result<Self, PrepareError> {
         let tables: Vec<_> =
             Table::ALL.iter().map(|table| Box::pin(prepare_table(&session, keyspace, *table))).collect();
-        let registers: Vec<_> =
-            Register::ALL.iter().map(|which| Box::pin(prepare_register(&session, keyspace, *which))).collect();
+        let registers: Vec<_> = Register::ALL
+            .iter()
+            .map(|which| Box::pin(prepare_register(&session, keyspace, *which)))
+            .collect();
         let tables = try_join_all(tables).await?.into_iter().collect();
         let registers = try_join_all(registers).await?.into_iter().collect();
         Ok(Self(Arc::new(Prepared { session, tables, registers })))
@@ -155,7 +157,10 @@ impl Statements for Driver {
             let (scope, part) = (CqlValue::Text(partition.scope), number(partition.part));
             let values = vec![scope, part, CqlValue::Blob(from), CqlValue::Blob(before), count(limit)];
             let rows = prepared.rows(statement, values).await?;
-            Ok(rows.into_iter().map(|mut row| Row { key: blob(&mut row, 0), value: blob(&mut row, 1) }).collect())
+            Ok(rows
+                .into_iter()
+                .map(|mut row| Row { key: blob(&mut row, 0), value: blob(&mut row, 1) })
+                .collect())
         })
     }
 
@@ -200,8 +205,12 @@ impl Statements for Driver {
         Box::pin(async move {
             let register = &prepared.registers[&register];
             let statement = if expected.is_some() { &register.update } else { &register.insert };
-            let mut values =
-                vec![number(to.version), CqlValue::Blob(to.record), CqlValue::Blob(to.redo), CqlValue::Text(key)];
+            let mut values = vec![
+                number(to.version),
+                CqlValue::Blob(to.record),
+                CqlValue::Blob(to.redo),
+                CqlValue::Text(key),
+            ];
             values.extend(expected.map(number));
             let result = Box::pin(prepared.session.execute_unpaged(statement, values)).await;
             was_applied(result.map_err(classify)?)

@@ -33,8 +33,8 @@ use gate::Gate;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{
-    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow, TokenRow,
-    UserRow, WorkspaceRow,
+    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
+    TokenRow, UserRow, WorkspaceRow,
 };
 use rows::all;
 use std::collections::{BTreeMap, BTreeSet};
@@ -154,7 +154,12 @@ impl Store for CassandraStore {
         let read = |channel| self.member(&LogId::of_conversation(workspace, channel), user);
         Box::pin(all(channels.iter().map(read).collect()))
     }
-    fn members(&self, log: &LogId, after: Option<UserId>, limit: usize) -> StoreFuture<ListPage<UserId, MemberRow>> {
+    fn members(
+        &self,
+        log: &LogId,
+        after: Option<UserId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<UserId, MemberRow>> {
         self.page(keys::whole_log(Table::Member, log), after, limit)
     }
     fn joined(
@@ -172,7 +177,11 @@ impl Store for CassandraStore {
     fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
         self.record(keys::of_workspace(Table::User, workspace), keys::text(user.as_str()))
     }
-    fn conversation(&self, workspace: &WorkspaceId, channel: &ConversationId) -> StoreFuture<Option<ConversationRow>> {
+    fn conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+    ) -> StoreFuture<Option<ConversationRow>> {
         self.record(keys::of_workspace(Table::Conversation, workspace), keys::text(channel.as_str()))
     }
     fn users(

@@ -97,9 +97,13 @@ impl Report {
             ));
         }
         let silent = self.nodes.iter().filter(|node| node.commit_log.is_none());
-        warnings.extend(silent.map(|node| format!("database node {} did not report its commit log mode", node.address)));
+        warnings.extend(
+            silent.map(|node| format!("database node {} did not report its commit log mode", node.address)),
+        );
         let risk = self.durability_risk();
-        warnings.extend(risk.map(|(risk, _)| format!("{risk}, so a power failure could lose acknowledged messages")));
+        warnings.extend(
+            risk.map(|(risk, _)| format!("{risk}, so a power failure could lose acknowledged messages")),
+        );
         warnings
     }
 }
@@ -127,7 +131,16 @@ impl Database {
         let nodes = join_all(nodes).await;
         let schema_version = self.schema_version().await?;
         let needed_version = VERSION;
-        Ok(Report { keyspace, datacenter, replication, replicas, durable_writes, nodes, schema_version, needed_version })
+        Ok(Report {
+            keyspace,
+            datacenter,
+            replication,
+            replicas,
+            durable_writes,
+            nodes,
+            schema_version,
+            needed_version,
+        })
     }
 
     /// Returns the keyspace's replication settings and `durable_writes`, if it exists.
@@ -137,7 +150,8 @@ impl Database {
     }
 
     async fn node_report(&self, node: Arc<Node>) -> NodeReport {
-        let mut statement = local(if self.is_scylla() { cql::COMMIT_LOG_SCYLLA } else { cql::COMMIT_LOG_CASSANDRA });
+        let mut statement =
+            local(if self.is_scylla() { cql::COMMIT_LOG_SCYLLA } else { cql::COMMIT_LOG_CASSANDRA });
         let target = SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(node.clone()), None);
         statement.set_load_balancing_policy(Some(target));
         let mode = self.query::<(String,)>(statement, ()).await.ok().and_then(|mut rows| rows.pop());
@@ -163,7 +177,8 @@ impl Database {
         }
         let mut statement = Statement::new(cql::schema_cql(&self.keyspace).get_version);
         statement.set_is_idempotent(true);
-        let version = self.query::<(i32,)>(statement, ()).await.map_err(during("read the schema version"))?.pop();
+        let version =
+            self.query::<(i32,)>(statement, ()).await.map_err(during("read the schema version"))?.pop();
         Ok(version.map_or(0, |(version,)| version.cast_unsigned() as usize))
     }
 
@@ -172,7 +187,10 @@ impl Database {
         R: for<'frame> DeserializeRow<'frame, 'frame>,
     {
         let result = Box::pin(self.session.query_unpaged(statement, values)).await;
-        let rows = result.map_err(|error| error.to_string())?.into_rows_result().map_err(|error| error.to_string())?;
+        let rows = result
+            .map_err(|error| error.to_string())?
+            .into_rows_result()
+            .map_err(|error| error.to_string())?;
         let typed = rows.rows::<R>().map_err(|error| error.to_string())?;
         typed.collect::<Result<_, _>>().map_err(|error| error.to_string())
     }

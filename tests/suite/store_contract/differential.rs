@@ -2,7 +2,7 @@
 //! Every few steps it reopens the embedded store and compares all reads.
 
 use super::builders::{LogBuilder, STEP_US, conversation, row, slot, user, workspace};
-use super::config;
+use super::{Engine, config};
 use crate::inline::InlineRuntime;
 use actors_store::memory::MemoryStore;
 use actors_store::{Append, Appended, INLINE_BODY_MAX, MessageRange, Store, ViewWrite};
@@ -27,13 +27,20 @@ struct RandomWrites {
     logs: Vec<LogBuilder>,
     /// The timestamp and bucket of each log's events, as targets for view writes.
     times: Vec<Vec<(u64, u32)>>,
+    /// Whether view writes may target messages that retention has dropped. Cassandra discards most such writes.
+    revives_expired: bool,
 }
 
 impl RandomWrites {
     fn new(seed: u64) -> Self {
         let logs: Vec<LogBuilder> =
             CHANNELS.iter().map(|(workspace, channel)| LogBuilder::of(workspace, channel)).collect();
-        Self { entropy: Entropy::from_u64(seed), times: vec![Vec::new(); logs.len()], logs }
+        Self {
+            entropy: Entropy::from_u64(seed),
+            times: vec![Vec::new(); logs.len()],
+            logs,
+            revives_expired: true,
+        }
     }
 
     fn pick(&self, below: usize) -> usize {
@@ -120,7 +127,7 @@ impl RandomWrites {
         }]
     }
 
-    async fn step(&mut self, memory: &MemoryStore, redb: &RedbStore) {
+    async fn step(&mut self, memory: &MemoryStore, engine: &impl Engine) {
         let n = self.pick(self.logs.len());
         let (log, before_us) =
             (self.logs[n].id.clone(), self.logs[n].last_us - self.entropy.below(20) * STEP_US);
@@ -128,24 +135,27 @@ impl RandomWrites {
             0 => {
                 let keep = self.pick(3);
                 assert_eq!(
-                    redb.retain_log(&log, before_us, keep).await,
+                    engine.retain_log(&log, before_us, keep).await,
                     memory.retain_log(&log, before_us, keep).await
                 );
             }
-            1 => assert_eq!(
-                redb.retain_views(&log, before_us).await,
-                memory.retain_views(&log, before_us).await
-            ),
+            1 => {
+                assert_eq!(
+                    engine.retain_views(&log, before_us).await,
+                    memory.retain_views(&log, before_us).await
+                );
+                self.times[n].retain(|(us, _)| self.revives_expired || *us >= before_us);
+            }
             2 => {
                 let from_epoch = self.entropy.below(4);
                 let to = SlotRow { epoch: from_epoch + 1 + self.entropy.below(2), ..SlotRow::default() };
                 let claims = vec![Claim { slot: slot(self.pick(3) as u16), from_epoch, to }];
-                assert_eq!(redb.claim(claims.clone()).await, memory.claim(claims).await);
+                assert_eq!(engine.claim(claims.clone()).await, memory.claim(claims).await);
             }
             _ => {
                 let (n, append) = self.append();
                 let outcome = memory.append(append.clone()).await;
-                assert_eq!(redb.append(append.clone()).await, outcome);
+                assert_eq!(engine.append(append.clone()).await, outcome);
                 if outcome == Ok(Appended::Applied) {
                     self.times[n].extend(append.events.iter().map(|event| (event.us, append.bucket)));
                     (self.logs[n].epoch, self.logs[n].batches) = (append.epoch, self.logs[n].batches + 1);
@@ -155,74 +165,87 @@ impl RandomWrites {
         }
     }
 
-    async fn compare(&self, memory: &MemoryStore, redb: &RedbStore) {
+    async fn compare(&self, memory: &MemoryStore, engine: &impl Engine) {
         for (log, times) in self.logs.iter().zip(&self.times) {
-            self.compare_log(memory, redb, log, times).await;
+            self.compare_log(memory, engine, log, times).await;
         }
         for name in ["T1", "T2"] {
             let (here, who) = (workspace(name), user("U1"));
             let all = usize::MAX;
-            assert_eq!(redb.users(&here, None, all).await, memory.users(&here, None, all).await);
+            assert_eq!(engine.users(&here, None, all).await, memory.users(&here, None, all).await);
             assert_eq!(
-                redb.conversations(&here, None, all).await,
+                engine.conversations(&here, None, all).await,
                 memory.conversations(&here, None, all).await
             );
             assert_eq!(
-                redb.joined(&here, &who, None, all).await,
+                engine.joined(&here, &who, None, all).await,
                 memory.joined(&here, &who, None, all).await
             );
-            assert_eq!(redb.marks(&here, &who).await, memory.marks(&here, &who).await);
+            assert_eq!(engine.marks(&here, &who).await, memory.marks(&here, &who).await);
         }
         let first = memory.all_due(None, 1).await.expect("a page").rows.pop().map(|(log, _)| log);
         for after in [None, first] {
             let slots = cluster::ownership::slots::Slot::all().collect();
             assert_eq!(
-                redb.last_active(&slots, after.clone(), 2).await,
+                engine.last_active(&slots, after.clone(), 2).await,
                 memory.last_active(&slots, after.clone(), 2).await
             );
-            assert_eq!(redb.all_due(after.clone(), 2).await, memory.all_due(after, 2).await);
+            assert_eq!(engine.all_due(after.clone(), 2).await, memory.all_due(after, 2).await);
         }
-        assert_eq!(redb.token("a\0b").await, memory.token("a\0b").await);
+        assert_eq!(engine.token("a\0b").await, memory.token("a\0b").await);
         let logs = || self.logs.iter().map(|log| log.id.clone()).collect();
-        assert_eq!(redb.heads(logs()).await, memory.heads(logs()).await);
+        assert_eq!(engine.heads(logs()).await, memory.heads(logs()).await);
         let hashes = || vec!["a\0b".into(), "nobody's".into()];
-        assert_eq!(redb.arrivals(hashes()).await, memory.arrivals(hashes()).await);
-        assert_eq!(redb.read(0).await, memory.read(0).await);
+        assert_eq!(engine.arrivals(hashes()).await, memory.arrivals(hashes()).await);
+        assert_eq!(engine.read(0).await, memory.read(0).await);
     }
 
     async fn compare_log(
         &self,
         memory: &MemoryStore,
-        redb: &RedbStore,
+        engine: &impl Engine,
         log: &LogBuilder,
         times: &[(u64, u32)],
     ) {
         let id = &log.id;
-        assert_eq!(redb.waking(id).await, memory.waking(id).await);
+        assert_eq!(engine.waking(id).await, memory.waking(id).await);
         let (after, limit) = (self.entropy.below(log.tail + 1), 1 + self.pick(50));
-        assert_eq!(redb.head(id).await, memory.head(id).await);
-        assert_eq!(redb.due(id).await, memory.due(id).await);
-        assert_eq!(redb.log(id, after, limit).await, memory.log(id, after, limit).await);
-        assert_eq!(redb.log(id, 0, 1000).await, memory.log(id, 0, 1000).await);
-        assert_eq!(redb.directory(id, limit).await, memory.directory(id, limit).await);
-        assert_eq!(redb.keys(id, log.bucket).await, memory.keys(id, log.bucket).await);
-        assert_eq!(redb.members(id, None, 2).await, memory.members(id, None, 2).await);
+        assert_eq!(engine.head(id).await, memory.head(id).await);
+        assert_eq!(engine.due(id).await, memory.due(id).await);
+        assert_eq!(engine.log(id, after, limit).await, memory.log(id, after, limit).await);
+        assert_eq!(engine.log(id, 0, 1000).await, memory.log(id, 0, 1000).await);
+        assert_eq!(engine.directory(id, limit).await, memory.directory(id, limit).await);
+        assert_eq!(engine.keys(id, log.bucket).await, memory.keys(id, log.bucket).await);
+        assert_eq!(engine.members(id, None, 2).await, memory.members(id, None, 2).await);
         for newest_first in [true, false] {
             let range = MessageRange { from_us: 0, to_us: log.last_us, newest_first, limit };
-            assert_eq!(redb.messages(id, range).await, memory.messages(id, range).await);
+            assert_eq!(engine.messages(id, range).await, memory.messages(id, range).await);
             for (us, _) in times {
-                assert_eq!(redb.thread(id, *us, range).await, memory.thread(id, *us, range).await);
+                assert_eq!(engine.thread(id, *us, range).await, memory.thread(id, *us, range).await);
             }
         }
         for (us, _) in times {
-            assert_eq!(redb.message(id, *us).await, memory.message(id, *us).await);
+            assert_eq!(engine.message(id, *us).await, memory.message(id, *us).await);
         }
         let pins = |after: Option<&str>| (ItemKind::Pin, after.map(str::to_owned), 2);
         for (kind, after, limit) in [pins(None), pins(Some("2"))] {
             let found = memory.items(id, kind, after.clone(), limit).await;
-            assert_eq!(redb.items(id, kind, after, limit).await, found);
+            assert_eq!(engine.items(id, kind, after, limit).await, found);
         }
-        assert_eq!(redb.reactions(id, 0, u64::MAX).await, memory.reactions(id, 0, u64::MAX).await);
+        assert_eq!(engine.reactions(id, 0, u64::MAX).await, memory.reactions(id, 0, u64::MAX).await);
+    }
+}
+
+/// Runs one history on an engine without transactions. Every comparison uses a new instance from `open`.
+pub async fn agrees_with_memory<E: Engine>(seed: u64, open: impl Fn() -> E) {
+    let (memory, mut engine) = (MemoryStore::new(), open());
+    let mut history = RandomWrites { revives_expired: false, ..RandomWrites::new(seed) };
+    for step in 1..=STEPS {
+        history.step(&memory, &engine).await;
+        if step.is_multiple_of(COMPARED_EVERY) {
+            engine = open();
+            history.compare(&memory, &engine).await;
+        }
     }
 }
 

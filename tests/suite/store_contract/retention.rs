@@ -64,8 +64,12 @@ pub async fn a_dropped_bucket_is_listed_as_such_and_redaction_skips_it(store: im
 
 pub async fn views_are_dropped_by_age(store: impl Engine) {
     let mut log = four_buckets(&store).await;
-    let reply = |us| ViewWrite::Reply(MessageRow { us, thread_us: at(1), ..MessageRow::default() });
-    let reaction = |us| ViewWrite::Reaction { bucket: 0, us, name: "tada".into(), user: user("U1"), seq: 1 };
+    let bucket = |us: u64| ((us - START_US) / STEP_US / 2) as u32;
+    let reply = |us| {
+        ViewWrite::Reply(MessageRow { us, thread_us: at(1), bucket: bucket(us), ..MessageRow::default() })
+    };
+    let reaction =
+        |us| ViewWrite::Reaction { bucket: bucket(us), us, name: "tada".into(), user: user("U1"), seq: 1 };
     let views =
         vec![reply(at(1) + 5), reply(at(7) + 5), reaction(at(1)), reaction(at(4)), reaction(at(7) + 5)];
     log.view(&store, views).await;

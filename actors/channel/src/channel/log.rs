@@ -8,7 +8,7 @@ use crate::mailbox_limiter::PendingReply;
 use actors_model::aggregate::EventDraft;
 use actors_model::command::{Command, CommandResult, EventContext};
 use actors_model::follow_ups;
-use actors_store::fence::event_bytes;
+use actors_store::fence::{PAYLOAD_BYTES_MAX, event_bytes, payload_bytes};
 use actors_store::row_keys::bucket_of;
 use actors_store::{APPEND_BYTES_MAX, APPEND_ROWS_MAX, Append, BatchId, KeyRecord, LogId, ViewWrite};
 use cluster::ownership::slots::Slot;
@@ -179,10 +179,13 @@ impl LogWriter {
             return None;
         }
         let bucket = bucket_of(self.durable + 1);
-        let mut bytes = 0;
+        let (mut bytes, mut payload) = (0, 0);
         while let Some(next) = self.staged.front() {
             let size = event_bytes(&next.event);
-            let full = self.in_flight.len() == APPEND_ROWS_MAX || bytes + size > APPEND_BYTES_MAX;
+            payload += payload_bytes(&next.event, &next.views);
+            let full = self.in_flight.len() == APPEND_ROWS_MAX
+                || bytes + size > APPEND_BYTES_MAX
+                || payload > PAYLOAD_BYTES_MAX;
             if bucket_of(next.event.seq) != bucket || (full && !self.in_flight.is_empty()) {
                 break;
             }

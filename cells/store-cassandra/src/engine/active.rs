@@ -62,14 +62,22 @@ impl CassandraStore {
             let minute = known.minute.max(stored.map_or(0, |stored| stored.position));
             *known = SlotActivity { epoch, minute, ..SlotActivity::default() };
         }
-        let mut minutes: Vec<u64> = fence::minutes(append).into_iter().map(|at| at.max(known.minute)).collect();
+        let mut minutes: Vec<u64> =
+            fence::minutes(append).into_iter().map(|at| at.max(known.minute)).collect();
         minutes.dedup();
         minutes.retain(|minute| *minute > known.minute || !known.current.contains(log));
         let mut writes = Writes::default();
         for &minute in &minutes {
-            writes.put(of_slot(slot), keys::number_and_text(minute, &keys::log_name(log)), minute, &ActiveRow {});
+            writes.put(
+                of_slot(slot),
+                keys::number_and_text(minute, &keys::log_name(log)),
+                minute,
+                &ActiveRow {},
+            );
         }
-        if let Some(&newest) = minutes.last().filter(|newest| **newest > known.minute || known.current.is_empty()) {
+        if let Some(&newest) =
+            minutes.last().filter(|newest| **newest > known.minute || known.current.is_empty())
+        {
             writes.put(summary, slot_key, newest, &Progress { position: newest, bucket: 0 });
             if known.minute > 0 && newest / PRUNE_MINUTES != known.minute / PRUNE_MINUTES {
                 let oldest = newest.saturating_sub(ACTIVE_MINUTES_MAX);
@@ -84,7 +92,9 @@ impl CassandraStore {
     /// Remembers that an append's rows were written.
     pub(super) fn note_active(&self, append: &Append, activity: &Activity) {
         let mut slots = lock(&self.0.slots);
-        let Some(known) = slots.get_mut(&append.slot).filter(|known| known.epoch == append.epoch) else { return };
+        let Some(known) = slots.get_mut(&append.slot).filter(|known| known.epoch == append.epoch) else {
+            return;
+        };
         for &minute in &activity.minutes {
             if minute > known.minute {
                 (known.minute, known.previous) = (minute, std::mem::take(&mut known.current));
@@ -96,7 +106,13 @@ impl CassandraStore {
     }
 
     /// Returns the logs under a slot's newest `count` minutes from `first` to `last`.
-    pub(super) fn active_logs(&self, slot: Slot, first: u64, last: u64, count: usize) -> StoreFuture<Vec<LogId>> {
+    pub(super) fn active_logs(
+        &self,
+        slot: Slot,
+        first: u64,
+        last: u64,
+        count: usize,
+    ) -> StoreFuture<Vec<LogId>> {
         let store = self.clone();
         Box::pin(async move {
             let (mut minutes, mut logs) = (BTreeSet::new(), BTreeSet::new());
@@ -104,7 +120,8 @@ impl CassandraStore {
                 partition.open::<ActiveRow>(row)?;
                 let parsed = keys::parse_number_and_text(&row.key);
                 let parsed = parsed.and_then(|(minute, name)| Some((minute, keys::parse_log(name)?)));
-                let (minute, log) = parsed.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
+                let (minute, log) =
+                    parsed.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
                 minutes.insert(minute);
                 logs.extend((minutes.len() <= count).then_some(log));
                 Ok(minutes.len() <= count)

@@ -32,8 +32,13 @@ impl CassandraStore {
         let redo = redo::compile(&append, previous.as_ref());
         let (record, sealed) = (seal_at(name.as_bytes(), &head), seal_at(name.as_bytes(), &redo));
         // A committed append whose writes the database rejects would block its log for ever.
-        if sealed.len() > REDO_BYTES_MAX || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX) {
-            return Err(StoreError::Full(format!("an append of {} bytes, or one of its keys, is too large", sealed.len())));
+        if sealed.len() > REDO_BYTES_MAX
+            || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX)
+        {
+            return Err(StoreError::Full(format!(
+                "an append of {} bytes, or one of its keys, is too large",
+                sealed.len()
+            )));
         }
         let mut activity = self.activity(&append).await?;
         if activity.is_urgent {
@@ -63,13 +68,17 @@ impl CassandraStore {
     async fn after_refused_swap(&self, append: &Append) -> Result<Appended, StoreError> {
         let head = self.settle_in_turn(&append.log).await?;
         let outcome = self.refusal(append, head.as_ref()).await?;
-        outcome.ok_or_else(|| StoreError::Unavailable("the database refused an append that fits its head".into()))
+        outcome.ok_or_else(|| {
+            StoreError::Unavailable("the database refused an append that fits its head".into())
+        })
     }
 
     /// Returns the outcome of an append that does not fit this head, or `None` if it fits.
     async fn refusal(&self, append: &Append, head: Option<&LogHead>) -> Result<Option<Appended>, StoreError> {
         let older = match head {
-            Some(head) if head.bucket > append.bucket => self.last_head_of(&append.log, head, append.bucket).await?,
+            Some(head) if head.bucket > append.bucket => {
+                self.last_head_of(&append.log, head, append.bucket).await?
+            }
             _ => None,
         };
         let newest = head.map(|head| (head.bucket, head.head.clone()));

@@ -7,11 +7,12 @@ use crate::statement::{ReadMode, Register, Swap, Versioned};
 use actors_store::{StoreError, StoreFuture};
 use cluster::node::NodeId;
 use cluster::ownership::claims::{self, Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
+use cluster::ownership::layout::follows;
 use cluster::ownership::slots::Slot;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use proto::record::{Record, seal_at};
-use proto::v1::{CellRow, SlotRow};
+use proto::v1::{CellRow, LayoutRow, SlotRow};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -78,7 +79,11 @@ impl CassandraStore {
     }
 
     /// Applies the claims of one partition. Each has its position in the call.
-    fn claim_in(&self, partition: u16, claims: Vec<(usize, Claim)>) -> StoreFuture<Vec<(usize, ClaimOutcome)>> {
+    fn claim_in(
+        &self,
+        partition: u16,
+        claims: Vec<(usize, Claim)>,
+    ) -> StoreFuture<Vec<(usize, ClaimOutcome)>> {
         let store = self.clone();
         let change = move |slots: &mut SlotRows, may_be_applied: bool| -> Vec<_> {
             claims.iter().map(|(position, claim)| (*position, apply(slots, claim, may_be_applied))).collect()
@@ -118,18 +123,48 @@ impl Claims for CassandraStore {
         for (position, claim) in claims.into_iter().enumerate() {
             partitions.entry(claims::partition(claim.slot)).or_default().push((position, claim));
         }
-        let mut changes: Vec<_> = partitions.into_iter().map(|(at, claims)| self.claim_in(at, claims)).collect();
+        let mut changes: Vec<_> =
+            partitions.into_iter().map(|(at, claims)| self.claim_in(at, claims)).collect();
         // After a failure, all surviving nodes claim in the same rows. Each starts at a different one.
         let start = self.0.host.entropy().below(changes.len().max(1) as u64);
         changes.rotate_left(start as usize);
         Box::pin(async move {
-            let results: Vec<_> = stream::iter(changes).buffer_unordered(CONCURRENT_PARTITIONS).collect().await;
+            let results: Vec<_> =
+                stream::iter(changes).buffer_unordered(CONCURRENT_PARTITIONS).collect().await;
             let mut outcomes = BTreeMap::new();
             for result in results {
                 outcomes.extend(result.map_err(failed)?);
             }
             Ok(outcomes.into_values().collect())
         })
+    }
+
+    fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
+        let store = self.clone();
+        Box::pin(async move {
+            let (_, row) =
+                store.register::<CellRow>(Register::Cell, CELL, ReadMode::Quorum).await.map_err(failed)?;
+            Ok(row.layout.unwrap_or_default())
+        })
+    }
+
+    fn replace_layout(&self, next: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
+        let store = self.clone();
+        let replace = move |row: &mut CellRow, may_be_applied: bool| {
+            let stored = row.layout.clone().unwrap_or_default();
+            if follows(&stored, &next) {
+                row.layout = Some(next.clone());
+                return Ok(true);
+            }
+            match may_be_applied {
+                // A later layout may have been built on this one.
+                true if stored.version > next.version => {
+                    Err(StoreError::Unknown("the layout changed again".into()))
+                }
+                _ => Ok(may_be_applied && stored == next),
+            }
+        };
+        Box::pin(async move { store.update(Register::Cell, CELL, replace).await.flatten().map_err(failed) })
     }
 
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {

@@ -57,7 +57,8 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Clone + Send + 'static> Coalesce
         self.host.spawn("database read", async move {
             let mut abandon = abandon;
             while let Some(waiters) = take_waiters(&waiting, &query) {
-                metrics::counter!("waggle_cassandra_coalesced_reads_total").increment(waiters.len() as u64 - 1);
+                metrics::counter!("waggle_cassandra_coalesced_reads_total")
+                    .increment(waiters.len() as u64 - 1);
                 let result = send(query.clone()).await;
                 waiters.into_iter().for_each(|waiter| drop(waiter.send(result.clone())));
             }

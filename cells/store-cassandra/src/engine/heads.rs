@@ -78,7 +78,8 @@ impl CassandraStore {
         let name = keys::log_name(log);
         let (mut stored, applied) =
             try_join(self.get(Register::Head, &name, mode), self.progress(log, APPLIED)).await?;
-        let is_behind = |stored: &Option<Versioned>| stored.as_ref().map_or(0, |at| at.version) < applied.position;
+        let is_behind =
+            |stored: &Option<Versioned>| stored.as_ref().map_or(0, |at| at.version) < applied.position;
         // The two reads are concurrent, so the marker may belong to a later append.
         if is_behind(&stored) {
             stored = self.get(Register::Head, &name, mode).await?;

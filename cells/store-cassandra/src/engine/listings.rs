@@ -13,7 +13,8 @@ impl CassandraStore {
     /// Lists up to `limit` logs that follow `after`, in an arbitrary but stable order. A short page is the last.
     pub async fn logs(&self, after: Option<&LogId>, limit: usize) -> Result<Vec<LogId>, StoreError> {
         let (after, limit) = (after.map(keys::log_name), limit.max(1));
-        let names = self.0.gate.run("list", |statements| statements.list(Register::Head, after, limit)).await?;
+        let names =
+            self.0.gate.run("list", |statements| statements.list(Register::Head, after, limit)).await?;
         let parse = |name: &String| {
             keys::parse_log(name).ok_or_else(|| Register::Head.damaged(name, "its key does not parse"))
         };
@@ -26,12 +27,14 @@ impl CassandraStore {
         limit: usize,
     ) -> Result<ListPage<String, TokenRow>, StoreError> {
         let (limit, mut rows) = (rows_max(limit), Vec::new());
-        let mut prefixes = after.as_deref().map_or(0, |after| keys::of_token(after).part)..keys::TOKEN_PREFIXES;
+        let mut prefixes =
+            after.as_deref().map_or(0, |after| keys::of_token(after).part)..keys::TOKEN_PREFIXES;
         // Full partitions need one query. Empty ones are read more and more at a time.
         let mut width = 1;
         while rows.len() <= limit && !prefixes.is_empty() {
             let wanted = limit + 1 - rows.len();
-            let read = |prefix: u64| self.named_rows(keys::global(Table::Token, prefix), after.as_deref(), wanted);
+            let read =
+                |prefix: u64| self.named_rows(keys::global(Table::Token, prefix), after.as_deref(), wanted);
             let reads: Vec<_> = prefixes.by_ref().take(width).map(read).collect();
             rows.extend(all(reads).await?.into_iter().flatten());
             width = FAN_OUT_MAX.min(width * 2);
@@ -45,7 +48,8 @@ impl CassandraStore {
         limit: usize,
     ) -> Result<ListPage<LogId, Micros>, StoreError> {
         let limit = rows_max(limit);
-        let reads: Vec<_> = (0..keys::DUE_SHARDS).map(|shard| self.due_in(shard, after.as_ref(), limit + 1)).collect();
+        let reads: Vec<_> =
+            (0..keys::DUE_SHARDS).map(|shard| self.due_in(shard, after.as_ref(), limit + 1)).collect();
         let mut rows = all(reads).await?.concat();
         rows.sort_by_cached_key(|(log, _)| keys::log_name(log));
         Ok(first_page(rows, limit))
@@ -53,7 +57,8 @@ impl CassandraStore {
 
     /// Returns the first `count` schedules of one partition. A damaged one is due at once, so that its log reports it.
     fn due_in(&self, shard: u64, after: Option<&LogId>, count: usize) -> StoreFuture<Vec<(LogId, Micros)>> {
-        let (store, mut select) = (self.clone(), keys::global(Table::Due, shard).all(count.min(PAGE_ROWS_MAX)));
+        let (store, mut select) =
+            (self.clone(), keys::global(Table::Due, shard).all(count.min(PAGE_ROWS_MAX)));
         if let Some(after) = after {
             select.from = keys::after(&keys::text(&keys::log_name(after)));
         }

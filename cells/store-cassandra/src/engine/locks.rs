@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::OwnedMutexGuard;
 
 type Key = (Register, String);
+type Lock = Arc<tokio::sync::Mutex<()>>;
 
 /// The locks that are held or waited for, each with the number of its holders and waiters.
 #[derive(Default)]
-pub struct Locks(Mutex<BTreeMap<Key, (Arc<tokio::sync::Mutex<()>>, usize)>>);
+pub struct Locks(Mutex<BTreeMap<Key, (Lock, usize)>>);
 
 pub struct Turn<'a> {
     locks: &'a Locks,

@@ -15,8 +15,14 @@ use proto::v1::{BucketRow, Event, Head, LogRow};
 const FIRST_PAGE_ROWS: usize = 128;
 
 impl CassandraStore {
-    pub(super) async fn read_log(&self, log: &LogId, after: u64, limit: usize) -> Result<LogPage, StoreError> {
-        let (head, first) = try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
+    pub(super) async fn read_log(
+        &self,
+        log: &LogId,
+        after: u64,
+        limit: usize,
+    ) -> Result<LogPage, StoreError> {
+        let (head, first) =
+            try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
         self.log_page(log, head.map_or(0, |head| head.head.tail), first.position, after, limit).await
     }
 
@@ -87,7 +93,8 @@ impl CassandraStore {
         log: &LogId,
         limit: usize,
     ) -> Result<Vec<(u32, BucketRow)>, StoreError> {
-        let (head, first) = try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
+        let (head, first) =
+            try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
         self.buckets(log, head.as_ref(), first.position, limit).await
     }
 
@@ -104,7 +111,10 @@ impl CassandraStore {
         for entry in self.entries(log, head.first_us, rows_max(limit)).await? {
             let DirectoryEntry { bucket, first_seq, first_us, previous } = entry;
             let (last_seq, last_us) = (last.tail, last.last_us);
-            rows.push((bucket, BucketRow { first_seq, last_seq, first_us, last_us, dropped: last_seq < first }));
+            rows.push((
+                bucket,
+                BucketRow { first_seq, last_seq, first_us, last_us, dropped: last_seq < first },
+            ));
             last = previous.unwrap_or_default();
         }
         rows.reverse();

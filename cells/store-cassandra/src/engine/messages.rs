@@ -20,7 +20,12 @@ impl CassandraStore {
     }
 
     /// Returns the first and the last bucket of a time range.
-    async fn buckets_between(&self, log: &LogId, from_us: Micros, to_us: Micros) -> Result<(u32, u32), StoreError> {
+    async fn buckets_between(
+        &self,
+        log: &LogId,
+        from_us: Micros,
+        to_us: Micros,
+    ) -> Result<(u32, u32), StoreError> {
         let (first, last) = try_join(self.bucket_at(log, from_us), self.bucket_at(log, to_us)).await?;
         Ok((first.min(last), last))
     }
@@ -33,7 +38,11 @@ impl CassandraStore {
         Ok(self.progress(log, VIEWS_FIRST).await?.bucket.clamp(first, last))
     }
 
-    pub(super) fn message_rows(&self, partition: Partition, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
+    pub(super) fn message_rows(
+        &self,
+        partition: Partition,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
         let select = partition.between(range.from_us, range.to_us, PAGE_ROWS_MAX);
         self.records(Select { descending: range.newest_first, ..select }, rows_max(range.limit))
     }
@@ -68,7 +77,11 @@ impl CassandraStore {
         Ok(rows)
     }
 
-    pub(super) async fn read_message(&self, log: &LogId, us: Micros) -> Result<Option<MessageRow>, StoreError> {
+    pub(super) async fn read_message(
+        &self,
+        log: &LogId,
+        us: Micros,
+    ) -> Result<Option<MessageRow>, StoreError> {
         let bucket = self.bucket_at(log, us).await?;
         let shown = self.record(keys::of_log(Table::Message, log, bucket), keys::number(us));
         let reply_of = self.record(keys::of_log(Table::ReplyOf, log, bucket), keys::number(us));
@@ -96,7 +109,8 @@ impl CassandraStore {
             let visit = |partition: &Partition, row: &Row| {
                 let ReactionRow { seq } = partition.open(row)?;
                 let key = parse_reaction(&row.key);
-                reactions.push((key.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?, seq));
+                reactions
+                    .push((key.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?, seq));
                 Ok(true)
             };
             let select = keys::of_log(Table::Reaction, log, bucket).between(from_us, to_us, PAGE_ROWS_MAX);
@@ -107,7 +121,12 @@ impl CassandraStore {
         Ok(counter.finish())
     }
 
-    pub(super) async fn has_reaction(&self, log: &LogId, us: Micros, key: Vec<u8>) -> Result<bool, StoreError> {
+    pub(super) async fn has_reaction(
+        &self,
+        log: &LogId,
+        us: Micros,
+        key: Vec<u8>,
+    ) -> Result<bool, StoreError> {
         let partition = keys::of_log(Table::Reaction, log, self.bucket_at(log, us).await?);
         Ok(self.record::<ReactionRow>(partition, key).await?.is_some())
     }

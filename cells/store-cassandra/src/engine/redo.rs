@@ -61,7 +61,10 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
         before,
     };
     let rows = compiler.rows.into_iter().map(|((at, key), value)| write(at, key, value, Vec::new()));
-    let ranges = compiler.cleared.into_iter().map(|(at, us)| write(at, keys::number(us), Vec::new(), keys::beyond(us)));
+    let ranges = compiler
+        .cleared
+        .into_iter()
+        .map(|(at, us)| write(at, keys::number(us), Vec::new(), keys::beyond(us)));
     let redacted = compiler.redacted.into_iter().filter(|seq| (1..=append.tail).contains(seq)).collect();
     Redo { writes: rows.chain(ranges).collect(), redacted }
 }
@@ -109,7 +112,11 @@ impl Compiler {
             // The row in `reply_of` holds no content, and stays until retention drops its bucket.
             ViewWrite::ReplyGone { parent_us, us } => self.remove(thread(*parent_us), number(*us)),
             ViewWrite::Reaction { bucket: at, us, name, user, seq } => {
-                self.put(bucket(Table::Reaction, at), keys::reaction(*us, name, user), &ReactionRow { seq: *seq });
+                self.put(
+                    bucket(Table::Reaction, at),
+                    keys::reaction(*us, name, user),
+                    &ReactionRow { seq: *seq },
+                );
             }
             ViewWrite::ReactionGone { bucket: at, us, name, user } => {
                 self.remove(bucket(Table::Reaction, at), keys::reaction(*us, name, user));
@@ -133,7 +140,9 @@ impl Compiler {
             }
             ViewWrite::Item { id, row } => self.put(items(kind_of(row)), text(id), row),
             ViewWrite::ItemGone { kind, id } => self.remove(items(*kind), text(id)),
-            ViewWrite::Due(row) if row.dues.is_empty() => self.remove(keys::of_due(log), text(&keys::log_name(log))),
+            ViewWrite::Due(row) if row.dues.is_empty() => {
+                self.remove(keys::of_due(log), text(&keys::log_name(log)))
+            }
             ViewWrite::Due(row) => self.put(keys::of_due(log), text(&keys::log_name(log)), row),
             ViewWrite::Redact { rows } => self.redacted.extend(rows.iter().map(|(_, seq)| seq)),
         }
@@ -165,7 +174,8 @@ impl CassandraStore {
             writes.add(Partition { table, scope, part }, stamp, change);
         }
         let partition = |seq: u64| keys::of_log(Table::Log, log, bucket_of(seq));
-        let reads = redo.redacted.iter().map(|seq| self.record::<LogRow>(partition(*seq), keys::number(*seq)));
+        let reads =
+            redo.redacted.iter().map(|seq| self.record::<LogRow>(partition(*seq), keys::number(*seq)));
         let reads: Vec<_> = reads.collect();
         for (seq, row) in redo.redacted.iter().zip(all(reads).await?) {
             let Some(mut row) = row else { continue };

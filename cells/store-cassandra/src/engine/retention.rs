@@ -52,11 +52,16 @@ impl CassandraStore {
         if deleted.position < new_first.position {
             let mut writes = Writes::default();
             for bucket in deleted.bucket..new_first.bucket {
-                writes.add(keys::of_log(Table::IdempotencyKey, log, bucket), STAMP_FINAL, Change::DeletePartition);
+                writes.add(
+                    keys::of_log(Table::IdempotencyKey, log, bucket),
+                    STAMP_FINAL,
+                    Change::DeletePartition,
+                );
             }
             let boundary = bucket_of(new_first.position);
             for part in bucket_of(deleted.position)..=bucket_of(new_first.position - 1) {
-                let change = if part < boundary { Change::DeletePartition } else { delete_before(new_first.position) };
+                let change =
+                    if part < boundary { Change::DeletePartition } else { delete_before(new_first.position) };
                 writes.add(keys::of_log(Table::Log, log, part), STAMP_FINAL, change);
             }
             self.write(writes).await?;
@@ -125,9 +130,11 @@ impl CassandraStore {
         }
         self.write(writes).await?;
         let mut writes = Writes::default();
-        for (table, has_rows) in
-            [(Table::Message, messages > 0), (Table::ReplyOf, !parents.is_empty()), (Table::Reaction, has_reactions)]
-        {
+        for (table, has_rows) in [
+            (Table::Message, messages > 0),
+            (Table::ReplyOf, !parents.is_empty()),
+            (Table::Reaction, has_reactions),
+        ] {
             let change = if is_whole { Change::DeletePartition } else { delete_before(last_us + 1) };
             if is_whole || has_rows {
                 writes.add(keys::of_log(table, log, bucket), stamp, change);

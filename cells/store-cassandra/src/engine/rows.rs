@@ -130,7 +130,11 @@ impl CassandraStore {
     }
 
     /// Returns the record with this key.
-    pub(super) fn record<R: Record + 'static>(&self, partition: Partition, key: Vec<u8>) -> StoreFuture<Option<R>> {
+    pub(super) fn record<R: Record + 'static>(
+        &self,
+        partition: Partition,
+        key: Vec<u8>,
+    ) -> StoreFuture<Option<R>> {
         let found = self.records(Select { before: keys::after(&key), from: key, ..partition.all(1) }, 1);
         Box::pin(async move { Ok(found.await?.pop()) })
     }

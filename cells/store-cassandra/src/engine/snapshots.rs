@@ -5,8 +5,8 @@ use super::rows::{LOG_FIRST, all};
 use super::{CassandraStore, keys};
 use crate::statement::{ReadMode, Register, Table};
 use actors_store::{
-    ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX, Store,
-    StoreError, StoreFuture,
+    ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
+    Store, StoreError, StoreFuture,
 };
 use futures::future::{try_join, try_join3, try_join5};
 use proto::id::{ChannelId, UserId, WorkspaceId};
@@ -20,7 +20,8 @@ impl CassandraStore {
     /// so the rows then belong to exactly that head.
     pub(super) async fn activation_snapshot(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
         for _ in 0..ATTEMPTS_MAX {
-            let (head, first) = try_join(self.settle(log, ReadMode::Serial), self.progress(log, LOG_FIRST)).await?;
+            let (head, first) =
+                try_join(self.settle(log, ReadMode::Serial), self.progress(log, LOG_FIRST)).await?;
             let snapshot = Box::pin(self.rows_at(log, head.as_ref(), first.position)).await?;
             let now = self.get(Register::Head, &keys::log_name(log), ReadMode::Quorum).await?;
             if now.map(|now| now.version) == head.map(|head| head.head.tail) {
@@ -66,10 +67,17 @@ impl CassandraStore {
             ChannelId::Workspace(_) => {
                 let partition = keys::global(Table::Workspace, 0u64);
                 let row = self.record::<WorkspaceRow>(partition, keys::text(workspace.as_str()));
-                let (row, users, conversations) =
-                    try_join3(row, self.users(workspace, None, max), self.conversations(workspace, None, max))
-                        .await?;
-                AggregateRows::Workspace { row: row.map(|row| (workspace.clone(), row)), users, conversations }
+                let (row, users, conversations) = try_join3(
+                    row,
+                    self.users(workspace, None, max),
+                    self.conversations(workspace, None, max),
+                )
+                .await?;
+                AggregateRows::Workspace {
+                    row: row.map(|row| (workspace.clone(), row)),
+                    users,
+                    conversations,
+                }
             }
             ChannelId::User(user) => {
                 let (joined, marks) =
@@ -83,18 +91,23 @@ impl CassandraStore {
     /// the events that follow that tail.
     pub(super) async fn login_snapshot(&self, hash: &str) -> Result<Option<LoginSnapshot>, StoreError> {
         let Some(token) = self.token(hash).await? else { return Ok(None) };
-        let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user)) else {
+        let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user))
+        else {
             return Ok(Some(LoginSnapshot { token, ..LoginSnapshot::default() }));
         };
         let own = self.tail(&LogId::of_user(&workspace, &user)).await?;
         let joined = self.joined(&workspace, &user, None, READ_ROWS_MAX);
         let (token, row, joined) = try_join3(self.token(hash), self.user(&workspace, &user), joined).await?;
         let Some(token) = token else { return Ok(None) };
-        let channels: Vec<_> = joined.rows.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
-        let reads: Vec<_> =
-            channels.iter().map(|id| self.membership(LogId::of_conversation(&workspace, id), user.clone())).collect();
+        let channels: Vec<_> =
+            joined.rows.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
+        let reads: Vec<_> = channels
+            .iter()
+            .map(|id| self.membership(LogId::of_conversation(&workspace, id), user.clone()))
+            .collect();
         let memberships = all(reads).await?;
-        let rows = channels.into_iter().zip(memberships).filter_map(|(id, found)| Some((id, found?))).collect();
+        let rows =
+            channels.into_iter().zip(memberships).filter_map(|(id, found)| Some((id, found?))).collect();
         Ok(Some(LoginSnapshot { token, user: row, own, stays: ListPage { rows, more: joined.more } }))
     }
 
@@ -106,15 +119,16 @@ impl CassandraStore {
     fn membership(&self, log: LogId, user: UserId) -> StoreFuture<Option<MembershipSnapshot>> {
         let store = self.clone();
         Box::pin(async move {
+            let mut tail = store.tail(&log).await?;
             for _ in 0..ATTEMPTS_MAX {
-                let tail = store.tail(&log).await?;
-                match store.member(&log, &user).await? {
-                    None => return Ok(None),
-                    Some(MemberRow { seq: since, .. }) if since <= tail => {
-                        return Ok(Some(MembershipSnapshot { since, tail }));
-                    }
-                    Some(_) => {}
+                let Some(MemberRow { seq: since, .. }) = store.member(&log, &user).await? else {
+                    return Ok(None);
+                };
+                let now = if since <= tail { tail } else { store.tail(&log).await? };
+                if now == tail {
+                    return Ok(Some(MembershipSnapshot { since, tail }));
                 }
+                tail = now;
             }
             Err(StoreError::Busy)
         })

@@ -74,7 +74,8 @@ impl Database {
     async fn preparation(&self) -> Result<Vec<String>, OpenError> {
         let (keyspace, is_scylla) = (&self.keyspace, self.is_scylla());
         let is_missing = self.keyspace_settings().await?.is_none();
-        let create = cql::create_keyspace(keyspace, &self.datacenter, REPLICAS.min(self.nodes().len()), is_scylla);
+        let create =
+            cql::create_keyspace(keyspace, &self.datacenter, REPLICAS.min(self.nodes().len()), is_scylla);
         Ok(is_missing.then_some(create).into_iter().chain([cql::create_lock(keyspace, is_scylla)]).collect())
     }
 
@@ -86,7 +87,8 @@ impl Database {
                 self.lock(&cql.lock, holder).await?;
                 self.change_schema(statement).await?;
             }
-            let (version, previous) = (version as i32, Some(version as i32 - 1).filter(|previous| *previous > 0));
+            let (version, previous) =
+                (version as i32, Some(version as i32 - 1).filter(|previous| *previous > 0));
             self.conditional(&cql.set_version, (version, previous)).await?.then_some(()).ok_or_else(lost)?;
         }
         Ok(())

@@ -145,6 +145,9 @@ fn batch_respects_the_byte_limit() {
     // Content stored out of line does not count.
     fill(&mut log, 100, INLINE_BODY_MAX * 10);
     assert_eq!(batches(&mut log).len(), 1);
+    // It does count towards the limit on the whole payload.
+    fill(&mut log, 100, PAYLOAD_BYTES_MAX / 64);
+    assert_eq!(sizes(&batches(&mut log)), [63, 37]);
 }
 
 #[test]

@@ -1,0 +1,147 @@
+//! `waggle admin store`: inspects the stored data and maintains the database. Only `stat` needs a running node.
+
+use crate::cli::stop::THREAD_STOP_TIMEOUT;
+use crate::cli::{output, table, terminal};
+use crate::config::{self, Sources};
+use anyhow::{Context, Result, ensure};
+use cells_machine::{Machine, Threads};
+use cells_store_cassandra::Database;
+use cells_store_cassandra::schema::{Report, Step, VERSION};
+use clap::{Args, Subcommand};
+use serde_json::json;
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+#[derive(Debug, Subcommand)]
+pub(super) enum StoreCommand {
+    /// Count the stored data, by workspace.
+    Stat,
+    #[command(flatten)]
+    Database(DatabaseCommand),
+}
+
+/// A command that connects to the database itself.
+#[derive(Debug, Subcommand)]
+pub(super) enum DatabaseCommand {
+    /// Create the Cassandra keyspace, or bring its schema to the version of this build.
+    Migrate {
+        /// Print the statements and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+        #[command(flatten)]
+        database: DatabaseArgs,
+    },
+    /// Report the replication, commit log mode and schema version of the Cassandra keyspace. Fails unless they are fit
+    /// for this build.
+    Check(DatabaseArgs),
+}
+
+/// Names the database in the same ways as `waggle serve`.
+#[derive(Debug, Args)]
+pub(super) struct DatabaseArgs {
+    /// The database: cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE.
+    #[arg(long, value_name = "URL")]
+    store: Option<String>,
+    /// A node's configuration file, for its section `cassandra`.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Override any setting. May be repeated.
+    #[arg(long, value_name = "SECTION.KEY=VALUE")]
+    set: Vec<String>,
+}
+
+impl DatabaseArgs {
+    /// Connects to the database and runs `work` on it.
+    fn with_database<T>(self, work: impl AsyncFnOnce(Database) -> Result<T>) -> Result<T> {
+        let flags = self.store.map(|url| ("--store", "cassandra", "url", url)).into_iter().collect();
+        let sources =
+            Sources { file: self.config, environment: std::env::vars().collect(), flags, sets: self.set };
+        let config = config::load(sources)?.cassandra;
+        ensure!(
+            config.is_enabled(),
+            "no database is configured; pass --store cassandra://HOST:PORT/KEYSPACE or --config FILE. The embedded \
+             store migrates itself when it opens"
+        );
+        let machine = Machine::start(Threads { shards: 1, ..Threads::default() });
+        let machine = machine.context("cannot start the runtime threads")?;
+        let host = machine.host();
+        let result =
+            machine.block_on(Box::pin(async { work(Database::connect(&host, &config).await?).await }));
+        machine.stop(THREAD_STOP_TIMEOUT);
+        result
+    }
+}
+
+impl DatabaseCommand {
+    pub(super) fn run(self, json: bool) -> ExitCode {
+        let result = match self {
+            Self::Migrate { dry_run, database } => {
+                database.with_database(async |database| migrate(&database, dry_run, json).await)
+            }
+            Self::Check(database) => database.with_database(async |database| check(&database, json).await),
+        };
+        let Err(error) = result else { return ExitCode::SUCCESS };
+        eprintln!("waggle: {}", terminal::escape_lines(&format!("{error:#}")));
+        ExitCode::FAILURE
+    }
+}
+
+async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
+    let steps = if dry_run { database.pending_steps().await? } else { database.migrate().await? };
+    if !dry_run {
+        warn(&database.check().await?);
+    }
+    let describe = |Step { version, summary, statements, .. }: &Step| match dry_run {
+        true => format!("-- version {version}: {summary}\n{};", statements.join(";\n")),
+        false => format!("migrated to version {version}: {summary}"),
+    };
+    print(&match json {
+        true => json!({ "version": VERSION, "dry_run": dry_run, "steps": steps }).to_string(),
+        false if steps.is_empty() => format!("the schema is up to date (version {VERSION})"),
+        false => steps.iter().map(describe).collect::<Vec<_>>().join("\n"),
+    })
+}
+
+async fn check(database: &Database, json: bool) -> Result<()> {
+    let report = database.check().await?;
+    let verdict = database.verify(&report);
+    if json {
+        let mut value = serde_json::to_value(&report)?;
+        value["ok"] = verdict.is_ok().into();
+        value["warnings"] = report.warnings().into();
+        print(&value.to_string())?;
+    } else {
+        print(&describe(&report))?;
+        warn(&report);
+    }
+    Ok(verdict?)
+}
+
+fn describe(report: &Report) -> String {
+    let replication = match report.replication.get("class").and_then(|class| class.rsplit('.').next()) {
+        Some(class) => format!("{} in {} ({class})", report.replicas, report.datacenter),
+        None => "none, because the keyspace does not exist".to_owned(),
+    };
+    let nodes = report.nodes.iter().map(|node| {
+        vec![
+            node.address.clone(),
+            node.rack.clone(),
+            node.commit_log.as_deref().unwrap_or("unknown").to_owned(),
+        ]
+    });
+    format!(
+        "keyspace: {}\nreplicas: {replication}\nschema version: {} (this build needs {})\n\n{}",
+        report.keyspace,
+        report.schema_version,
+        report.needed_version,
+        table::table(&["NODE", "RACK", "COMMIT LOG"], nodes.collect()).trim_end()
+    )
+}
+
+fn warn(report: &Report) {
+    report.warnings().iter().for_each(|warning| eprintln!("waggle: warning: {}", terminal::escape(warning)));
+}
+
+fn print(text: &str) -> Result<()> {
+    output::print(format!("{}\n", terminal::escape_lines(text)).as_bytes()).map(drop)
+}

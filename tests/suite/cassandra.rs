@@ -1,0 +1,178 @@
+//! `waggle serve --store` and `waggle admin store` on a real Cassandra: the schema, bad settings, logins and outages.
+
+use crate::native::fixture::{self, NodeFixture};
+use crate::serve::{text, waggle};
+use anyhow::{Result, ensure};
+use rcgen::{CertificateParams, KeyPair};
+use scylla::client::session_builder::SessionBuilder;
+use serde_json::{Value, json};
+use tests::harness::cassandra::{Cassandra, new_url, shared_contact};
+use tests::harness::{ScratchDir, ServeOptions, port, step};
+
+/// A statement timeout that a loaded machine does not reach.
+pub(crate) const PATIENT: (&str, &str) = ("WAGGLE_CASSANDRA__TIMEOUT_MS", "20000");
+
+/// Runs `waggle admin store`. Returns whether it succeeded, its stdout and its stderr.
+async fn store(words: &[&str], url: &str) -> Result<(bool, String, String)> {
+    let output = waggle(&[&["admin", "store"], words, &["--store", url]].concat(), &[PATIENT]).await?;
+    Ok((output.status.success(), text(&output.stdout), text(&output.stderr)))
+}
+
+/// Checks that a node does not start, and that its error contains each of `expected`.
+async fn assert_refused(url: &str, env: &[(&str, &str)], expected: &[&str]) -> Result<()> {
+    let data = ScratchDir::new()?;
+    let folder = data.path().display().to_string();
+    let words = ["serve", "--store", url, "--data", &folder, "--listen", "127.0.0.1:0"];
+    let output = waggle(&words, &[&[PATIENT], env].concat()).await?;
+    let error = text(&output.stderr);
+    ensure!(output.status.code() == Some(1), "{}: {error}", output.status);
+    ensure!(expected.iter().all(|part| error.contains(part)), "expected {expected:?} in {error}");
+    Ok(())
+}
+
+fn on_database(url: &str, env: &[(&str, &str)]) -> ServeOptions {
+    let mut serve = fixture::serve_options(env);
+    serve.args.extend(["--store".to_owned(), url.to_owned()]);
+    serve
+}
+
+async fn history(fixture: &NodeFixture, token: &str, channel: &str) -> Result<Vec<String>> {
+    let page = fixture.node.ok("conversations.history", token, json!({ "channel": channel })).await?;
+    let posts =
+        page["messages"].as_array().into_iter().flatten().filter(|message| message["subtype"].is_null());
+    Ok(posts.filter_map(|message| Some(message["text"].as_str()?.to_owned())).collect())
+}
+
+#[tokio::test]
+async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() -> Result<()> {
+    let url = new_url(&shared_contact());
+    let (ok, plan, _) = store(&["migrate", "--dry-run"], &url).await?;
+    assert!(ok && plan.contains("CREATE KEYSPACE") && plan.contains("'datacenter1': 1"), "{plan}");
+    let (ok, report, error) = store(&["check"], &url).await?;
+    assert!(!ok && report.contains("does not exist") && error.contains("store migrate"), "{report}{error}");
+
+    let migrate = || Box::pin(store(&["migrate"], &url));
+    for (ok, _, warning) in <[_; 2]>::from(tokio::try_join!(migrate(), migrate())?) {
+        assert!(ok && warning.contains("only 1 of the recommended 3 replicas"), "{warning}");
+    }
+    assert_eq!(migrate().await?.1, "the schema is up to date (version 1)\n");
+    let report: Value = serde_json::from_str(&store(&["check", "--json"], &url).await?.1)?;
+    let found =
+        json!([report["ok"], report["replicas"], report["schema_version"], report["nodes"][0]["commit_log"]]);
+    assert_eq!(found, json!([true, 1, 1, "batch"]));
+
+    let first = NodeFixture::open(on_database(&url, &[PATIENT])).await?;
+    let ann = first.person("ann").await?;
+    let channel = first.channel("tea", &[&ann]).await?;
+    first.node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "kept" })).await?;
+    assert!(!first.node.kill().await?.path().join("store.redb").exists());
+    let second = NodeFixture::reopen(on_database(&url, &[PATIENT])).await?;
+    assert_eq!(history(&second, &ann.token, &channel).await?, ["kept"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn wrong_settings_are_explained() -> Result<()> {
+    let closed = format!("127.0.0.1:{}", port::stable_port()?);
+    assert_refused(&new_url(&closed), &[], &["cannot reach the database", &closed, "CQL port"]).await?;
+    assert_refused(&format!("cassandra://{closed}"), &[], &["names no keyspace"]).await?;
+    let login = [("WAGGLE_CASSANDRA__USERNAME", "ann"), ("WAGGLE_CASSANDRA__PASSWORD_FILE", "/missing")];
+    assert_refused(&new_url(&closed), &login, &["/missing", "cassandra.password_file"]).await?;
+    let elsewhere = [("WAGGLE_CASSANDRA__DATACENTER", "mars")];
+    assert_refused(&new_url(&shared_contact()), &elsewhere, &["no data centre \"mars\"", "datacenter1"]).await
+}
+
+#[tokio::test]
+async fn a_foreign_keyspace_and_a_newer_schema_are_left_unchanged() -> Result<()> {
+    let (contact, url) = (shared_contact(), new_url(&shared_contact()));
+    let keyspace = url.rsplit('/').next().unwrap_or_default();
+    let builder = SessionBuilder::new().known_nodes(contact.split(','));
+    let session = Box::pin(builder.build()).await?;
+    let run = async |cql: &str| Box::pin(session.query_unpaged(cql.replace("KS", keyspace), ())).await;
+    run("CREATE KEYSPACE KS WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}")
+        .await?;
+    run("CREATE TABLE KS.schema_version (name text PRIMARY KEY, version int)").await?;
+    assert_refused(&url, &[], &["belongs to another application", "name a new or empty keyspace"]).await?;
+
+    run("CREATE TABLE KS.schema_lock (name text PRIMARY KEY, holder bigint)").await?;
+    run("INSERT INTO KS.schema_version (name, version) VALUES ('waggle', 99)").await?;
+    assert_refused(&url, &[], &["schema version 99", "run a newer version"]).await?;
+    let (ok, _, error) = store(&["migrate"], &url).await?;
+    assert!(!ok && error.contains("schema version 99"), "{error}");
+    let tables = run("SELECT table_name FROM system_schema.tables WHERE keyspace_name = 'KS'").await?;
+    assert_eq!(tables.into_rows_result()?.rows_num(), 2);
+    Ok(())
+}
+
+/// Writes a self-signed certificate for 127.0.0.1 and its key to one file, and returns the file's path.
+fn certificate(folder: &ScratchDir, name: &str) -> Result<String> {
+    let (key, file) = (KeyPair::generate()?, folder.root().join(name));
+    let certificate = CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
+    std::fs::write(&file, key.serialize_pem() + &certificate.pem())?;
+    Ok(file.display().to_string())
+}
+
+/// Freezes the database, and checks that the node refuses posts as retryable and recovers without a restart.
+async fn ride_out_an_outage(cassandra: &Cassandra, fixture: &NodeFixture) -> Result<()> {
+    let ann = fixture.person("ann").await?;
+    let channel = fixture.channel("tea", &[&ann]).await?;
+    let post = async |text: &str| {
+        fixture.node.api("chat.postMessage", &ann.token, json!({ "channel": channel, "text": text })).await
+    };
+    cassandra.control(&["pause", "1"]).await?;
+    fixture.until_metric("waggle_cassandra_breaker_open", 1.0).await?;
+    let refused = post("during").await?;
+    assert_eq!(refused["error"], "service_unavailable", "{refused}");
+    cassandra.control(&["resume", "1"]).await?;
+    let recovered = async {
+        while fixture.node.api("auth.test", &ann.token, json!({})).await?["ok"] != true {}
+        anyhow::Ok(())
+    };
+    Box::pin(step("the node to recover", recovered)).await??;
+    assert_eq!(post("after").await?["ok"], true);
+    assert_eq!(history(fixture, &ann.token, &channel).await?, ["after"]);
+    Ok(())
+}
+
+/// One test covers these, because each server of its own takes long to start.
+#[tokio::test]
+async fn tls_passwords_a_periodic_commit_log_and_an_outage() -> Result<()> {
+    let files = ScratchDir::new()?;
+    let (trusted, other) = (certificate(&files, "trusted.pem")?, certificate(&files, "other.pem")?);
+    let settings = format!(
+        "authenticator: PasswordAuthenticator\nclient_encryption_options: {{enabled: true, optional: false, \
+         require_client_auth: true, keystore: {trusted}, truststore: {trusted}, \
+         ssl_context_factory: {{class_name: org.apache.cassandra.security.PEMBasedSslContextFactory}}}}"
+    );
+    let cassandra =
+        Cassandra::start(1, &[("CASSANDRA_SETTINGS", &settings), ("CASSANDRA_COMMITLOG_SYNC", "periodic")])?;
+    let (url, password) = (new_url(&cassandra.contact), files.root().join("password").display().to_string());
+    let mut env = vec![
+        ("WAGGLE_CASSANDRA__CA_FILE", &*other),
+        ("WAGGLE_CASSANDRA__CERTIFICATE_FILE", &*trusted),
+        ("WAGGLE_CASSANDRA__KEY_FILE", &*trusted),
+    ];
+    assert_refused(&url, &[], &["cannot reach the database", "cassandra.ca_file"]).await?;
+    assert_refused(&url, &env, &["cannot reach the database", "certificate"]).await?;
+    env[0].1 = &trusted;
+    assert_refused(&url, &env, &["requires a username and a password"]).await?;
+    env.extend([
+        ("WAGGLE_CASSANDRA__USERNAME", "cassandra"),
+        ("WAGGLE_CASSANDRA__PASSWORD_FILE", &*password),
+    ]);
+    std::fs::write(&password, "wrong\n")?;
+    assert_refused(&url, &env, &["refused the login", "cassandra.password_file"]).await?;
+    // This is the default password of a new Cassandra.
+    std::fs::write(&password, "cassandra\n")?;
+    assert_refused(&url, &env, &["commit log is periodic", "commitlog_sync: batch", "accept_periodic"])
+        .await?;
+
+    env.extend([
+        ("WAGGLE_CASSANDRA__ACCEPT_PERIODIC_COMMIT_LOG", "true"),
+        ("WAGGLE_CASSANDRA__TIMEOUT_MS", "5000"),
+    ]);
+    let fixture = NodeFixture::open(on_database(&url, &env)).await?;
+    let log = fixture.node.data.log_tail(usize::MAX);
+    assert!(log.contains("only 1 of the recommended 3 replicas") && log.contains("is periodic"), "{log}");
+    Box::pin(ride_out_an_outage(&cassandra, &fixture)).await
+}

@@ -1,0 +1,160 @@
+//! Runs the Cassandra engine on a real server. The tests share one keyspace, and each sees only its own rows.
+
+mod engine;
+
+use super::differential;
+use cells_machine::{Machine, Threads};
+use cells_store_cassandra::statement::{
+    Batch, Get, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
+};
+use cells_store_cassandra::{CassandraStore, Config, Database};
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
+use std::sync::{Arc, LazyLock, Mutex, MutexGuard};
+use tests::harness::cassandra::{new_url, shared_contact};
+use tokio::sync::RwLock;
+
+/// The number of random histories that are compared with the in-memory engine.
+const HISTORIES: u64 = 3;
+
+struct Server {
+    machine: Machine,
+    config: Config,
+    statements: Arc<dyn Statements>,
+}
+
+static SERVER: LazyLock<Server> = LazyLock::new(|| {
+    // With one worker, a task that starts many reads runs to its next pause before any of their queries does.
+    let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 4 }).expect("threads");
+    // On a loaded machine, no statement may time out.
+    let config = Config { url: new_url(&shared_contact()), timeout_ms: 60_000, ..Config::default() };
+    let host = machine.host();
+    let open = async { Database::connect(&host, &config).await?.open().await };
+    let statements = machine.block_on(Box::pin(open)).expect("a keyspace");
+    Server { machine, config, statements }
+});
+
+/// A fault in the statements of one engine.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+enum Fault {
+    #[default]
+    None,
+    /// Every statement fails without reaching the database.
+    Down,
+    /// The next swap is confirmed, and the database is then down.
+    DownAfterSwap,
+    /// Swaps are applied, but their responses are lost.
+    SwapResponseLost,
+}
+
+#[derive(Default)]
+struct Observed {
+    fault: Fault,
+    /// The kind of each statement so far.
+    sent: Vec<&'static str>,
+    /// The number of selects that the database has answered.
+    answered: usize,
+}
+
+/// One engine's connection to the rows of one test. It records statements and injects faults.
+#[derive(Clone, Default)]
+struct Connection {
+    prefix: String,
+    observed: Arc<Mutex<Observed>>,
+    /// A test that holds this for writing delays the results of selects.
+    results: Arc<RwLock<()>>,
+}
+
+impl Connection {
+    fn new() -> Self {
+        static NEXT: AtomicU32 = AtomicU32::new(0);
+        Self { prefix: format!("{}:", NEXT.fetch_add(1, Relaxed)), ..Self::default() }
+    }
+
+    /// Returns another connection to the same rows.
+    fn another(&self) -> Self {
+        Self { prefix: self.prefix.clone(), ..Self::default() }
+    }
+
+    /// Starts an engine, as a new process would.
+    fn engine(&self) -> CassandraStore {
+        CassandraStore::new(SERVER.machine.host(), Arc::new(self.clone()), SERVER.config.limits())
+    }
+
+    fn observed(&self) -> MutexGuard<'_, Observed> {
+        self.observed.lock().expect("no test panics with the lock")
+    }
+
+    fn send<T: Send + 'static>(
+        &self,
+        kind: &'static str,
+        statement: StatementFuture<T>,
+    ) -> StatementFuture<T> {
+        let mut observed = self.observed();
+        observed.sent.push(kind);
+        let (fault, failure) = (observed.fault, StatementError::Unreachable("an injected failure".into()));
+        match (fault, kind) {
+            (Fault::Down, _) => Box::pin(std::future::ready(Err(failure))),
+            (Fault::SwapResponseLost, "swap") => Box::pin(async { statement.await.and(Err(failure)) }),
+            (Fault::DownAfterSwap, "swap") => {
+                observed.fault = Fault::Down;
+                statement
+            }
+            _ => statement,
+        }
+    }
+}
+
+impl Statements for Connection {
+    fn select(&self, mut select: Select) -> StatementFuture<Vec<Row>> {
+        select.partition.scope.insert_str(0, &self.prefix);
+        let (rows, connection) = (self.send("select", SERVER.statements.select(select)), self.clone());
+        Box::pin(async move {
+            let rows = rows.await;
+            connection.observed().answered += 1;
+            drop(connection.results.read().await);
+            rows
+        })
+    }
+    fn write(&self, mut batch: Batch) -> StatementFuture<()> {
+        batch.scope.insert_str(0, &self.prefix);
+        self.send("write", SERVER.statements.write(batch))
+    }
+    fn get(&self, mut get: Get) -> StatementFuture<Option<Versioned>> {
+        get.key.insert_str(0, &self.prefix);
+        self.send("get", SERVER.statements.get(get))
+    }
+    fn swap(&self, mut swap: Swap) -> StatementFuture<bool> {
+        swap.key.insert_str(0, &self.prefix);
+        self.send("swap", SERVER.statements.swap(swap))
+    }
+    fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>> {
+        let prefix = self.prefix.clone();
+        let keys = SERVER.statements.list(register, after.map(|key| format!("{prefix}{key}")), usize::MAX);
+        Box::pin(async move {
+            Ok(keys
+                .await?
+                .iter()
+                .filter_map(|key| key.strip_prefix(&prefix))
+                .take(limit)
+                .map(str::to_owned)
+                .collect())
+        })
+    }
+}
+
+fn on_connection(test: impl AsyncFnOnce(Connection)) {
+    SERVER.machine.block_on(Box::pin(test(Connection::new())));
+}
+
+pub fn on_engine(test: impl AsyncFnOnce(CassandraStore)) {
+    SERVER.machine.block_on(Box::pin(test(Connection::new().engine())));
+}
+
+#[test]
+fn agrees_with_the_memory_engine_on_random_histories() {
+    for seed in 0..HISTORIES {
+        on_connection(async |connection| {
+            Box::pin(differential::agrees_with_memory(seed, || connection.engine())).await;
+        });
+    }
+}

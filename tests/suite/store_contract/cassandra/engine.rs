@@ -1,0 +1,275 @@
+//! What the Cassandra engine adds to the contract: repair, the circuit breaker, shared reads and bounded work.
+
+use super::super::builders::{LogBuilder, START_US, STEP_US, everything, text, texts, user};
+use super::{Connection, Fault, SERVER, on_connection};
+use actors_store::{Appended, BUCKET_ROWS, MessageRange, Store, StoreError, ViewWrite};
+use cells_store_cassandra::statement::{
+    Batch, Change, Get, KEY_END, KEY_MIN, Partition, ReadMode, Register, Row, Select, Statements, Swap,
+    Table, Write,
+};
+use cluster::ownership::claims::{Claim, ClaimOutcome, Claims};
+use futures::FutureExt;
+use futures::future::{join, join_all};
+use proto::v1::{MemberRow, SlotRow};
+use tests::harness::{step, until};
+
+/// The name of the log of `LogBuilder::new("C1")` in the database.
+const LOG: &str = "T1/0000/00000000/C1";
+/// A write timestamp above all of the engine's.
+const LATEST: u64 = 1 << 50;
+
+impl Connection {
+    /// Returns the number of statements of a kind since the last call of `reset`.
+    fn count(&self, kind: &str) -> usize {
+        self.observed().sent.iter().filter(|sent| **sent == kind).count()
+    }
+    fn reset(&self) {
+        let mut observed = self.observed();
+        observed.sent.clear();
+        observed.answered = 0;
+    }
+    async fn stored(&self, table: Table, part: u64) -> Vec<Row> {
+        let partition = Partition { table, scope: LOG.into(), part };
+        let all = Select {
+            partition,
+            from: KEY_MIN.into(),
+            before: KEY_END.into(),
+            descending: false,
+            limit: 9999,
+        };
+        self.select(all).await.expect("rows")
+    }
+    async fn overwrite(&self, table: Table, change: Change) {
+        let writes = vec![Write { table, stamp: LATEST, change }];
+        self.write(Batch { scope: LOG.into(), part: 0, writes }).await.expect("a write");
+    }
+}
+
+fn newest(limit: usize) -> MessageRange {
+    MessageRange { newest_first: true, ..everything(limit) }
+}
+
+#[test]
+fn an_abandoned_append_is_completed_by_the_next_owner() {
+    on_connection(async |connection| {
+        let (owner, successor) = (connection.engine(), connection.another().engine());
+        let mut log = LogBuilder::new("C1");
+        let append = log.posts_with_rows(&["one", "two"]);
+        connection.observed().fault = Fault::DownAfterSwap;
+        assert!(matches!(owner.append(append.clone()).await, Err(StoreError::Unknown(_))));
+        assert_eq!(successor.messages(&log.id, everything(9)).await, Ok(Vec::new()));
+        let found = successor.last_active(&[append.slot].into(), None, 9).await.expect("logs").rows;
+        assert_eq!(found.iter().map(|(log, head)| (log, head.tail)).collect::<Vec<_>>(), [(&log.id, 2)]);
+        assert_eq!(texts(&successor.messages(&log.id, everything(9)).await.expect("rows")), ["one", "two"]);
+        assert_eq!(successor.append(append).await, Ok(Appended::Already));
+    });
+}
+
+#[test]
+fn an_append_on_a_guessed_tail_completes_its_predecessor_first() {
+    on_connection(async |connection| {
+        let (owner, successor) = (connection.engine(), connection.another().engine());
+        let mut log = LogBuilder::new("C1");
+        let append = log.posts_with_rows(&["one"]);
+        log.advance(&append);
+        connection.observed().fault = Fault::DownAfterSwap;
+        owner.append(append).await.expect_err("its writes fail");
+        log.post(&successor, &["two"]).await;
+        let page = successor.log(&log.id, 0, 9).await.expect("a page");
+        assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["one", "two"]);
+    });
+}
+
+#[test]
+fn a_swap_without_a_response_is_unknown_and_takes_effect_once() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let append = log.posts_with_rows(&["one"]);
+        connection.observed().fault = Fault::SwapResponseLost;
+        assert!(matches!(store.append(append.clone()).await, Err(StoreError::Unknown(_))));
+        let claim =
+            Claim { slot: append.slot, from_epoch: 0, to: SlotRow { epoch: 1, ..SlotRow::default() } };
+        assert_eq!(store.claim(vec![claim]).await, Ok(vec![ClaimOutcome::Applied]));
+        connection.observed().fault = Fault::None;
+        assert_eq!(store.append(append).await, Ok(Appended::Already));
+        assert_eq!(texts(&store.messages(&log.id, everything(9)).await.expect("rows")), ["one"]);
+    });
+}
+
+#[test]
+fn an_open_breaker_refuses_without_statements_and_closes_by_itself() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        connection.observed().fault = Fault::Down;
+        for _ in 0..3 {
+            store.member(&log.id, &user("U1")).await.expect_err("the database is down");
+        }
+        connection.reset();
+        let append = log.posts_with_rows(&["one"]);
+        for _ in 0..100 {
+            assert!(matches!(store.append(append.clone()).await, Err(StoreError::Unavailable(_))));
+            assert!(matches!(store.messages(&log.id, newest(9)).await, Err(StoreError::Unavailable(_))));
+        }
+        assert_eq!(["select", "swap", "write"].map(|kind| connection.count(kind)), [0; 3]);
+        connection.observed().fault = Fault::None;
+        let closed = async {
+            while store.head(&log.id).await.is_err() {
+                tokio::task::yield_now().await;
+            }
+        };
+        step("the breaker to close", closed).await.expect("a probe succeeds");
+        log.apply(&store, append).await;
+    });
+}
+
+#[test]
+fn equal_reads_share_a_query_that_starts_after_all_of_them() {
+    on_connection(async |connection| {
+        let (reader, writer) = (connection.engine(), connection.another().engine());
+        let (mut log, id) = (LogBuilder::new("C1"), LogBuilder::new("C1").id);
+        let member = ViewWrite::Member { user: user("U1"), row: MemberRow::default() };
+        let delay = connection.results.write().await;
+        let late = async {
+            until("the first query", || Ok(connection.observed().answered == 1)).await.expect("its result");
+            log.view(&writer, vec![member]).await;
+            let mut reads: Vec<_> = (0..1000).map(|_| reader.member(&id, &user("U1"))).collect();
+            for read in &mut reads {
+                assert!(read.now_or_never().is_none());
+            }
+            drop(delay);
+            join_all(reads).await
+        };
+        let (early, late) = join(reader.member(&id, &user("U1")), late).await;
+        assert_eq!(early, Ok(None));
+        assert!(late.iter().all(|row| matches!(row, Ok(Some(_)))), "a read missed an acknowledged write");
+        assert_eq!(connection.count("select"), 2, "the early read's query, and one for the 1,000 others");
+    });
+}
+
+#[test]
+fn a_thousand_equal_history_reads_cost_one_read() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        log.fill(&store, 60).await;
+        connection.reset();
+        let reads: Vec<_> = (0..1000).map(|_| store.messages(&log.id, newest(50))).collect();
+        let (reads, pages) = tokio::task::unconstrained(join_all(reads)).remote_handle();
+        SERVER.machine.host().spawn("readers", reads);
+        let pages = pages.await;
+        assert!(
+            pages.iter().all(|page| page.as_ref().is_ok_and(|rows| rows.len() == 50 && rows[0].seq == 60))
+        );
+        assert_eq!(connection.count("select"), 2, "one query of the directory, and one of the messages");
+    });
+}
+
+#[test]
+fn appends_and_history_pages_cost_the_same_in_a_long_log() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        for _ in 0..12 {
+            log.fill(&store, 5).await;
+            log.roll();
+        }
+        connection.reset();
+        // These events span several minutes.
+        for _ in 0..3 {
+            log.fill(&store, 100).await;
+        }
+        assert_eq!(["get", "select", "swap"].map(|kind| connection.count(kind)), [0, 0, 3]);
+        assert_eq!(store.messages(&log.id, newest(100)).await.expect("rows").len(), 100);
+        assert_eq!(connection.count("select"), 2);
+        assert_eq!(store.logs(None, 9).await, Ok(vec![log.id.clone()]));
+        assert_eq!(store.logs(Some(&log.id), 9).await, Ok(Vec::new()));
+    });
+}
+
+#[test]
+fn deletions_are_live_rows_that_lists_skip() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let id = |n: usize| user(&format!("U{n:04}"));
+        let joins = (0..=500).map(|n| ViewWrite::Member { user: id(n), row: MemberRow::default() });
+        log.view(&store, joins.collect()).await;
+        log.view(&store, (0..500).map(|n| ViewWrite::MemberGone { user: id(n) }).collect()).await;
+        let stored = connection.stored(Table::Member, 0).await;
+        assert_eq!(stored.iter().filter(|row| row.value.is_empty()).count(), 500);
+        connection.reset();
+        let page = store.members(&log.id, None, 1).await.expect("a page");
+        assert_eq!((page.rows, page.more), (vec![(id(500), MemberRow::default())], false));
+        assert!(connection.count("select") <= 9, "the pages double in size");
+    });
+}
+
+#[test]
+fn retention_empties_whole_partitions_and_the_redo_record() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        log.fill(&store, BUCKET_ROWS as usize).await;
+        log.roll();
+        log.post(&store, &["last"]).await;
+        let page = store.log(&log.id, BUCKET_ROWS - 1, 9).await.expect("a page across partitions");
+        assert_eq!(page.events.len(), 2);
+        let end = START_US + (BUCKET_ROWS + 1) * STEP_US;
+        connection.reset();
+        assert_eq!(store.retain_log(&log.id, end, 1).await, Ok(1));
+        assert_eq!(store.retain_views(&log.id, end).await, Ok(BUCKET_ROWS as usize + 1));
+        assert!(connection.count("write") <= 8, "{:?}", connection.observed().sent);
+        for table in [Table::Log, Table::IdempotencyKey, Table::Message] {
+            assert_eq!(connection.stored(table, 0).await, [], "{table:?}");
+        }
+        let head =
+            connection.get(Get { register: Register::Head, key: LOG.into(), mode: ReadMode::WithRedo });
+        assert!(head.await.expect("a read").expect("a head").redo.is_empty());
+        log.post(&connection.engine(), &["and on"]).await;
+    });
+}
+
+#[test]
+fn damaged_rows_are_named_and_left_unchanged() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        log.post(&store, &["one", "two", "three"]).await;
+        let assert_damaged = |error: StoreError, table: &str| {
+            let StoreError::Damaged(why) = error else { panic!("{error}") };
+            assert!(
+                why.contains(LOG) && why.contains(&format!("table {table}")) && why.contains("backup"),
+                "{why}"
+            );
+        };
+        let mut row = connection.stored(Table::Message, 0).await.remove(0);
+        *row.value.last_mut().expect("a record") ^= 1;
+        connection.overwrite(Table::Message, Change::Put(row.clone())).await;
+        assert_damaged(
+            store.messages(&log.id, everything(9)).await.expect_err("a wrong checksum"),
+            "message",
+        );
+        assert_eq!(connection.stored(Table::Message, 0).await[0], row);
+
+        let [from, before] = [2u64, 3].map(|seq| seq.to_be_bytes().to_vec());
+        connection.overwrite(Table::Log, Change::DeleteRange { from, before }).await;
+        assert_damaged(store.log(&log.id, 0, 9).await.expect_err("a gap"), "log");
+
+        let get = Get { register: Register::Head, key: LOG.into(), mode: ReadMode::WithRedo };
+        let mut to = connection.get(get.clone()).await.expect("a read").expect("a head");
+        *to.record.last_mut().expect("a record") ^= 1;
+        let swap = Swap { register: Register::Head, key: LOG.into(), expected: Some(3), to: to.clone() };
+        assert_eq!(connection.swap(swap).await, Ok(true));
+        assert_damaged(
+            connection.engine().append(log.posts(&["four"])).await.expect_err("a bad head"),
+            "head",
+        );
+        assert_eq!(connection.get(get).await, Ok(Some(to)));
+    });
+}
+
+#[test]
+fn an_append_that_the_database_would_reject_is_refused_whole() {
+    on_connection(async |connection| {
+        let (store, mut log) = (connection.engine(), LogBuilder::new("C1"));
+        let huge = log.posts_with_rows(&[&"x".repeat(4 << 20)]);
+        assert!(matches!(store.append(huge).await, Err(StoreError::Full(_))));
+        assert_eq!(store.token(&"a".repeat(100_000)).await, Ok(None));
+        log.post(&store, &["small"]).await;
+    });
+}
