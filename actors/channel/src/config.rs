@@ -65,8 +65,11 @@ pub struct Config {
     /// this time, in ms.
     #[serde(rename(deserialize = "app_interaction_ttl_ms"), alias = "app_wish_ms")]
     pub app_wish_ms: u64,
-    /// Messages older than this are deleted, in hours. 0 keeps them forever.
+    /// Messages and files older than this are deleted, in hours. 0 keeps them forever. A workspace's own
+    /// setting (`waggle admin workspace retention`) takes precedence.
     pub retention_hours: u64,
+    /// Interval at which a node looks for expired messages and files, in ms.
+    pub retention_interval_ms: u64,
     /// Interval at which owners announce the tails of changed channels to subscribed gateways, in ms.
     pub beacon_interval_ms: u64,
     /// Maximum number of messages waiting in a node's relay.
@@ -96,6 +99,14 @@ pub struct Config {
     /// Maximum number of (app, method) pairs whose calls a node counts. Beyond that, the least recently used
     /// counters may be reset.
     pub api_rates_max: usize,
+    /// Whether a gray cell is drained automatically. At most one cell is, and orders of operators take precedence.
+    /// Set it on all nodes.
+    pub auto_drain: bool,
+    /// A cell is drained automatically after it has been gray for this time, in ms.
+    pub auto_drain_after_ms: u64,
+    /// An automatic drain ends after the cell has been healthy for this time, in ms. The time doubles with each
+    /// relapse within an hour, at most four times.
+    pub auto_undrain_after_ms: u64,
 }
 
 impl Default for Config {
@@ -125,6 +136,7 @@ impl Default for Config {
             app_connection_ms: 18_060_000,
             app_wish_ms: 30_000,
             retention_hours: 0,
+            retention_interval_ms: 600_000,
             beacon_interval_ms: 1000,
             relay_mailbox_max: 8192,
             trace_hops_max: 262_144,
@@ -137,6 +149,9 @@ impl Default for Config {
             rate_burst: 60,
             api_rate_factor: 1000,
             api_rates_max: 100_000,
+            auto_drain: false,
+            auto_drain_after_ms: 10_000,
+            auto_undrain_after_ms: 300_000,
         }
     }
 }
