@@ -259,6 +259,11 @@ impl Bug {
         matches!(self, Bug::OneObserver | Bug::MinorityTakes)
     }
 
+    /// Returns whether the bug shows only in a cluster of several cells.
+    pub fn needs_several_cells(self) -> bool {
+        self.breaks().split(", ").any(|rule| matches!(rule, "cells" | "drain"))
+    }
+
     /// Returns whether the bug shows only if several nodes share the slots.
     pub fn is_of_cells(self) -> bool {
         const OF_CELLS: [Bug; 16] = [

@@ -110,6 +110,11 @@ fn tight_limits() -> Config {
 impl Harness {
     /// Boots the deployments and creates the workspaces. No client is connected yet.
     pub async fn build(world: &World, plan: Plan) -> Result<Self, Violation> {
+        Self::build_in_cells(world, plan, 1).await
+    }
+
+    /// Like [`Self::build`], and divides the nodes of each deployment into this many cells.
+    pub async fn build_in_cells(world: &World, plan: Plan, cells: usize) -> Result<Self, Violation> {
         let machines: BTreeMap<NodeId, MachineId> = plan
             .sites
             .iter()
@@ -122,7 +127,8 @@ impl Harness {
         for (number, site) in plan.sites.iter().enumerate() {
             let public_url = format!("http://node-{number}/");
             let config = Config { public_url, ..if plan.tight { tight_limits() } else { Config::default() } };
-            let site = Arc::new(Deployment::new(world, (number, site), &machines, &paper, config));
+            let site =
+                Arc::new(Deployment::new(world, (number, site), &machines, &paper, config).in_cells(cells));
             boot_all(&site).await?;
             if number == 0 {
                 check_bootstrap(&site).await?;
@@ -182,7 +188,7 @@ impl Harness {
             world: self.world.clone(),
             me,
             host: host.clone(),
-            doors: site.endpoints(),
+            doors: site.endpoints_of(client.workspace),
             number,
             device: client.device,
             tenant: client.workspace,

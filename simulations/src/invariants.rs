@@ -5,6 +5,7 @@
 
 pub mod availability;
 pub mod bounds;
+pub mod cell_placement;
 pub mod cluster_recovery;
 pub mod convergence;
 pub mod corruption_detection;
@@ -88,6 +89,7 @@ pub const ALL: &[&Invariant] = &[
     &immutability::INVARIANT,
     &views::INVARIANT,
     &availability::INVARIANT,
+    &cell_placement::INVARIANT,
 ];
 
 /// Checks the recorded history against the final logs.

@@ -162,7 +162,8 @@ mod tests {
 
     #[test]
     fn every_invariant_has_a_distinct_standard_name() {
-        let already_standard = ["liveness", "members only", "no unhandled panic", "no phantoms"];
+        let already_standard =
+            ["liveness", "members only", "no unhandled panic", "no phantoms", "cell placement"];
         for label in invariants::ALL.iter().map(|invariant| invariant.name) {
             let name = INVARIANTS.name(label);
             assert_eq!(name == label, already_standard.contains(&label), "{label}");

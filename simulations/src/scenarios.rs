@@ -1,5 +1,6 @@
 //! The scenarios that can be run. Each builds a simulated world for one purpose and has its own checks.
 
+pub mod cells;
 pub mod chaos;
 pub mod echo;
 pub mod failover;
@@ -92,6 +93,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "write-behind",
         about: "gateways journal posts while the store crashes and pauses, and crash themselves",
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
+    },
+    Scenario {
+        name: "cells",
+        about: "several cells under the chaos workload, with drains, cell loss, gray cells and cuts between cells",
+        run: |world, settings| Box::pin(cells::run(world, settings)),
     },
     Scenario {
         name: "storm",

@@ -41,8 +41,23 @@ impl CellViewHandle {
     pub fn cluster(&self) -> Arc<ClusterView> {
         let view = self.view.load_full();
         match self.layout.as_ref().map(|layout| layout.known.now()) {
-            Some(layout) if layout.version() > view.layout().version() => Arc::new(view.with_layout(layout)),
+            Some(layout) if layout.version() > view.layout().version() => {
+                // Keep the result, because building a ring is expensive and each new session asks for the view.
+                let newer = Arc::new(view.with_layout(layout));
+                self.view.compare_and_swap(&view, newer.clone());
+                newer
+            }
             _ => view,
+        }
+    }
+
+    /// Reads the stored layout now, so that a starting node knows whether it is drained. If the read fails, polling
+    /// finds the layout later.
+    pub async fn read_layout(&self) {
+        if let Some(layout) = &self.layout
+            && let Err(error) = layout.read().await
+        {
+            tracing::debug!(%error, "cannot read the layout");
         }
     }
 

@@ -59,7 +59,11 @@ mod planted {
             let (mut found_all, mut missed, mut sizes) = (0, 0, Vec::new());
             for bug in Bug::ALL.iter().filter(|bug| only.is_empty() || only.contains(bug)) {
                 let nodes = bug.is_of_cells().then_some(NODES);
-                let scenario = if bug.is_of_cut_links() { "failover" } else { "chaos" };
+                let scenario = match bug {
+                    _ if bug.needs_several_cells() => "cells",
+                    _ if bug.is_of_cut_links() => "failover",
+                    _ => "chaos",
+                };
                 let name = Some(bug.name().into());
                 let what = RunArgs { scenario: scenario.into(), bug: name, nodes, ..RunArgs::default() };
                 let found = self.find(&what)?;

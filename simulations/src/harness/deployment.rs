@@ -1,6 +1,7 @@
 //! A deployment: a store with either one standalone node or a cell of several nodes that share it.
 
 mod boot;
+mod cells;
 
 use crate::harness::cell_network::{CellNetwork, Topology};
 use crate::harness::endpoints::Endpoints;
@@ -23,7 +24,7 @@ use cluster::transport::link::roles::{Role, Roles};
 use proto::v1::Event;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicU32},
     time::Duration,
 };
 
@@ -46,6 +47,8 @@ pub struct Deployment {
     /// See [`FakeSlotTable`].
     fake_table: Arc<FakeSlotTable>,
     config: Config,
+    /// The addresses of the tenants whose clients may reach only some nodes.
+    restricted: Mutex<BTreeMap<usize, Vec<Arc<AtomicU32>>>>,
 }
 
 /// Returns the name of a deployment's standalone node.
@@ -98,6 +101,7 @@ impl Deployment {
                 fake_table,
                 config,
                 world,
+                restricted: Mutex::default(),
             };
         }
         let id = node_id(number);
@@ -114,7 +118,8 @@ impl Deployment {
         };
         let seats = vec![own(NodeSlotKind::Node, id, [first, spare])];
         let sim_store = SimStore::new(&world, store, rng);
-        Self { number, seats, vault: sim_store, peers, network: None, fake_table, config, world }
+        let restricted = Mutex::default();
+        Self { number, seats, vault: sim_store, peers, network: None, fake_table, config, world, restricted }
     }
 
     /// Returns the addresses to which clients connect.

@@ -12,6 +12,7 @@ use crate::world::report::Violation;
 use actors_store::Store;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::{Entropy, Host};
+use cluster::ownership::claims::Claims;
 use std::sync::{Arc, Mutex};
 
 /// Size of a simulated engine's page cache.
@@ -54,6 +55,12 @@ impl SimStore {
     pub fn engine(&self) -> Option<Arc<dyn Store>> {
         let open = lock(&self.open);
         open.as_ref().map(|(_, engine)| -> Arc<dyn Store> { Arc::new(engine.clone()) })
+    }
+
+    /// Returns the slot table on the store's own machine, bypassing fault injection. `None` while that machine is down.
+    pub fn claims(&self) -> Option<Arc<dyn Claims>> {
+        self.world.incarnation(self.machine?)?;
+        lock(&self.open).as_ref().map(|(_, engine)| -> Arc<dyn Claims> { Arc::new(engine.clone()) })
     }
 
     /// Opens the engine for a node, on the node's machine or on the store's own, where it may already be open.

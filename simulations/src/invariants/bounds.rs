@@ -20,8 +20,8 @@ const READS_PER_COMMAND: u64 = 8;
 const READS_PER_BOOT: u64 = 64 + 400;
 /// Store reads allowed per takeover: recent activity, each channel's state and, later, its tail.
 const READS_PER_TAKEOVER: u64 = 400;
-/// Store reads allowed per clustered node every ten seconds: all partitions of the slot table.
-const READS_PER_TEN_SECONDS: u64 = 64;
+/// Store reads allowed per clustered node every ten seconds: all partitions of the slot table, and the layout.
+const READS_PER_TEN_SECONDS: u64 = 64 + 16;
 
 /// Memory limit for a whole run, including all nodes, disks and clients. Measured use is typically tens of MiB, 60 MiB
 /// with twelve nodes, and 280 to 330 MiB with 10,000 members and their logs.

@@ -36,7 +36,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const QUIET_POLLS: u32 = 2;
 
 /// Virtual time after the faults heal at which a run that is still waiting fails.
-const ENDED_WITHIN: Duration = Duration::from_secs(3600);
+pub(super) const ENDED_WITHIN: Duration = Duration::from_secs(3600);
 
 /// Returns the plan given in the settings, or generates one from the seed.
 pub fn plan(world: &World, settings: &Settings) -> Plan {
@@ -65,32 +65,45 @@ async fn run_and_check(world: World, plan: Plan) -> Result<(), Violation> {
     let mut harness = Harness::build(&world, plan).await?;
     harness.start_clients().await?;
     let harness = Arc::new(harness);
+    run_bounded_fault_phase(&harness).await?;
+    harness.cancel_remaining_ops();
+    harness.heal_faults().await?;
+    check_after_healing(&harness).await
+}
+
+/// Runs the fault phase, and checks the number of store reads that it caused.
+pub(super) async fn run_bounded_fault_phase(harness: &Arc<Harness>) -> Result<(), Violation> {
+    let world = &harness.world;
     let clustered_nodes =
         harness.sites.iter().filter(|site| site.is_cell()).map(|site| site.nodes().count()).sum();
-    let before = bounds::Work::so_far(&world, clustered_nodes);
-    run_fault_phase(&harness).await?;
+    let before = bounds::Work::so_far(world, clustered_nodes);
+    run_fault_phase(harness).await?;
     let channels = harness.plan.workspaces.iter().flat_map(|workspace| &workspace.channels);
     if channels.map(|channel| channel.silent_members).sum::<usize>() == 0 {
         // Skipped with a large channel, whose members' user logs are still being updated from the setup.
-        bounds::check_reads(bounds::Work::so_far(&world, clustered_nodes).since(before))?;
+        bounds::check_reads(bounds::Work::so_far(world, clustered_nodes).since(before))?;
     }
-    harness.cancel_remaining_ops();
-    harness.heal_faults().await?;
-    wait_for_recovery(&harness).await?;
-    if scheduled::cancel_all(&harness).await? > 0 {
-        wait_for_recovery(&harness).await?;
+    Ok(())
+}
+
+/// Waits for recovery after all faults have healed, and checks all invariants.
+pub(super) async fn check_after_healing(harness: &Harness) -> Result<(), Violation> {
+    let world = &harness.world;
+    wait_for_recovery(harness).await?;
+    if scheduled::cancel_all(harness).await? > 0 {
+        wait_for_recovery(harness).await?;
     }
-    check_after_recovery(&harness).await?;
-    gossip::check(&world, &harness.sites, &harness.paper).await?;
-    slot_stability::check(&harness).await?;
-    disconnect_all_clients(&harness).await?;
+    check_after_recovery(harness).await?;
+    gossip::check(world, &harness.sites, &harness.paper).await?;
+    slot_stability::check(harness).await?;
+    disconnect_all_clients(harness).await?;
     let logs = harness.read_logs().await?;
-    power_cycle_all(&harness).await?;
+    power_cycle_all(harness).await?;
     let stored = harness.read_logs().await?;
-    check_history(&harness, &stored)?;
-    compare_views(&harness, &stored).await?;
+    check_history(harness, &stored)?;
+    compare_views(harness, &stored).await?;
     invariants::durability::check_preserved(&logs, &stored)?;
-    check_bit_rot(&harness, &stored).await
+    check_bit_rot(harness, &stored).await
 }
 
 /// Injects the plan's faults and runs its operator actions until the fault phase ends.
