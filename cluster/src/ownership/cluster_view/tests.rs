@@ -66,7 +66,7 @@ fn each_block_is_in_one_cell_and_homes_never_change_between_builds() {
         Slot::all().map(|slot| (slot.block(), view.home_of(slot).unwrap())).collect();
     assert_eq!(homes.len(), usize::from(BLOCKS));
     let first: String = homes.iter().take(16).map(|(_, cell)| cell.as_str()).collect();
-    assert_eq!(first, "GOLDEN", "nodes of different builds must agree");
+    assert_eq!(first, "aabbbccabaaabbba", "nodes of different builds must agree");
     let table = table_of(&view);
     assert!(SIX.split(' ').all(|node| (500..900).contains(&slots_of(&table, node).len())));
 }

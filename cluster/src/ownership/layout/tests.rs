@@ -100,3 +100,11 @@ fn a_higher_percentage_only_adds_blocks_and_one_percent_drains_an_own_block() {
     }
     assert_eq!(before.len(), usize::from(BLOCKS));
 }
+
+#[test]
+fn the_usual_cell_names_get_similar_shares() {
+    let cells = ["cell-1", "cell-2", "cell-3"].map(|name| CellId::parse(name).unwrap());
+    let share = |cell| (0..BLOCKS).filter(|block| home_cell(*block, cells.iter()) == Some(cell)).count();
+    let shares: Vec<usize> = cells.iter().map(share).collect();
+    assert!(shares.iter().all(|share| (70..=100).contains(share)), "{shares:?}");
+}
