@@ -238,7 +238,7 @@ impl Charm {
         let (host, claims, routes, store_health) =
             (self.host.clone(), self.claims.clone(), self.routes.clone(), self.store_health.clone());
         let rows = TablePoller { host, claims, routes, store_health, members: self.stored_members.clone() };
-        self.host.spawn_critical("slot rows", rows.run());
+        self.host.spawn_critical("slot rows", rows.run(self.rpc.evidence().clone()));
         self.host
             .spawn_critical("layout", self.layout.clone().run(self.me.clone(), self.stored_members.clone()));
         loop {

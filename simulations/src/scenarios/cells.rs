@@ -10,7 +10,7 @@ mod fixture;
 
 use crate::faults::Fault;
 use crate::harness::{Harness, is_operator_op};
-use crate::invariants::{availability, cell_placement};
+use crate::invariants::{availability, cell_isolation, cell_placement};
 use crate::plan::{Plan, generate};
 use crate::scenarios::{ScenarioFuture, Settings, chaos};
 use crate::world::World;
@@ -99,7 +99,10 @@ async fn run_and_check(world: &World, plan: Plan, episode: &Episode) -> Result<(
     let cells = Cells::new(harness.clone(), first_owners);
     let script = async {
         world.sleep(CALM_FROM).await;
+        let (before, delivered) = (cell_isolation::crossings(world), world.counted("deliveries"));
         world.sleep(CALM_UNTIL - CALM_FROM).await;
+        cell_isolation::check(&before, &cell_isolation::crossings(world))?;
+        world.count("deliveries.calm", world.counted("deliveries") - delivered);
         cell_placement::unmoved("a calm cluster", &cells.first_owners, &cells.owners().await, |_| true)?;
         harness.sites[0].open_all_endpoints();
         harness.clone().inject(Fault::Storm { site: 0 }, world.entropy("scatter")).await?;
@@ -110,5 +113,6 @@ async fn run_and_check(world: &World, plan: Plan, episode: &Episode) -> Result<(
     harness.cancel_remaining_ops();
     harness.heal_faults().await?;
     cells.restore().await?;
+    faults::broken_bridges(&cells).await?;
     chaos::check_after_healing(&harness).await
 }

@@ -1,9 +1,12 @@
 //! Episodes in which cell 0 fails without an operator's help. The other cells must keep their slots.
 
 use super::fixture::Cells;
+use crate::invariants::availability;
 use crate::invariants::cell_placement::{self, INVARIANT};
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
+use actors_channel::router::Router;
+use actors_model::command::{Command, Operation};
 use std::time::Duration;
 
 /// The time within which the survivors own a dead node's slots.
@@ -15,6 +18,9 @@ const GRAY_FOR: Duration = Duration::from_secs(22);
 /// After a cut, no node steps back before the first duration, and one side has lost its slots within the second.
 const STEPS_BACK_AFTER: Duration = Duration::from_millis(4500);
 const STEPS_BACK_WITHIN: Duration = Duration::from_secs(12);
+
+/// A cut of this length takes a link down, but no node steps back.
+const LINK_DOWN_FOR: Duration = Duration::from_millis(1500);
 
 impl Cells {
     /// Checks that no slot of a cell other than cell 0 has ever moved.
@@ -87,4 +93,26 @@ pub(super) async fn asymmetric_cut(cells: Cells) -> Result<(), Violation> {
     cell_placement::unmoved("a cut between two cells", &cells.first_owners, &owners, |owner| {
         owner.cell != *yielded
     })
+}
+
+/// Writes a workspace's last events while the bridges of the other cells cannot pass them on. No later event reveals
+/// the gap, so subscribers catch up only if the owner announces its tails.
+pub(super) async fn broken_bridges(cells: &Cells) -> Result<(), Violation> {
+    let (site, tenants) = (cells.site(), &cells.harness.tenants);
+    let tenant = &tenants[cells.rng.below(tenants.len() as u64) as usize];
+    let home = &cells.first_owners[&Router::slot(&tenant.log(&tenant.channels[0]))].node.cell;
+    for cell in (0..site.cells().len()).filter(|cell| cells.name(*cell) != home) {
+        cells.world.partition(cells.machines(cell)[0], cells.machines(cell)[1]);
+    }
+    let node = site.nodes_of(home).find_map(|node| node.node()).expect("all nodes are running");
+    for channel in &tenant.channels {
+        let command = Command::system("", Operation::SetTopic { topic: "across a broken bridge".into() });
+        let done = node.context.execute(tenant.log(channel), command).await;
+        done.map_err(|refusal| availability::failed("cannot set a topic", refusal))?;
+    }
+    cells.world.sleep(LINK_DOWN_FOR).await;
+    cells.world.heal_all();
+    // Wait for the links to return, so that the later checks count copies in a whole network.
+    cells.world.sleep(2 * LINK_DOWN_FOR).await;
+    Ok(())
 }
