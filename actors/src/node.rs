@@ -8,6 +8,7 @@
 
 mod clock;
 pub mod clustered;
+mod hot_spots;
 mod inspect;
 mod takeover;
 pub(crate) mod timers;
@@ -120,6 +121,7 @@ pub struct Node {
     /// Access to the other nodes, in cluster mode.
     cluster: Option<ClusterAccess>,
     stats: NodeStats,
+    meter: Arc<hot_spots::Meter>,
     ownership: OwnershipCheck,
     /// Whether another incarnation has replaced this node.
     replaced: watch::Receiver<bool>,
@@ -157,6 +159,8 @@ impl Node {
         let config = Arc::new(config);
         let routes = cluster::ownership::router::Router::new(me.clone(), table);
         let ownership = OwnershipCheck::new(host.clone(), claims.clone(), routes.clone());
+        let (meter, store) = hot_spots::Meter::wrap(&host, store);
+        handles.iter().for_each(|handles| meter.register(&handles.board));
         let appender = Appender { host: host.clone(), store, claims, routes, tenure: ownership.clone() };
         let lost = ChangedSlots::default();
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
@@ -194,6 +198,7 @@ impl Node {
             leave,
             cluster: others,
             stats,
+            meter,
             ownership,
             replaced,
         };

@@ -6,6 +6,7 @@ mod cluster;
 mod completions;
 mod config;
 mod output;
+mod remote;
 mod request;
 mod serve;
 mod settings;
@@ -65,4 +66,6 @@ mod exit {
     pub(super) const NO_NODE: u8 = 4;
     /// The node stopped before it finished draining.
     pub(super) const NOT_DRAINED: u8 = 5;
+    /// A certificate prevented the connection to a remote node.
+    pub(super) const DENIED: u8 = 7;
 }

@@ -1,14 +1,21 @@
 //! The operator socket: a Unix socket in the data directory, accessible only to its owner.
 //!
 //! Each request is one line of JSON, `{verb, args}`. Each response is one line, `{ok, result}` or `{ok, error, kind}`.
+//! A node in a cluster also takes these requests from other machines; see `remote`.
 
+pub mod caller;
 pub mod certificates;
 pub mod client;
+mod dispatcher;
+mod remote;
+
+pub use remote::address;
 
 use actors::node::Node;
 use actors_admin::AdminError;
 use certificates::CertificateChecker;
 use cluster::host::Host;
+use dispatcher::Dispatcher;
 use proto::refusal::Refusal;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -33,8 +40,12 @@ pub use crate::compat::operator::*;
 pub const SOCKET_FILE: &str = "operator.sock";
 /// Maximum size of a request or response, including its newline.
 pub const LINE_BYTES_MAX: usize = 1024 * 1024;
-/// Maximum number of concurrent operator connections. Further ones are closed.
+/// Maximum number of concurrent operator connections, local and remote each. Further ones are refused.
 const OPERATORS_MAX: usize = 32;
+/// Maximum number of connections that are being refused. Further ones wait to be accepted.
+const REFUSALS_MAX: usize = 64;
+/// A refused connection stays open for this long, so that its client can finish sending.
+const REFUSAL_LINGER: Duration = Duration::from_secs(1);
 /// The connection is closed if no request arrives within this time.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Backoff after a failed accept.
@@ -83,6 +94,13 @@ impl Reply {
     fn refused(kind: OperatorErrorKind, error: impl ToString) -> Self {
         Self { ok: false, result: None, error: Some(error.to_string()), kind: Some(kind) }
     }
+
+    fn busy() -> Self {
+        let why = format!(
+            "the node already serves {OPERATORS_MAX} operator connections; nothing was done, so try again"
+        );
+        Self::refused(OperatorErrorKind::Refused, why)
+    }
 }
 
 /// Binds the socket, replacing one left by an earlier process. The caller must hold the data directory's lock.
@@ -108,6 +126,11 @@ pub struct OperatorService {
 /// Serves operator connections until the process shuts down.
 pub async fn serve(listener: UnixListener, host: Host, service: OperatorService) {
     let permits = Arc::new(Semaphore::new(OPERATORS_MAX));
+    let refusals = Arc::new(Semaphore::new(REFUSALS_MAX));
+    let dispatcher = Dispatcher::new(host.clone(), service.clone());
+    if let Some(certificates) = &service.certificates {
+        remote::server::serve(&host, &certificates.links, dispatcher.clone());
+    }
     loop {
         let stream = match listener.accept().await {
             Ok((stream, _)) => stream,
@@ -119,9 +142,9 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
         };
         match Arc::clone(&permits).try_acquire_owned() {
             Ok(permit) => {
-                let (host_in, service) = (host.clone(), service.clone());
+                let (host_in, dispatcher) = (host.clone(), dispatcher.clone());
                 host.spawn("operator", async move {
-                    if let Err(error) = serve_connection(stream, &host_in, &service).await {
+                    if let Err(error) = serve_connection(stream, &host_in, &dispatcher).await {
                         tracing::debug!(%error, "operator connection ended");
                     }
                     drop(permit);
@@ -129,14 +152,26 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
             }
             Err(_) => {
                 metrics::counter!("waggle_operators_refused_total").increment(1);
-                drop(stream);
+                let (permit, host_in) = (refusals.clone().acquire_owned().await, host.clone());
+                host.spawn("operator", async move {
+                    let _ = host_in.timeout(REFUSAL_LINGER, refuse(stream)).await; // the client may have left
+                    drop(permit);
+                });
             }
         }
     }
 }
 
+/// Tells a connection that the node is busy, and discards its request.
+async fn refuse(mut stream: UnixStream) -> io::Result<u64> {
+    stream.write_all(format!("{}\n", serde_json::to_string(&Reply::busy())?).as_bytes()).await?;
+    stream.shutdown().await?;
+    tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+}
+
 /// Serves one connection, one request line at a time.
-async fn serve_connection(stream: UnixStream, host: &Host, service: &OperatorService) -> io::Result<()> {
+async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatcher) -> io::Result<()> {
+    let caller = caller::of_socket(host, &stream).await?;
     let (reading, mut writing) = stream.into_split();
     let mut reading = BufReader::new(reading);
     loop {
@@ -154,7 +189,7 @@ async fn serve_connection(stream: UnixStream, host: &Host, service: &OperatorSer
                 format!("a request must be one line of at most {LINE_BYTES_MAX} bytes"),
             ),
             Err(error) => Reply::refused(OperatorErrorKind::Usage, format!("invalid request: {error}")),
-            Ok(request) => run(service, &request).await,
+            Ok(request) => dispatcher.dispatch(&caller, &request).await,
         };
         let mut bytes = serde_json::to_vec(&reply)?;
         bytes.push(b'\n');

@@ -49,6 +49,8 @@ impl Telemetry {
     /// Starts logging and recording metrics, and logs panics. Call it once per process.
     pub fn start(log: &Log) -> Result<Self, TelemetryError> {
         let filter = EnvFilter::try_new(log_filter::with_moved_modules(&log.filter))?;
+        // Below this level the library logs every operator connection, and its messages, which contain tokens.
+        let filter = filter.add_directive("ractor_cluster=error".parse()?);
         let terminal = std::io::stderr().is_terminal();
         let text = match log.format {
             Format::Auto => terminal,

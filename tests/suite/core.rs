@@ -2,6 +2,7 @@
 
 mod activation;
 mod ahead_of_tail;
+mod audit_log;
 mod batcher;
 mod follow_ups;
 mod forward;

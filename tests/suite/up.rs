@@ -8,6 +8,7 @@ mod fan_out;
 mod joining;
 mod link_failure;
 mod no_majority;
+mod operators;
 mod order;
 mod preferred_gateway;
 mod presence;
@@ -251,7 +252,7 @@ async fn trace_covers_every_node_that_handled_a_message() -> Result<()> {
     assert_eq!(cluster(node, &["trace", "tea/1767225600.000100"]).await?.0, Some(1));
     assert_eq!(cluster(node, &["trace", "tea"]).await?.0, Some(2));
     let (code, top) = cluster(node, &["top", "--every", "1", "--times", "1"]).await?;
-    assert!(code == Some(0) && top.lines().count() == 4, "{top}");
+    assert!(code == Some(0) && top.lines().take_while(|line| !line.is_empty()).count() == 4, "{top}");
     Ok(())
 }
 

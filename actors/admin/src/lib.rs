@@ -3,6 +3,7 @@
 
 mod app;
 mod archive;
+pub mod audit;
 pub mod bootstrap;
 mod emoji;
 mod find;
@@ -86,6 +87,7 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "app.create" => Box::pin(app::create(&admin)).await,
         "app.change" => Box::pin(app::change(&admin)).await,
         "app.install" => Box::pin(app::install(&admin)).await,
+        "audit.list" => audit::list(&admin).await,
         "app.list" => app::list(&admin).await,
         "webhook.create" => webhook::create(&admin).await,
         "emoji.add" => emoji::add(&admin).await,

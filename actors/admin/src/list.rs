@@ -72,13 +72,18 @@ pub(super) async fn tokens(admin: &AdminRequest<'_>) -> Result<Value, AdminError
             _ => "user",
         };
         rows.push(json!({
-            "id": format!("{TOKEN_ID_PREFIX}{}", hash.get(..TOKEN_ID_DIGITS).unwrap_or(hash)),
+            "id": token_id(hash),
             "name": store.user(&workspace, &user).await?.unwrap_or_default().name,
             "user": user.as_str(), "kind": kind, "scopes": scopes,
             "created": row.created_us / 1_000_000, "revoked": row.revoked,
         }));
     }
     Ok(response("tokens", rows, &page))
+}
+
+/// Returns the id of the token with this hash.
+pub(super) fn token_id(hash: &str) -> String {
+    format!("{TOKEN_ID_PREFIX}{}", hash.get(..TOKEN_ID_DIGITS).unwrap_or(hash))
 }
 
 /// Returns a token's hash if the `token` argument is its id.

@@ -2,6 +2,7 @@
 
 mod app;
 mod archive;
+mod audit;
 mod cluster;
 mod list;
 
@@ -17,9 +18,11 @@ use std::{path::PathBuf, process::ExitCode};
 /// Create workspaces, users, tokens and channels on a running node.
 #[derive(Debug, Args)]
 pub(super) struct Admin {
-    /// The node's operator socket [default: the one in $WAGGLE_DATA or ./waggle-data].
+    /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "OPERATOR", global = true)]
     node: Option<PathBuf>,
+    #[command(flatten)]
+    remote: super::remote::RemoteOptions,
     /// Print the full response as one line of JSON.
     #[arg(long, global = true)]
     json: bool,
@@ -32,6 +35,8 @@ enum AdminCommand {
     /// Manage workspaces.
     #[command(subcommand)]
     Workspace(Workspace),
+    /// List the changes that operators have made, newest first.
+    Audit(audit::Audit),
     /// Manage users and bots.
     #[command(subcommand)]
     User(User),
@@ -238,9 +243,13 @@ enum Store {
 }
 
 impl Admin {
-    pub(super) fn run(self) -> ExitCode {
+    pub(super) fn run(mut self) -> ExitCode {
+        if let Err(code) = self.remote.apply(&mut self.node) {
+            return code;
+        }
         let request = match self.noun.request() {
             Ok(request) => request,
+            Err(SpecialCommand::Audit(audit)) => return audit.run(self.node, self.json),
             Err(SpecialCommand::Cluster(cluster)) => return run_offline(cluster, self.json),
             Err(SpecialCommand::Import(import)) => return import.run(self.node, self.json),
             Err(SpecialCommand::Export(export)) => return export.run(self.node, self.json),
@@ -259,6 +268,10 @@ impl Admin {
 
 /// Runs a certificate command, which needs no node.
 fn run_offline(cluster: Cluster, json: bool) -> ExitCode {
+    if cluster.mixes_roles() {
+        eprintln!("waggle: the operator role cannot be combined with a node's roles; issue two certificates");
+        return ExitCode::from(super::exit::USAGE);
+    }
     match cluster.run() {
         Ok(result) => {
             println!("{}", format_result(&result, json));
@@ -298,6 +311,7 @@ fn as_list(result: &Value) -> Option<&Vec<Value>> {
 
 /// A command that sends several requests to a node, or none.
 enum SpecialCommand {
+    Audit(audit::Audit),
     Cluster(Cluster),
     Import(Import),
     Export(Export),
@@ -348,6 +362,7 @@ impl AdminCommand {
             Self::Token(Token::List { filter, user }) => {
                 ("token.list", json!({ "workspace": filter.workspace, "user": user }))
             }
+            Self::Audit(audit) => return Err(SpecialCommand::Audit(audit)),
             Self::App(app) => app.request(),
             Self::Webhook(Webhook::Create { workspace, channel, user }) => {
                 ("webhook.create", json!({ "workspace": workspace, "channel": channel, "user": user }))

@@ -1,5 +1,6 @@
 //! `waggle cluster`: shows membership, slot ownership and health from one node's point of view.
 
+mod hot_spots;
 mod top;
 mod trace;
 
@@ -14,9 +15,11 @@ use std::{path::PathBuf, process::ExitCode};
 /// Inspect cluster membership, slot ownership and health.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
-    /// The operator socket of the node to query [default: the one in $WAGGLE_DATA or ./waggle-data].
+    /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "OPERATOR", global = true)]
     node: Option<PathBuf>,
+    #[command(flatten)]
+    remote: super::remote::RemoteOptions,
     /// Print the full response as one line of JSON.
     #[arg(long, global = true)]
     json: bool,
@@ -89,7 +92,10 @@ impl WorkspaceArg {
 }
 
 impl Cluster {
-    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
+        if let Err(code) = self.remote.apply(&mut self.node) {
+            return Ok(code);
+        }
         match self.verb {
             ClusterCommand::Top(top) => top.run(self.node, self.json),
             ClusterCommand::Ask(question) => Ok(question.run(self.node, self.json)),
@@ -126,6 +132,7 @@ impl ClusterQuery {
             Self::Health if issues.is_empty() => "the cluster is healthy".to_owned(),
             Self::Health => lines(&issues),
         };
+        let text = if is_json { text } else { text + &hot_spots::warnings(&result["hot_spots"]) };
         println!("{}", super::terminal::escape_lines(&text));
         if issues.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }

@@ -22,6 +22,7 @@ pub(super) fn request_or_exit_code(
         Err(error) => {
             eprintln!("waggle: {error}");
             return Err(ExitCode::from(match error {
+                _ if error.is_denied() => exit::DENIED,
                 OperatorClientError::NoNode(..) => exit::NO_NODE,
                 OperatorClientError::NoAnswer(..) => unknown,
             }));

@@ -1,6 +1,6 @@
 //! A blocking client for the operator socket, used by CLI commands.
 
-use super::{LINE_BYTES_MAX, Reply, Request};
+use super::{LINE_BYTES_MAX, Reply, Request, address, remote};
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
     os::unix::net::UnixStream,
@@ -25,8 +25,19 @@ pub enum OperatorClientError {
     NoAnswer(String, io::Error),
 }
 
-/// Sends one request and waits for its response.
+impl OperatorClientError {
+    /// Returns whether the request was not sent because of a certificate.
+    pub fn is_denied(&self) -> bool {
+        let Self::NoNode(_, error) = self else { return false };
+        error.get_ref().is_some_and(|inner| inner.is::<remote::client::Denied>())
+    }
+}
+
+/// Sends one request and waits for its response. `operator` is the path of a socket, or a remote [`address`].
 pub fn send_request(operator: &Path, request: &Request) -> Result<Reply, OperatorClientError> {
+    if address::is_remote(operator) {
+        return remote::client::send_request(operator, request);
+    }
     let socket_path = operator.display().to_string();
     let mut stream =
         UnixStream::connect(operator).map_err(|e| OperatorClientError::NoNode(socket_path.clone(), e))?;
@@ -38,7 +49,11 @@ fn exchange(stream: &mut UnixStream, request: &Request) -> io::Result<Reply> {
     stream.set_write_timeout(Some(RESPONSE_TIMEOUT))?;
     let mut line = serde_json::to_vec(request)?;
     line.push(b'\n');
-    stream.write_all(&line)?;
+    match stream.write_all(&line) {
+        // A busy node responds without reading the request, and may already have closed the connection.
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {}
+        sent => sent?,
+    }
     let mut answer = Vec::new();
     BufReader::new(stream).take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut answer)?;
     if answer.is_empty() {

@@ -5,8 +5,10 @@
 
 pub mod folder;
 mod issue;
+mod operator;
 
 pub use issue::{CertificateAuthority, IssuedCertificate};
+pub use operator::{OPERATOR_ROLE, operator_of};
 
 use cluster::node::{NameError, NodeId};
 use cluster::transport::link::roles::Roles;

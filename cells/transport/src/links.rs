@@ -9,6 +9,7 @@
 
 mod connection;
 mod duplicate_name;
+pub mod operators;
 mod peers;
 pub mod tls;
 pub mod udp;
@@ -301,6 +302,7 @@ async fn serve_inbound<T: Transport>(
     match greeted.unwrap_or(Err(HandshakeError::Silent)) {
         Ok(Some(greeted)) => run_connection(shared, greeted).await,
         Ok(None) => {} // the peer only sent a query, which was answered
+        Err(error) if operators::is_diverted(&error) => {}
         Err(error) => record_handshake_failure(None, &error),
     }
 }

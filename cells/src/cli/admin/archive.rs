@@ -66,6 +66,7 @@ fn report(result: Result<ArchiveSummary, ArchiveError>, json: bool) -> ExitCode 
         Err(error) => {
             eprintln!("waggle: {}", escape(&error.to_string()));
             match error {
+                ArchiveError::Node(error) if error.is_denied() => ExitCode::from(exit::DENIED),
                 ArchiveError::Node(OperatorClientError::NoNode(..)) => ExitCode::from(exit::NO_NODE),
                 ArchiveError::Node(OperatorClientError::NoAnswer(..)) => ExitCode::from(exit::UNKNOWN),
                 _ => ExitCode::FAILURE,

@@ -2,8 +2,8 @@
 //! and contacts no node.
 
 use crate::config::ROLES;
-use cells_transport::credentials::folder;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError, GOSSIP_KEYS_FILE};
+use cells_transport::credentials::{OPERATOR_ROLE, folder};
 use clap::{Subcommand, builder::PossibleValuesParser};
 use cluster::node::NodeId;
 use serde_json::{Value, json};
@@ -25,9 +25,10 @@ pub(super) enum Cluster {
     Cert {
         /// The node's name, as in its configuration.
         name: String,
-        /// Roles that the certificate grants. Defaults to all roles.
+        /// Roles that the certificate grants. Defaults to all node roles. `operator` issues a certificate for a person
+        /// who runs commands from another machine.
         #[arg(long = "role", value_delimiter = ',', value_name = "ROLE,...",
-              value_parser = PossibleValuesParser::new(ROLES))]
+              value_parser = PossibleValuesParser::new(ROLES.into_iter().chain([OPERATOR_ROLE])))]
         roles: Vec<String>,
         /// Validity period, in days.
         #[arg(long, default_value_t = DEFAULT_VALIDITY_DAYS)]
@@ -39,6 +40,13 @@ pub(super) enum Cluster {
 }
 
 impl Cluster {
+    /// Returns whether the command asks for a certificate that is both an operator's and a node's.
+    pub(super) fn mixes_roles(&self) -> bool {
+        let Self::Cert { roles, .. } = self else { return false };
+        let operators = roles.iter().filter(|role| *role == OPERATOR_ROLE).count();
+        0 < operators && operators < roles.len()
+    }
+
     /// Creates the files and returns their paths. The path to print is under the key "id".
     pub(super) fn run(self) -> Result<Value, CredentialFileError> {
         let now = cells_machine::wall_clock_us();
@@ -46,6 +54,14 @@ impl Cluster {
             Self::Init { credentials } => {
                 folder::create_ca(&credentials, now)?;
                 Ok(json!({ "id": credentials.join(AUTHORITY_FILE) }))
+            }
+            Self::Cert { name, roles, days, credentials, .. }
+                if roles.iter().any(|role| role == OPERATOR_ROLE) =>
+            {
+                let name = NodeId::parse(&name).map_err(CredentialFileError::Name)?;
+                let [authority, certificate, key] =
+                    folder::operator::create_operator_credentials(&credentials, &name, now, days)?;
+                Ok(json!({ "id": certificate, "key": key, "authority": authority, "roles": roles }))
             }
             Self::Cert { name, mut roles, days, credentials } => {
                 if roles.is_empty() {

@@ -1,6 +1,6 @@
 //! `waggle cluster top`: repeatedly shows each node's activity per second.
 
-use super::{list, state};
+use super::{hot_spots, list, state};
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, table, uptime};
 use crate::cli::{exit, output};
@@ -32,25 +32,25 @@ const CLEAR: &str = "\x1b[2J\x1b[H";
 
 impl Top {
     pub(super) fn run(&self, node: Option<PathBuf>, is_json: bool) -> anyhow::Result<ExitCode> {
-        let request = Request { verb: "cluster.status".to_owned(), args: json!({}) };
-        let poll = || {
-            request_or_exit_code(node.clone(), &request, exit::UNKNOWN).map(|answer| list(&answer["nodes"]))
-        };
+        let request = Request { verb: "cluster.status".to_owned(), args: json!({ "hot_spots": true }) };
+        let poll = || request_or_exit_code(node.clone(), &request, exit::UNKNOWN);
         let mut before = match poll() {
-            Ok(nodes) => nodes,
+            Ok(answer) => list(&answer["nodes"]),
             Err(code) => return Ok(code),
         };
         for number in 1.. {
             wait(Duration::from_secs(self.every));
-            let nodes = match poll() {
-                Ok(nodes) => nodes,
+            let (nodes, hot) = match poll() {
+                Ok(answer) => (list(&answer["nodes"]), answer["hot_spots"].clone()),
                 Err(code) => return Ok(code),
             };
             let lines = rates(&before, &nodes);
             let screen = match is_json {
-                true => format!("{}\n", json!({ "v": 1, "nodes": lines })),
-                false if stdout().is_terminal() => format!("{CLEAR}{}\n", text(&lines)),
-                false => format!("{}\n", text(&lines)),
+                true => format!("{}\n", json!({ "v": 1, "nodes": lines, "hot_spots": hot })),
+                false if stdout().is_terminal() => {
+                    format!("{CLEAR}{}{}\n", text(&lines), hot_spots::tables(&hot))
+                }
+                false => format!("{}{}\n", text(&lines), hot_spots::tables(&hot)),
             };
             let has_reader = output::print(screen.as_bytes())?;
             before = nodes;

@@ -1,6 +1,8 @@
 //! Credential files in a folder: the CA certificate, the gossip keys, and one certificate and key per node. The CA's
 //! key is present only where certificates are issued.
 
+pub mod operator;
+
 use super::{CertificateAuthority, CertificateError, Credentials, IssuedCertificate, PemError, expires_soon};
 use cluster::membership::swim::seal::Key;
 use cluster::node::{NameError, NodeId};

@@ -24,7 +24,7 @@ pub struct IssuedCertificate {
 }
 
 /// A CA that can issue certificates.
-pub struct CertificateAuthority(Issuer<'static, KeyPair>);
+pub struct CertificateAuthority(pub(super) Issuer<'static, KeyPair>);
 
 impl CertificateAuthority {
     /// Creates a new CA. Also returns its certificate and key, which the caller must persist.
@@ -75,7 +75,7 @@ fn ca_params() -> CertificateParams {
     params
 }
 
-fn set_validity(params: &mut CertificateParams, now: Micros, days: u32) {
+pub(super) fn set_validity(params: &mut CertificateParams, now: Micros, days: u32) {
     let now = date_time_ymd(1970, 1, 1) + Duration::from_micros(now);
     (params.not_before, params.not_after) = (now - CLOCK_SKEW_ALLOWANCE, now + DAY * days);
 }

@@ -1,5 +1,6 @@
 //! TCP with mutual TLS 1.3. Both sides present a certificate from the cluster's own CA.
 
+use super::operators::{self, OperatorConnection, OperatorHandler};
 use super::{HandshakeError, PeerAuthError, PeerIdentity, PeerStream, PendingAccept, StreamLinks, Transport};
 use crate::credentials::{Credentials, NODES, expires_us, micros, node_of, roles_of};
 use cluster::host::Host;
@@ -27,6 +28,7 @@ pub struct TlsTransport {
     host: Host,
     listener: TcpListener,
     sides: Mutex<TlsEndpoints>,
+    operators: OperatorHandler,
 }
 
 /// The TLS configurations for new inbound and outbound connections.
@@ -43,7 +45,7 @@ impl TlsTransport {
     /// The credentials are invalid, for example because the key does not match the certificate.
     pub fn new(host: &Host, listener: TcpListener, credentials: &Credentials) -> Result<Self, rustls::Error> {
         let sides = Mutex::new(TlsEndpoints::of(credentials)?);
-        Ok(Self { host: host.clone(), listener, sides })
+        Ok(Self { host: host.clone(), listener, sides, operators: OperatorHandler::default() })
     }
 
     /// Replaces the certificate and the trusted CAs for new connections.
@@ -84,6 +86,7 @@ impl TlsEndpoints {
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         client.resumption = Resumption::disabled();
+        server.alpn_protocols = vec![operators::PROTOCOL.to_vec()];
         Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into() })
     }
 }
@@ -112,10 +115,10 @@ impl Transport for TlsTransport {
                 }
             }
         };
-        let acceptor = self.sides().acceptor;
+        let (acceptor, operators) = (self.sides().acceptor, self.operators.clone());
         Some(Box::pin(async move {
             tcp.set_nodelay(true)?;
-            let stream = acceptor.accept(tcp).await?;
+            let stream = operators.divert(acceptor.accept(tcp).await?)?;
             let proved = Some(peer_identity(stream.get_ref().1)?);
             Ok(PeerStream { stream: stream.into(), proved })
         }))
@@ -123,6 +126,11 @@ impl Transport for TlsTransport {
 }
 
 impl StreamLinks<TlsTransport> {
+    /// Sets the receiver of operators' connections. It must not block. Call this at most once.
+    pub fn on_operator(&self, handler: impl Fn(OperatorConnection) + Send + Sync + 'static) {
+        self.0.transport.operators.set(Box::new(handler));
+    }
+
     /// See [`TlsTransport::renew`].
     pub fn renew(&self, credentials: &Credentials) -> Result<(), rustls::Error> {
         self.0.transport.renew(credentials)

@@ -1,0 +1,111 @@
+//! The audit log: who changed what through an operator request, when, and with which outcome.
+//!
+//! It is one log in the store, outside every workspace. It has no owner: any node appends to it directly, and the
+//! store's compare-and-set orders the appends. Recording therefore works whichever nodes are dead or frozen.
+//!
+//! An entry is a message whose text is JSON. It is posted before the action runs and edited when the outcome is known,
+//! so an action that a crash interrupts is listed with an unknown outcome.
+
+mod action;
+mod appender;
+pub mod policy;
+
+pub use action::{Action, Caller, Outcome};
+
+use crate::{AdminError, AdminRequest};
+use actors_store::{LogId, MessageRange, Store, StoreError};
+use appender::{Appender, Write};
+use cluster::host::Host;
+use proto::id::{ConversationId, WorkspaceId};
+use proto::ts::Micros;
+use proto::v1::MessageRow;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// The workspace part of the log's id. No workspace has this id, because generated ids are longer.
+pub const WORKSPACE: &str = "TAUDIT";
+const CONVERSATION: &str = "CAUDIT";
+/// Maximum number of entries in one page. A full page fits an operator response.
+pub const PAGE_ENTRIES_MAX: u64 = 100;
+
+/// Returns the id of the audit log. No workspace lists it, so code that copies a whole store must name it.
+pub fn log_id() -> LogId {
+    let workspace = WorkspaceId::parse(WORKSPACE).expect("the constant is a valid id");
+    LogId::new(workspace, ConversationId::parse(CONVERSATION).expect("the constant is a valid id"))
+}
+
+/// Writes to the audit log. Concurrent writes through one instance and its clones share appends.
+#[derive(Clone)]
+pub struct AuditLog {
+    host: Host,
+    appender: Arc<Appender>,
+}
+
+/// A stored entry whose outcome is still unknown.
+#[derive(Debug)]
+pub struct OpenEntry {
+    action: Action,
+    at_us: Micros,
+    row: MessageRow,
+}
+
+impl AuditLog {
+    /// Creates a writer. Does not access the store.
+    pub fn new(host: Host, store: Arc<dyn Store>) -> Self {
+        Self { appender: Arc::new(Appender::new(host.clone(), store)), host }
+    }
+
+    /// Records an action that is about to run.
+    pub async fn begin(&self, action: Action) -> Result<OpenEntry, StoreError> {
+        let at_us = self.host.now_us();
+        let text = action.entry(at_us, &Outcome::Unknown, &Value::Null).to_string();
+        let row = self.appender.write(Write { text, replaces: None }).await?;
+        Ok(OpenEntry { action, at_us, row })
+    }
+
+    /// Adds the outcome to an entry. Of `result`, only the id of the affected object is stored.
+    pub async fn finish(&self, entry: OpenEntry, outcome: Outcome, result: &Value) -> Result<(), StoreError> {
+        let text = entry.action.entry(entry.at_us, &outcome, result).to_string();
+        self.appender.write(Write { text, replaces: Some(entry.row) }).await.map(drop)
+    }
+
+    /// Records an action that has already ended.
+    pub async fn record(&self, action: Action, outcome: Outcome) -> Result<(), StoreError> {
+        let text = action.entry(self.host.now_us(), &outcome, &Value::Null).to_string();
+        self.appender.write(Write { text, replaces: None }).await.map(drop)
+    }
+}
+
+/// Returns up to `limit` entries, newest first. If older ones exist, `next` is the `before` of the next page.
+pub async fn page(store: &dyn Store, before: Option<Micros>, limit: usize) -> Result<Value, StoreError> {
+    let to_us = before.map_or(Micros::MAX, |before| before.saturating_sub(1));
+    let range = MessageRange { from_us: 0, to_us, newest_first: true, limit: limit + 1 };
+    let rows = store.messages(&log_id(), range).await?;
+    let entry = |row: &MessageRow| {
+        let text = row.content.as_ref().map_or("", |content| &content.text);
+        let damaged = |error| StoreError::Damaged(format!("audit entry {} is not JSON: {error}", row.seq));
+        serde_json::from_str::<Value>(text).map_err(damaged)
+    };
+    let (shown, older) = rows.split_at(rows.len().min(limit));
+    let mut page = json!({ "entries": shown.iter().map(entry).collect::<Result<Vec<_>, _>>()? });
+    if let Some(last) = shown.last().filter(|_| !older.is_empty()) {
+        page["next"] = last.us.to_string().into();
+    }
+    Ok(page)
+}
+
+/// Handles the request `audit.list`.
+pub(crate) async fn list(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
+    let limit = match &admin.args["limit"] {
+        Value::Null => Some(PAGE_ENTRIES_MAX),
+        limit => limit.as_u64().filter(|limit| (1..=PAGE_ENTRIES_MAX).contains(limit)),
+    };
+    let limit =
+        limit.ok_or_else(|| AdminError::Usage(format!("limit must be between 1 and {PAGE_ENTRIES_MAX}")))?;
+    let invalid = |_| AdminError::Usage("before must be the `next` of the previous page".to_owned());
+    let before = match admin.optional("before")?.as_str() {
+        "" => None,
+        cursor => Some(cursor.parse().map_err(invalid)?),
+    };
+    Ok(page(&*admin.context.store, before, limit as usize).await?)
+}

@@ -1,0 +1,91 @@
+//! Finds the cluster's busiest channels, workspaces and store operations.
+//!
+//! Each node counts its own calls to the store, so the counts do not depend on the engine. A channel is counted once
+//! per append, not per post. The node that an operator asks merges the counts of all nodes.
+
+mod counter;
+mod meter;
+mod metered_store;
+mod report;
+
+pub(super) use meter::Meter;
+
+use super::Node;
+use bytes::Bytes;
+use cluster::node::NodeId;
+use cluster::transport::link::Priority;
+use cluster::transport::link::roles::{Role, Roles};
+use cluster::transport::rpc::{Rpc, Service};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join, join_all, ready};
+use meter::NodeLoad;
+use proto::id::{ConversationId, WorkspaceId};
+use report::{Names, Report};
+use serde_json::Value;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The RPC service number. A call has no body, and its response is a [`NodeLoad`] as JSON.
+const LOAD_SERVICE: u32 = 90;
+/// Maximum time to wait for a node's counts, and for the names from the store. The report omits what is late.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The nodes that call the store on behalf of clients.
+const CALLERS: Roles = Roles::of(&[Role::Gateway, Role::Channels]);
+
+impl Meter {
+    /// Serves this node's counts to the other nodes.
+    pub(super) fn register(self: &Arc<Self>, rpc: &Rpc) {
+        rpc.register(LOAD_SERVICE, CALLERS, self.clone());
+    }
+}
+
+impl Service for Meter {
+    fn call(&self, _: &NodeId, _: Bytes) -> BoxFuture<'static, Bytes> {
+        ready(serde_json::to_vec(&self.load()).unwrap_or_default().into()).boxed()
+    }
+    fn notice(&self, from: &NodeId, _: Bytes) {
+        tracing::debug!(peer = %from, "the load service ignored a one-way message");
+    }
+}
+
+impl Node {
+    /// Returns the busiest channels and workspaces, the store calls by operation, and a warning for each hot spot.
+    pub async fn hot_spots(&self) -> Value {
+        let report = Report::merge(self.collect_loads().await);
+        let names = self.context.host.timeout(RESPONSE_TIMEOUT, self.names(&report)).await;
+        report.json(&names.unwrap_or_default())
+    }
+
+    /// Returns the load of each node that responds.
+    async fn collect_loads(&self) -> Vec<(String, NodeLoad)> {
+        let own = (self.me.id.to_string(), self.meter.load());
+        let Some(rpc) = self.cluster.as_ref().map(|access| &access.rpc) else { return vec![own] };
+        let query = async |node: NodeId| {
+            let call = rpc.call(&node, Priority::Urgent, LOAD_SERVICE, Bytes::new(), RESPONSE_TIMEOUT);
+            let load = serde_json::from_slice(&call.await.ok()?).ok()?;
+            Some((node.to_string(), load))
+        };
+        let peers: Vec<_> = rpc.peers().into_keys().filter(|node| rpc.roles(node).has_any(CALLERS)).collect();
+        join_all(peers.into_iter().map(query)).await.into_iter().flatten().chain([own]).collect()
+    }
+
+    /// Reads the names of the workspaces and of the listed channels.
+    async fn names(&self, report: &Report) -> Names {
+        if report.is_idle() {
+            return Names::default();
+        }
+        let store = &self.context.store;
+        let channel = async |key: String| {
+            let (workspace, channel) = key.split_once('/')?;
+            let (workspace, channel) =
+                (WorkspaceId::parse(workspace).ok()?, ConversationId::parse(channel).ok()?);
+            let name = store.conversation(&workspace, &channel).await.ok()??.name;
+            (!name.is_empty()).then_some((key, name))
+        };
+        let channels = join_all(report.listed_channels().into_iter().map(channel));
+        let (workspaces, channels) = join(store.workspaces(), channels).await;
+        let workspaces =
+            workspaces.unwrap_or_default().into_iter().map(|(id, row)| (id.to_string(), row.name));
+        Names { workspaces: workspaces.collect(), channels: channels.into_iter().flatten().collect() }
+    }
+}

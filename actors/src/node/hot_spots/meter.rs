@@ -1,0 +1,147 @@
+//! Measures one node's recent load. Rates cover the current period and the one before it.
+
+use super::counter::{Counter, KeySample};
+use super::metered_store::MeteredStore;
+use actors_store::{LogId, Store};
+use cluster::host::Host;
+use proto::id::{ConversationId, WorkspaceId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+const PERIOD: Duration = Duration::from_secs(10);
+/// Maximum number of channels, of workspaces and of operations that a node reports.
+const REPORTED_MAX: usize = 64;
+
+/// A node's events or calls per second, by key.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Rates {
+    /// The keys with the highest rates, highest first.
+    pub(super) busiest: Vec<(String, f64)>,
+    /// The sum over all keys.
+    pub(super) total: f64,
+    pub(super) sample: KeySample,
+}
+
+/// A node's recent load.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct NodeLoad {
+    /// Events by conversation. A key is `WORKSPACE/CHANNEL`.
+    pub(super) channels: Rates,
+    /// Events by workspace, in all kinds of log.
+    pub(super) workspaces: Rates,
+    pub(super) store_calls: Rates,
+}
+
+#[derive(Default)]
+struct Period {
+    channels: Counter<(WorkspaceId, ConversationId)>,
+    workspaces: Counter<WorkspaceId>,
+    store_calls: Counter<&'static str>,
+}
+
+#[derive(Default)]
+struct Window {
+    /// The start of the current period.
+    since: Duration,
+    current: Period,
+    previous: Period,
+}
+
+impl Window {
+    fn advance(&mut self, now: Duration) {
+        let age = now.saturating_sub(self.since);
+        if age >= 2 * PERIOD {
+            *self = Self { since: now, ..Self::default() };
+        } else if age >= PERIOD {
+            self.previous = std::mem::take(&mut self.current);
+            self.since += PERIOD;
+        }
+    }
+
+    fn load(&self, now: Duration) -> NodeLoad {
+        let seconds = (PERIOD + now.saturating_sub(self.since)).as_secs_f64();
+        let both = [&self.previous, &self.current];
+        let channel = |(workspace, channel): &(_, _)| format!("{workspace}/{channel}");
+        NodeLoad {
+            channels: rates(both.map(|period| &period.channels), seconds, channel),
+            workspaces: rates(both.map(|period| &period.workspaces), seconds, ToString::to_string),
+            store_calls: rates(both.map(|period| &period.store_calls), seconds, ToString::to_string),
+        }
+    }
+}
+
+fn rates<K: Ord>(counters: [&Counter<K>; 2], seconds: f64, name: impl Fn(&K) -> String) -> Rates {
+    let (mut rates, mut counts) = (Rates::default(), BTreeMap::<&K, u64>::new());
+    for counter in counters {
+        rates.total += counter.total as f64 / seconds;
+        rates.sample.merge(&counter.sample);
+        counter.counts.iter().for_each(|(key, count)| *counts.entry(key).or_default() += count);
+    }
+    let mut counts: Vec<_> = counts.into_iter().collect();
+    counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    let busiest = counts.into_iter().take(REPORTED_MAX);
+    rates.busiest = busiest.map(|(key, count)| (name(key), count as f64 / seconds)).collect();
+    rates
+}
+
+/// Counts one node's store calls and appended events.
+pub(in crate::node) struct Meter {
+    host: Host,
+    window: Mutex<Window>,
+}
+
+impl Meter {
+    /// Returns a new meter, and a store that reports its calls to that meter.
+    pub(in crate::node) fn wrap(host: &Host, store: Arc<dyn Store>) -> (Arc<Self>, Arc<dyn Store>) {
+        let window = Mutex::new(Window { since: host.monotonic(), ..Window::default() });
+        let meter = Arc::new(Self { host: host.clone(), window });
+        (meter.clone(), Arc::new(MeteredStore { meter, store }))
+    }
+
+    fn window(&self) -> MutexGuard<'_, Window> {
+        let now = self.host.monotonic();
+        let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        window.advance(now);
+        window
+    }
+
+    pub(super) fn count_call(&self, operation: &'static str) {
+        self.window().current.store_calls.add(&operation, 1);
+    }
+
+    pub(super) fn count_events(&self, log: &LogId, events: u64) {
+        if log.workspace.as_str() == actors_admin::audit::WORKSPACE {
+            return;
+        }
+        let current = &mut self.window().current;
+        current.workspaces.add(&log.workspace, events);
+        if let Some(channel) = log.channel.conversation() {
+            current.channels.add(&(log.workspace.clone(), channel.clone()), events);
+        }
+    }
+
+    pub(super) fn load(&self) -> NodeLoad {
+        self.window().load(self.host.monotonic())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_burst_counts_for_two_periods_and_is_then_forgotten() {
+        let mut window = Window::default();
+        window.current.store_calls.add(&"append", 300);
+        let mut rate_at = |seconds| {
+            let now = Duration::from_secs(seconds);
+            window.advance(now);
+            window.load(now).store_calls.total
+        };
+        assert_eq!([0, 5, 10, 15, 20, 99].map(&mut rate_at), [30.0, 20.0, 30.0, 20.0, 0.0, 0.0]);
+    }
+}

@@ -1,0 +1,133 @@
+//! The one entry for local and remote operator requests. It records each change in the audit log before it runs.
+
+use super::{OperatorErrorKind, OperatorService, Reply, Request, run};
+use actors_admin::audit::policy::{Recording, recording};
+use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
+use actors_store::StoreError;
+use cluster::host::Host;
+use serde_json::Value;
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+
+/// One entry stands for the successful requests of a series for this long.
+const SERIES_SPAN: Duration = Duration::from_secs(60);
+/// Maximum number of remembered series. A forgotten one gets its next entry early.
+const SERIES_MAX: usize = 64;
+
+/// The requests with one verb that a caller sends for one workspace, such as the batches of an import.
+#[derive(PartialEq)]
+struct Series {
+    caller: Caller,
+    verb: String,
+    workspace: Value,
+}
+
+/// Runs and records operator requests.
+#[derive(Clone)]
+pub(super) struct Dispatcher {
+    host: Host,
+    service: OperatorService,
+    audit: AuditLog,
+    /// The recorded series, each with the time of its entry, oldest first.
+    series: Arc<Mutex<VecDeque<(Series, Duration)>>>,
+}
+
+impl Dispatcher {
+    pub(super) fn new(host: Host, service: OperatorService) -> Self {
+        let audit = AuditLog::new(host.clone(), service.node.context.store.clone());
+        Self { host, service, audit, series: Arc::default() }
+    }
+
+    /// Runs a request for a caller.
+    pub(super) async fn dispatch(&self, caller: &Caller, request: &Request) -> Reply {
+        match recording(&request.verb, &request.args) {
+            Recording::Never => self.query(request).await,
+            Recording::Always => self.change(caller, request).await,
+            Recording::PerSeries => self.change_in_series(caller, request).await,
+        }
+    }
+
+    async fn run(&self, request: &Request) -> Reply {
+        Box::pin(run(&self.service, request)).await
+    }
+
+    /// Runs a read-only request. Hot spots are collected at the same time, so a silent node delays the reply only once.
+    async fn query(&self, request: &Request) -> Reply {
+        let wants_hot_spots = request.verb == "cluster.health"
+            || (request.verb == "cluster.status" && request.args["hot_spots"] == true);
+        if !wants_hot_spots {
+            return self.run(request).await;
+        }
+        let (mut reply, hot_spots) = tokio::join!(self.run(request), Box::pin(self.service.node.hot_spots()));
+        if let Some(result) = &mut reply.result {
+            result["hot_spots"] = hot_spots;
+        }
+        reply
+    }
+
+    async fn change(&self, caller: &Caller, request: &Request) -> Reply {
+        let entry = match self.audit.begin(self.action(caller, request)).await {
+            Ok(entry) => entry,
+            Err(error) => {
+                report_failure(request, &error);
+                let why = format!("nothing was changed, because the audit log cannot be written: {error}");
+                return Reply::refused(OperatorErrorKind::Refused, why);
+            }
+        };
+        let reply = self.run(request).await;
+        let result = reply.result.as_ref().unwrap_or(&Value::Null);
+        if let Err(error) = self.audit.finish(entry, outcome(&reply), result).await {
+            report_failure(request, &error);
+        }
+        reply
+    }
+
+    async fn change_in_series(&self, caller: &Caller, request: &Request) -> Reply {
+        let workspace = request.args["workspace"].clone();
+        let series = Series { caller: caller.clone(), verb: request.verb.clone(), workspace };
+        if !self.recent_series().iter().any(|(recorded, _)| *recorded == series) {
+            let reply = self.change(caller, request).await;
+            if reply.ok {
+                self.recent_series().push_back((series, self.host.monotonic()));
+            }
+            return reply;
+        }
+        let reply = self.run(request).await;
+        if !reply.ok
+            && let Err(error) = self.audit.record(self.action(caller, request), outcome(&reply)).await
+        {
+            report_failure(request, &error);
+        }
+        reply
+    }
+
+    /// Returns the series whose entry still stands for new requests, with room for one more.
+    fn recent_series(&self) -> MutexGuard<'_, VecDeque<(Series, Duration)>> {
+        let (mut series, now) =
+            (self.series.lock().unwrap_or_else(PoisonError::into_inner), self.host.monotonic());
+        while series.len() >= SERIES_MAX || series.front().is_some_and(|(_, at)| *at + SERIES_SPAN <= now) {
+            series.pop_front();
+        }
+        series
+    }
+
+    fn action(&self, caller: &Caller, request: &Request) -> Action {
+        Action::new(caller.clone(), self.service.node.me.id.as_str(), &request.verb, &request.args)
+    }
+}
+
+fn outcome(reply: &Reply) -> Outcome {
+    match reply.kind {
+        _ if reply.ok => Outcome::Done,
+        Some(OperatorErrorKind::Unknown) => Outcome::Unknown,
+        _ => Outcome::Refused(reply.error.clone().unwrap_or_default()),
+    }
+}
+
+fn report_failure(request: &Request, error: &StoreError) {
+    metrics::counter!("waggle_audit_failures_total").increment(1);
+    tracing::warn!(verb = request.verb, %error, "cannot write to the audit log");
+}

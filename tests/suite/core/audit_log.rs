@@ -1,0 +1,86 @@
+//! Several nodes append to the audit log at once, over a store that loses replies.
+
+use super::rig::Rig;
+use actors_admin::audit::{self, Action, AuditLog, Caller, Outcome};
+use actors_store::{Append, Appended, BUCKET_ROWS, Store, StoreError};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use serde_json::{Value, json};
+use simulations::world::hooked_store::StoreHook;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// Applies every fifth append to the audit log, but reports an unknown outcome.
+#[derive(Clone, Default)]
+struct LostReplies(Arc<AtomicUsize>);
+
+impl StoreHook for LostReplies {
+    fn append(
+        &self,
+        append: &Append,
+        store: &Arc<dyn Store>,
+    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+        let is_lost = append.log == audit::log_id() && self.0.fetch_add(1, Relaxed).is_multiple_of(5);
+        let (append, store) = (append.clone(), store.clone());
+        async move {
+            if !is_lost {
+                return None;
+            }
+            store.append(append).await.unwrap();
+            Some(Err(StoreError::Unknown("the reply was lost".into())))
+        }
+        .boxed()
+    }
+}
+
+fn action(number: u64) -> Action {
+    Action::new(Caller::system("test"), "n1", "some.verb", &json!({ "number": number }))
+}
+
+async fn entries(store: &dyn Store) -> Vec<Value> {
+    let (mut entries, mut before) = (Vec::new(), None);
+    loop {
+        let page = audit::page(store, before, 100).await.unwrap();
+        entries.extend(page["entries"].as_array().unwrap().iter().cloned());
+        let Some(next) = page["next"].as_str() else { return entries };
+        before = Some(next.parse().unwrap());
+    }
+}
+
+#[test]
+fn racing_writers_record_each_action_once_across_a_bucket_boundary() {
+    const WRITERS: u64 = 90;
+    const ROUNDS: u64 = 25;
+    const { assert!(2 * WRITERS * ROUNDS > BUCKET_ROWS) };
+    Rig::run_with_hook(Rig::config(), &LostReplies::default(), async |rig| {
+        let nodes = [(); 3].map(|()| AuditLog::new(rig.context.host.clone(), rig.store.clone()));
+        let write = async |writer: u64| {
+            let log = &nodes[writer as usize % nodes.len()];
+            for round in 0..ROUNDS {
+                let entry = log.begin(action(writer * ROUNDS + round)).await.unwrap();
+                log.finish(entry, Outcome::Done, &Value::Null).await.unwrap();
+            }
+        };
+        join_all((0..WRITERS).map(write)).await;
+        let entries = entries(&*rig.store).await;
+        assert!(entries.iter().all(|entry| entry["outcome"] == "done"));
+        let mut numbers: Vec<_> =
+            entries.iter().filter_map(|entry| entry["args"]["number"].as_u64()).collect();
+        numbers.sort_unstable();
+        assert_eq!(numbers, (0..WRITERS * ROUNDS).collect::<Vec<_>>());
+        let (bucket, head) = rig.store.head(&audit::log_id()).await.unwrap().unwrap();
+        assert_eq!((bucket, head.tail), (1, 2 * WRITERS * ROUNDS));
+    });
+}
+
+#[test]
+fn an_interrupted_action_is_listed_with_an_unknown_outcome() {
+    Rig::run(async |rig| {
+        let log = AuditLog::new(rig.context.host.clone(), rig.store.clone());
+        log.begin(action(1)).await.unwrap();
+        log.record(action(2), Outcome::Done).await.unwrap();
+        let outcomes: Vec<_> =
+            entries(&*rig.store).await.iter().map(|entry| entry["outcome"].clone()).collect();
+        assert_eq!(outcomes, ["done", "unknown"]);
+    });
+}

@@ -1,0 +1,190 @@
+//! The audit log, as `waggle admin audit` shows it.
+
+use super::{audit_log, field_of, run, summary};
+use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
+use crate::up::{up, wait_until_healthy};
+use anyhow::{Context, Result, ensure};
+use cells::operator::Request;
+use cells::operator::client::send_request;
+use futures::future::try_join_all;
+use serde_json::{Value, json};
+use tests::harness::{LaunchMode, ServeOptions, send_signal, step, wait_for_exit};
+
+#[tokio::test]
+async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<()> {
+    let started_us = cells_machine::wall_clock_us();
+    let fixture = NodeFixture::start().await?;
+    let (node, ann) = (&fixture.node, fixture.person("ann").await?);
+    let tokens: Value =
+        serde_json::from_str(&node.admin(&["token", "list", "--workspace", WORKSPACE, "--json"]).await?)?;
+    assert!(node.admin(&["user", "deactivate", &ann.token, "--workspace", WORKSPACE]).await.is_err());
+    node.admin(&["token", "revoke", &ann.token]).await?;
+    assert!(node.admin(&["workspace", "create", WORKSPACE]).await.is_err());
+    let args = json!({ "user": "ann", "password": "hunter2", "dry_run": true });
+    assert!(!send_request(node.operator.as_ref(), &Request { verb: "future.verb".to_owned(), args })?.ok);
+    node.admin(&["store", "stat"]).await?;
+
+    let fixture = fixture.restart().await?;
+    let entries = audit_log(&fixture.node.operator).await?;
+    let expected = [
+        "workspace.create done",
+        "user.create done",
+        "token.create done",
+        "user.deactivate refused",
+        "token.revoke done",
+        "workspace.create refused",
+        "future.verb refused",
+    ];
+    assert_eq!(summary(&entries), expected);
+    assert_eq!((&entries[1]["id"], &entries[1]["args"]["name"]), (&json!(ann.id), &json!("ann")));
+    let token_id = &tokens["tokens"][0]["id"];
+    assert_eq!((&entries[2]["id"], &entries[4]["args"]["token"]), (token_id, token_id));
+    assert_eq!(entries[5]["error"], "refused: name_taken");
+    let own = cells::operator::caller::this_process();
+    assert_eq!(
+        json!([entries[6]["who"], entries[6]["via"], entries[6]["from"]]),
+        json!([own.who, "socket", own.from])
+    );
+    let period = started_us..cells_machine::wall_clock_us();
+    assert!(entries.iter().all(|entry| entry["at_us"].as_u64().is_some_and(|at| period.contains(&at))));
+
+    let data = fixture.node.kill().await?;
+    let stored = std::fs::read(data.path().join("store.redb"))?;
+    let stored = String::from_utf8_lossy(&stored);
+    assert!(stored.contains("future.verb") && !stored.contains("hunter2") && !stored.contains(&ann.token));
+    Ok(())
+}
+
+#[tokio::test]
+async fn pages_are_bounded_and_join_without_gaps() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let node = &fixture.node;
+    for n in 0..104 {
+        let args = json!({ "workspace": WORKSPACE, "name": format!("user{n}") });
+        assert!(send_request(node.operator.as_ref(), &Request { verb: "user.create".to_owned(), args })?.ok);
+    }
+    let page = async |words: &[&str]| -> Result<Value> {
+        Ok(serde_json::from_str(&node.admin(&[&["audit", "--json"], words].concat()).await?)?)
+    };
+    let first = page(&[]).await?;
+    let second = page(&["--before", first["next"].as_str().context("a cursor")?, "--limit", "5"]).await?;
+    let names = |page: &Value| -> Vec<Value> {
+        page["entries"].as_array().into_iter().flatten().map(|entry| entry["args"]["name"].clone()).collect()
+    };
+    assert_eq!(names(&first), (4..104).rev().map(|n| format!("user{n}")).collect::<Vec<_>>());
+    assert_eq!(names(&second), ["user3", "user2", "user1", "user0", WORKSPACE]);
+    assert!(second["next"].is_null());
+    assert_eq!(audit_log(&node.operator).await?.len(), 105);
+    let audit = ["admin", "--node", &node.operator, "audit"];
+    let (_, printed) = run(&[&audit, &["--limit", "1"]]).await?;
+    assert!(printed.contains("name=user103") && printed.contains("add: --before "), "{printed}");
+    for bad in [["--limit", "101"], ["--before", "yesterday"]] {
+        assert_eq!(run(&[&audit, &bad]).await?.0, Some(2), "{bad:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn workspaces_and_their_users_cannot_see_the_log() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let (node, ann) = (&fixture.node, fixture.person("ann").await?);
+    let log = actors_admin::audit::log_id();
+    let (workspace, channel) = (log.workspace.to_string(), log.channel.to_string());
+    for method in ["conversations.history", "conversations.info", "conversations.join"] {
+        let answer =
+            node.api(method, &ann.token, json!({ "channel": channel, "team_id": workspace })).await?;
+        assert_eq!(answer["error"], "channel_not_found", "{method}");
+    }
+    for words in [&["workspace", "list"][..], &["store", "stat"]] {
+        assert_eq!(node.admin(words).await?.lines().count(), 1 + 1, "{words:?}");
+    }
+    let zip = node.data.root().join("export.zip").display().to_string();
+    assert!(node.admin(&["export", &zip, "--workspace", &workspace]).await.is_err());
+    assert!(node.admin(&["user", "create", "x", "--workspace", &workspace]).await.is_err());
+    node.admin(&["export", &zip, "--all", "--workspace", WORKSPACE]).await?;
+    let mut archive = zip::ZipArchive::new(std::fs::File::open(&zip)?)?;
+    for at in 0..archive.len() {
+        assert!(!std::io::read_to_string(archive.by_index(at)?)?.contains("user.create"));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_import_is_recorded_per_kind_of_batch_and_its_dry_run_not_at_all() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let folder = fixture.node.data.root().join("export");
+    std::fs::create_dir_all(folder.join("tea"))?;
+    let write = |name: &str, value: Value| std::fs::write(folder.join(name), value.to_string());
+    write("users.json", json!([{ "id": "U0000000001", "name": "ann" }]))?;
+    write("channels.json", json!([{ "id": "C0000000001", "name": "tea", "members": ["U0000000001"] }]))?;
+    for day in 1..=9 {
+        let ts = format!("{}.000100", 1_577_836_800 + (day - 1) * 86_400);
+        let message = json!({ "type": "message", "user": "U0000000001", "text": "private words", "ts": ts });
+        write(&format!("tea/2020-01-0{day}.json"), json!([message]))?;
+    }
+    let import = ["import", folder.to_str().context("UTF-8")?, "--workspace", WORKSPACE];
+    fixture.node.admin(&[&import[..], &["--dry-run"]].concat()).await?;
+    assert_eq!(audit_log(&fixture.node.operator).await?.len(), 1);
+    assert!(fixture.node.admin(&import).await?.contains("messages: 9"));
+    let entries = audit_log(&fixture.node.operator).await?;
+    assert_eq!(summary(&entries).iter().filter(|line| *line == "archive.messages done").count(), 1);
+    assert!(!json!(entries).to_string().contains("private words"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> Result<()> {
+    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..serve_options(&[]) }).await?;
+    let (cluster, names) = (&fixture.node, ["node-1", "node-2", "node-3"]);
+    let sockets =
+        names.map(|name| field_of(cluster, name, "operator")).into_iter().collect::<Result<Vec<_>>>()?;
+    wait_until_healthy(cluster).await?;
+    let create = async |n: usize| {
+        let words = ["user", "create", &format!("user{n}"), "--workspace", WORKSPACE];
+        let (code, printed) = run(&[&["admin", "--node", &sockets[n % 3]], &words]).await?;
+        ensure!(code == Some(0), "{printed}");
+        Ok(())
+    };
+    try_join_all((0..12).map(create)).await?;
+    assert_eq!(summary(&audit_log(&sockets[0]).await?)[1..], ["user.create done"; 12]);
+
+    // One node of three cannot take over slots, so the second round has no owner for any slot that the first had.
+    for survivor in [0, 1] {
+        let others = names.iter().filter(|name| **name != names[survivor]);
+        let pids = others.map(|name| cluster.pid_of(name)).collect::<Result<Vec<_>>>()?;
+        pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGSTOP))?;
+        let refused = run(&[&["cluster", "--node", &sockets[survivor], "forget", "nobody"]]).await;
+        let entries = audit_log(&sockets[survivor]).await;
+        pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGCONT))?;
+        assert_eq!(refused?.1, "waggle: there is no member \"nobody\"\n");
+        let entries = entries?;
+        assert_eq!(summary(&entries)[13..], vec!["cluster.forget refused"; survivor + 1]);
+        assert_eq!(entries[13 + survivor]["node"], names[survivor]);
+    }
+    let pids = [cluster.pid_of(names[0])?, cluster.pid_of(names[1])?];
+    pids.iter().try_for_each(|pid| send_signal(*pid, libc::SIGKILL))?;
+    wait_for_exit(&pids).await?;
+    let listed = step("the last node to reach the store", async {
+        loop {
+            if let Ok(entries) = audit_log(&sockets[2]).await {
+                return entries;
+            }
+        }
+    });
+    assert_eq!(listed.await?.len(), 15);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_change_that_cannot_be_recorded_is_refused() -> Result<()> {
+    let fixture = NodeFixture::open(up()).await?;
+    let store = fixture.node.pid_of("store")?;
+    send_signal(store, libc::SIGKILL)?;
+    wait_for_exit(&[store]).await?;
+    let (code, printed) =
+        run(&[&["admin", "--node", &fixture.node.operator, "workspace", "create", "x"]]).await?;
+    let expected = "nothing was changed, because the audit log cannot be written";
+    assert!(code == Some(1) && printed.contains(expected), "{printed}");
+    assert_eq!(run(&[&["cluster", "--node", &fixture.node.operator, "status"]]).await?.0, Some(0));
+    Ok(())
+}
