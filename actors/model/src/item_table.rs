@@ -34,12 +34,19 @@ pub const USER_KINDS: &[ItemKind] = &[
     ItemKind::View,
     ItemKind::Closed,
     ItemKind::Grant,
+    ItemKind::Credential,
     ItemKind::Preference,
     ItemKind::Thread,
 ];
 /// The item kinds of a workspace's log. Its preferences are the workspace's settings.
-pub const WORKSPACE_KINDS: &[ItemKind] =
-    &[ItemKind::Emoji, ItemKind::Usergroup, ItemKind::Command, ItemKind::Snooze, ItemKind::Preference];
+pub const WORKSPACE_KINDS: &[ItemKind] = &[
+    ItemKind::Emoji,
+    ItemKind::Usergroup,
+    ItemKind::Command,
+    ItemKind::Snooze,
+    ItemKind::Preference,
+    ItemKind::Credential,
+];
 
 /// The condition under which an item is stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
