@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn finds_a_user_by_uid_and_not_by_group() {
-        let users = "root:x:0:0::/root:/bin/sh\nbroken\nada:x:1000:7::/home/ada:/bin/sh\n";
+        let users = "root:x:0:0::/:/bin/sh\nbroken\nada:x:1000:7::/srv/ada:/bin/sh\n";
         assert_eq!([0, 1000, 7].map(|uid| user_name(users, uid)), [Some("root"), Some("ada"), None]);
     }
 }
