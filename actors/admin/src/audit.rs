@@ -11,28 +11,19 @@ mod appender;
 pub mod policy;
 
 pub use action::{Action, Caller, Outcome};
+pub use actors_store::audit_log::log_id;
 
 use crate::{AdminError, AdminRequest};
-use actors_store::{LogId, MessageRange, Store, StoreError};
+use actors_store::{MessageRange, Store, StoreError};
 use appender::{Appender, Write};
 use cluster::host::Host;
-use proto::id::{ConversationId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::MessageRow;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// The workspace part of the log's id. No workspace has this id, because generated ids are longer.
-pub const WORKSPACE: &str = "TAUDIT";
-const CONVERSATION: &str = "CAUDIT";
 /// Maximum number of entries in one page. A full page fits an operator response.
 pub const PAGE_ENTRIES_MAX: u64 = 100;
-
-/// Returns the id of the audit log. No workspace lists it, so code that copies a whole store must name it.
-pub fn log_id() -> LogId {
-    let workspace = WorkspaceId::parse(WORKSPACE).expect("the constant is a valid id");
-    LogId::new(workspace, ConversationId::parse(CONVERSATION).expect("the constant is a valid id"))
-}
 
 /// Writes to the audit log. Concurrent writes through one instance and its clones share appends.
 #[derive(Clone)]

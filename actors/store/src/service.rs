@@ -20,6 +20,7 @@ use proto::v1::{
     Head, StoreAnswer, StoreCall, StoreEnrol, StoreGetLastActive, StoreRefusal, StoreRefusalKind,
     store_answer,
 };
+use proto::v1::{LayoutRow, StoreLayoutReplaced};
 use std::sync::Arc;
 
 /// Serves a store and its slot table to other nodes.
@@ -37,7 +38,7 @@ impl StoreService {
     }
 
     /// Handles an encoded `StoreCall` and returns an encoded `StoreAnswer`. Writes are refused unless `may_write` is
-    /// set.
+    /// set, except for entries of the audit log.
     ///
     /// The store is called before this returns, so calls keep their order. The transport limits the size of a call.
     /// Only the store's read limits bound the size of a response.
@@ -48,7 +49,7 @@ impl StoreService {
 
     fn dispatch(&self, call: Bytes, may_write: bool) -> Result<ResponseFuture, MalformedMessage> {
         let call = StoreCall::decode(call)?.call.ok_or(MalformedMessage::Missing("call"))?;
-        if !may_write && is_write(&call) {
+        if !may_write && is_write(&call) && !is_audit_append(&call) {
             metrics::counter!("waggle_calls_refused_total", "why" => "role").increment(1);
             tracing::warn!("refused a write from a node whose certificate lacks the channels role");
             let why = "writing to the store requires the channels role".to_owned();
@@ -70,6 +71,8 @@ impl StoreService {
             Call::RetainViews(of) => respond(store.retain_views(&log(of.log)?, of.before_us)),
             Call::Claim(of) => respond_to_claims(claims.claim(each(of.claims, claim)?)),
             Call::Enrol(of) => respond_to_claims(claims.enrol(enrolment(of)?)),
+            Call::ReplaceLayout(row) => respond_to_claims(replace_layout(&**claims, row)),
+            Call::Layout(_) => respond_to_claims(claims.layout()),
 
             Call::Head(of) => respond(store.head(&log(of.log)?)),
             Call::Heads(of) => respond(store.heads(each(of.logs, TryInto::try_into)?)),
@@ -148,12 +151,25 @@ fn last_active(
     Ok(store.last_active(&slots, after, limit))
 }
 
+fn replace_layout(
+    claims: &dyn Claims,
+    row: LayoutRow,
+) -> BoxFuture<'static, Result<StoreLayoutReplaced, ClaimsError>> {
+    claims.replace_layout(row).map(|outcome| Ok(StoreLayoutReplaced { is_replaced: outcome? })).boxed()
+}
+
 /// Returns whether a call modifies the store.
 fn is_write(call: &Call) -> bool {
     match call {
         Call::Enrol(StoreEnrol { joins, leaves }) => !joins.is_empty() || !leaves.is_empty(),
+        Call::ReplaceLayout(_) => true,
         _ => matches!(call, Call::Append(_) | Call::RetainLog(_) | Call::RetainViews(_) | Call::Claim(_)),
     }
+}
+
+fn is_audit_append(call: &Call) -> bool {
+    let Call::Append(append) = call else { return false };
+    append.clone().try_into().is_ok_and(|append| crate::audit_log::is_only_entries(&append))
 }
 
 fn respond<T: WireResult>(result: StoreFuture<T>) -> ResponseFuture {

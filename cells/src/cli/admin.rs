@@ -271,7 +271,7 @@ impl Admin {
 /// Runs a certificate command, which needs no node.
 fn run_offline(cluster: Cluster, json: bool) -> ExitCode {
     if cluster.mixes_roles() {
-        eprintln!("waggle: the operator role cannot be combined with a node's roles; issue two certificates");
+        eprintln!("waggle: the operator role cannot be combined with --cell or with a node's roles");
         return ExitCode::from(super::exit::USAGE);
     }
     match cluster.run() {

@@ -114,7 +114,7 @@ impl Meter {
     }
 
     pub(super) fn count_events(&self, log: &LogId, events: u64) {
-        if log.workspace.as_str() == actors_admin::audit::WORKSPACE {
+        if log.workspace.as_str() == actors_store::audit_log::WORKSPACE {
             return;
         }
         let current = &mut self.window().current;

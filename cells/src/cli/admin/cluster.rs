@@ -5,7 +5,7 @@ use crate::config::ROLES;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError, GOSSIP_KEYS_FILE};
 use cells_transport::credentials::{OPERATOR_ROLE, folder};
 use clap::{Subcommand, builder::PossibleValuesParser};
-use cluster::node::NodeId;
+use cluster::node::{CellId, NodeId};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 
@@ -30,6 +30,9 @@ pub(super) enum Cluster {
         #[arg(long = "role", value_delimiter = ',', value_name = "ROLE,...",
               value_parser = PossibleValuesParser::new(ROLES.into_iter().chain([OPERATOR_ROLE])))]
         roles: Vec<String>,
+        /// The node's cell, as in its configuration. Required in a cluster of several cells.
+        #[arg(long, value_name = "CELL", value_parser = CellId::parse)]
+        cell: Option<CellId>,
         /// Validity period, in days.
         #[arg(long, default_value_t = DEFAULT_VALIDITY_DAYS)]
         days: u32,
@@ -42,9 +45,9 @@ pub(super) enum Cluster {
 impl Cluster {
     /// Returns whether the command asks for a certificate that is both an operator's and a node's.
     pub(super) fn mixes_roles(&self) -> bool {
-        let Self::Cert { roles, .. } = self else { return false };
+        let Self::Cert { roles, cell, .. } = self else { return false };
         let operators = roles.iter().filter(|role| *role == OPERATOR_ROLE).count();
-        0 < operators && operators < roles.len()
+        operators > 0 && (operators < roles.len() || cell.is_some())
     }
 
     /// Creates the files and returns their paths. The path to print is under the key "id".
@@ -63,13 +66,19 @@ impl Cluster {
                     folder::operator::create_operator_credentials(&credentials, &name, now, days)?;
                 Ok(json!({ "id": certificate, "key": key, "authority": authority, "roles": roles }))
             }
-            Self::Cert { name, mut roles, days, credentials } => {
+            Self::Cert { name, mut roles, cell, days, credentials } => {
                 if roles.is_empty() {
                     roles = ROLES.map(str::to_owned).into();
                 }
                 let node = NodeId::parse(&name).map_err(CredentialFileError::Name)?;
-                let [authority, certificate, key] =
-                    folder::create_node_credentials(&credentials, &node, &roles, now, days)?;
+                let [authority, certificate, key] = folder::create_node_credentials_in_cell(
+                    &credentials,
+                    &node,
+                    cell.as_ref(),
+                    &roles,
+                    now,
+                    days,
+                )?;
                 let gossip = credentials.join(GOSSIP_KEYS_FILE);
                 Ok(
                     json!({ "id": certificate, "key": key, "authority": authority, "gossip": gossip, "roles": roles }),

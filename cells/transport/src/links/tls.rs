@@ -2,8 +2,9 @@
 
 use super::operators::{self, OperatorConnection, OperatorHandler};
 use super::{HandshakeError, PeerAuthError, PeerIdentity, PeerStream, PendingAccept, StreamLinks, Transport};
-use crate::credentials::{Credentials, NODES, expires_us, micros, node_of, roles_of};
+use crate::credentials::{Credentials, NODES, cell_of, expires_us, micros, node_of, roles_of};
 use cluster::host::Host;
+use cluster::node::Node;
 use proto::ts::Micros;
 use rustls::{
     CertificateError, CommonState,
@@ -36,6 +37,8 @@ pub struct TlsTransport {
 struct TlsEndpoints {
     acceptor: TlsAcceptor,
     connector: TlsConnector,
+    /// Whether this node's certificate names a cell.
+    names_cell: bool,
 }
 
 impl TlsTransport {
@@ -87,7 +90,8 @@ impl TlsEndpoints {
         server.send_tls13_tickets = 0;
         client.resumption = Resumption::disabled();
         server.alpn_protocols = vec![operators::PROTOCOL.to_vec()];
-        Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into() })
+        let names_cell = matches!(credentials.cell(), Ok(Some(_)));
+        Ok(Self { acceptor: Arc::new(server).into(), connector: Arc::new(client).into(), names_cell })
     }
 }
 
@@ -122,6 +126,22 @@ impl Transport for TlsTransport {
             let proved = Some(peer_identity(stream.get_ref().1)?);
             Ok(PeerStream { stream: stream.into(), proved })
         }))
+    }
+
+    /// A certificate without a cell is valid in any cell. If neither certificate names one, the cluster was not set up
+    /// for several cells, and different cells are a mistake in the configuration.
+    fn check_cell(&self, stream: &Self::Stream, me: &Node, peer: &Node) -> Result<(), HandshakeError> {
+        let proved = cell_of(peer_certificate(stream.get_ref().1)?);
+        let (name, said) = (peer.id.clone(), peer.cell.clone());
+        match proved.map_err(|error| HandshakeError::Unproved(error.into()))? {
+            Some(proved) if proved != said => {
+                Err(HandshakeError::ForeignCertificate { peer: name, proved, said })
+            }
+            None if said != me.cell && !self.sides().names_cell => {
+                Err(HandshakeError::OtherCell { peer: name, theirs: said, ours: me.cell.clone() })
+            }
+            _ => Ok(()),
+        }
     }
 }
 

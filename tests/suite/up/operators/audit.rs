@@ -148,7 +148,7 @@ async fn every_node_records_and_lists_while_the_others_are_frozen_or_dead() -> R
     try_join_all((0..12).map(create)).await?;
     assert_eq!(summary(&audit_log(&sockets[0]).await?)[1..], ["user.create done"; 12]);
 
-    // One node of three cannot take over slots, so the second round has no owner for any slot that the first had.
+    // One node of three cannot take over slots, so the owner of any given slot is frozen in at least one round.
     for survivor in [0, 1] {
         let others = names.iter().filter(|name| **name != names[survivor]);
         let pids = others.map(|name| cluster.pid_of(name)).collect::<Result<Vec<_>>>()?;
@@ -186,5 +186,25 @@ async fn a_change_that_cannot_be_recorded_is_refused() -> Result<()> {
     let expected = "nothing was changed, because the audit log cannot be written";
     assert!(code == Some(1) && printed.contains(expected), "{printed}");
     assert_eq!(run(&[&["cluster", "--node", &fixture.node.operator, "status"]]).await?.0, Some(0));
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_node_with_only_the_gateway_role_records_its_actions() -> Result<()> {
+    let fixture = NodeFixture::open(up()).await?;
+    let folder = fixture.node.data.path().join("credentials").display().to_string();
+    fixture.node.admin(&["cluster", "cert", "edge", "--role", "gateway", "--credentials", &folder]).await?;
+    let settings = [
+        ("WAGGLE_NODE__NAME", "edge"),
+        ("WAGGLE_NODE__ROLES", "gateway"),
+        ("WAGGLE_CLUSTER__CREDENTIALS", &folder),
+        ("WAGGLE_CLUSTER__SEEDS", &field_of(&fixture.node, "store", "address")?),
+        ("WAGGLE_CLUSTER__STORE", "store"),
+    ];
+    let edge = NodeFixture::reopen(serve_options(&settings)).await?;
+    edge.node.admin(&["user", "create", "ann", "--workspace", WORKSPACE]).await?;
+    let entries = audit_log(&fixture.node.operator).await?;
+    assert_eq!(summary(&entries), ["workspace.create done", "user.create done"]);
+    assert_eq!(entries[1]["node"], "edge");
     Ok(())
 }
