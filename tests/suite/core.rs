@@ -12,6 +12,7 @@ mod lost_replies;
 mod passive;
 mod pause_resume;
 mod privacy;
+mod retention;
 pub(crate) mod rig;
 mod store_faults;
 mod store_outage;

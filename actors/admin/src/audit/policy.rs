@@ -47,6 +47,7 @@ const PLAIN_ARGUMENTS: &[&str] = &[
     "member",
     "name",
     "node",
+    "period",
     "reason",
     "scope",
     "target",
