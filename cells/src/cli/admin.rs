@@ -334,22 +334,30 @@ enum SpecialCommand {
     Restore(backup::Restore),
 }
 
+impl Workspace {
+    fn request(self) -> (&'static str, Value) {
+        match self {
+            Self::Create { name, spread, block } => {
+                ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
+            }
+            Self::List => ("workspace.list", json!({})),
+            Self::Retention { period, workspace } => {
+                let verb = if period.is_some() { "retention.set" } else { "retention.show" };
+                (verb, json!({ "workspace": workspace, "period": period }))
+            }
+            Self::WriteBehind { setting, workspace } => {
+                let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
+                (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
+            }
+        }
+    }
+}
+
 impl AdminCommand {
     /// Builds the request for a single-request command. Omits options that were not given.
     fn request(self) -> Result<Request, SpecialCommand> {
         let (verb, mut args) = match self {
-            Self::Workspace(Workspace::Create { name, spread, block }) => {
-                ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
-            }
-            Self::Workspace(Workspace::List) => ("workspace.list", json!({})),
-            Self::Workspace(Workspace::Retention { period, workspace }) => {
-                let verb = if period.is_some() { "retention.set" } else { "retention.show" };
-                (verb, json!({ "workspace": workspace, "period": period }))
-            }
-            Self::Workspace(Workspace::WriteBehind { setting, workspace }) => {
-                let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
-                (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
-            }
+            Self::Workspace(workspace) => workspace.request(),
             Self::User(User::Create { name, workspace, bot, guest, email }) => (
                 "user.create",
                 json!({ "name": name, "workspace": workspace, "bot": bot, "guest": guest, "email": email }),

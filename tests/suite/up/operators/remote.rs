@@ -46,7 +46,7 @@ impl RemoteFixture {
     }
 }
 
-async fn run_at(
+pub(super) async fn run_at(
     endpoint: &str,
     certificate: &str,
     command: &str,
@@ -56,7 +56,7 @@ async fn run_at(
 }
 
 /// Issues an operator's certificate and returns its path.
-async fn issue(name: &str, folder: &Path) -> Result<String> {
+pub(super) async fn issue(name: &str, folder: &Path) -> Result<String> {
     let words = ["admin", "cluster", "cert", name, "--role", "operator", "--credentials", &shown(folder)];
     let (code, printed) = run(&[&words]).await?;
     ensure!(code == Some(0), "{printed}");
