@@ -2,6 +2,7 @@
 
 mod app;
 mod archive;
+mod audit;
 mod backup;
 mod cluster;
 mod list;
@@ -20,9 +21,11 @@ use store::{DatabaseCommand, StoreCommand};
 /// Create workspaces, users, tokens and channels on a running node.
 #[derive(Debug, Args)]
 pub(super) struct Admin {
-    /// The node's operator socket [default: the one in $WAGGLE_DATA or ./waggle-data].
+    /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "OPERATOR", global = true)]
     node: Option<PathBuf>,
+    #[command(flatten)]
+    remote: super::remote::RemoteOptions,
     /// Print the full response as one line of JSON.
     #[arg(long, global = true)]
     json: bool,
@@ -35,6 +38,8 @@ enum AdminCommand {
     /// Manage workspaces.
     #[command(subcommand)]
     Workspace(Workspace),
+    /// List the changes that operators have made, newest first.
+    Audit(audit::Audit),
     /// Manage users and bots.
     #[command(subcommand)]
     User(User),
@@ -249,9 +254,13 @@ enum Emoji {
 }
 
 impl Admin {
-    pub(super) fn run(self) -> ExitCode {
+    pub(super) fn run(mut self) -> ExitCode {
+        if let Err(code) = self.remote.apply(&mut self.node) {
+            return code;
+        }
         let request = match self.noun.request() {
             Ok(request) => request,
+            Err(SpecialCommand::Audit(audit)) => return audit.run(self.node, self.json),
             Err(SpecialCommand::Database(command)) => return command.run(self.json),
             Err(SpecialCommand::Cluster(cluster)) => return run_offline(cluster, self.json),
             Err(SpecialCommand::Import(import)) => return import.run(self.node, self.json),
@@ -273,6 +282,10 @@ impl Admin {
 
 /// Runs a certificate command, which needs no node.
 fn run_offline(cluster: Cluster, json: bool) -> ExitCode {
+    if cluster.mixes_roles() {
+        eprintln!("waggle: the operator role cannot be combined with --cell or with a node's roles");
+        return ExitCode::from(super::exit::USAGE);
+    }
     match cluster.run() {
         Ok(result) => {
             println!("{}", format_result(&result, json));
@@ -312,6 +325,7 @@ fn as_list(result: &Value) -> Option<&Vec<Value>> {
 
 /// A command that sends several requests to a node, or none.
 enum SpecialCommand {
+    Audit(audit::Audit),
     Database(DatabaseCommand),
     Cluster(Cluster),
     Import(Import),
@@ -320,22 +334,30 @@ enum SpecialCommand {
     Restore(backup::Restore),
 }
 
+impl Workspace {
+    fn request(self) -> (&'static str, Value) {
+        match self {
+            Self::Create { name, spread, block } => {
+                ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
+            }
+            Self::List => ("workspace.list", json!({})),
+            Self::Retention { period, workspace } => {
+                let verb = if period.is_some() { "retention.set" } else { "retention.show" };
+                (verb, json!({ "workspace": workspace, "period": period }))
+            }
+            Self::WriteBehind { setting, workspace } => {
+                let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
+                (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
+            }
+        }
+    }
+}
+
 impl AdminCommand {
     /// Builds the request for a single-request command. Omits options that were not given.
     fn request(self) -> Result<Request, SpecialCommand> {
         let (verb, mut args) = match self {
-            Self::Workspace(Workspace::Create { name, spread, block }) => {
-                ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
-            }
-            Self::Workspace(Workspace::List) => ("workspace.list", json!({})),
-            Self::Workspace(Workspace::Retention { period, workspace }) => {
-                let verb = if period.is_some() { "retention.set" } else { "retention.show" };
-                (verb, json!({ "workspace": workspace, "period": period }))
-            }
-            Self::Workspace(Workspace::WriteBehind { setting, workspace }) => {
-                let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
-                (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
-            }
+            Self::Workspace(workspace) => workspace.request(),
             Self::User(User::Create { name, workspace, bot, guest, email }) => (
                 "user.create",
                 json!({ "name": name, "workspace": workspace, "bot": bot, "guest": guest, "email": email }),
@@ -372,6 +394,7 @@ impl AdminCommand {
             Self::Token(Token::List { filter, user }) => {
                 ("token.list", json!({ "workspace": filter.workspace, "user": user }))
             }
+            Self::Audit(audit) => return Err(SpecialCommand::Audit(audit)),
             Self::App(app) => app.request(),
             Self::Webhook(Webhook::Create { workspace, channel, user }) => {
                 ("webhook.create", json!({ "workspace": workspace, "channel": channel, "user": user }))

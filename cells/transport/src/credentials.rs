@@ -6,8 +6,10 @@
 
 pub mod folder;
 mod issue;
+mod operator;
 
 pub use issue::{CertificateAuthority, IssuedCertificate};
+pub use operator::{OPERATOR_ROLE, operator_of};
 
 use cluster::node::{CellId, NameError, NodeId};
 use cluster::transport::link::roles::Roles;
