@@ -10,6 +10,7 @@ mod clock;
 pub mod clustered;
 mod drain;
 mod gray;
+mod hot_spots;
 mod inspect;
 mod takeover;
 pub(crate) mod timers;
@@ -122,6 +123,7 @@ pub struct Node {
     /// Access to the other nodes, in cluster mode.
     cluster: Option<ClusterAccess>,
     stats: NodeStats,
+    meter: Arc<hot_spots::Meter>,
     ownership: OwnershipCheck,
     /// Whether another incarnation has replaced this node.
     replaced: watch::Receiver<bool>,
@@ -159,6 +161,8 @@ impl Node {
         let config = Arc::new(config);
         let routes = cluster::ownership::router::Router::new(me.clone(), table);
         let ownership = OwnershipCheck::new(host.clone(), claims.clone(), routes.clone());
+        let (meter, store) = hot_spots::Meter::wrap(&host, store);
+        handles.iter().for_each(|handles| meter.register(&handles.board));
         let appender = Appender { host: host.clone(), store, claims, routes, tenure: ownership.clone() };
         let lost = ChangedSlots::default();
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
@@ -182,6 +186,7 @@ impl Node {
             take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
         }
         if let Some(others) = &others {
+            others.view.read_layout().await;
             clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
@@ -196,6 +201,7 @@ impl Node {
             leave,
             cluster: others,
             stats,
+            meter,
             ownership,
             replaced,
         };
@@ -206,6 +212,11 @@ impl Node {
     /// Advertises this node's endpoint, so that other nodes may direct clients to it.
     pub fn advertise_endpoint(&self) {
         self.endpoint.open();
+    }
+
+    /// Returns the node's view of its cluster, or `None` on a standalone node.
+    pub fn cell_view(&self) -> Option<cluster::charm::CellViewHandle> {
+        self.cluster.as_ref().map(|cluster| cluster.view.clone())
     }
 
     /// Returns whether this node knows an owner for every slot. In cluster mode it learns of them as links come up.

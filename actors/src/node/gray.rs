@@ -3,15 +3,17 @@
 //! The evidence travels with the node statistics, which builds that do not know it can serve too.
 
 use super::inspect::{ClusterAccess, NODE_STATS_SERVICE};
+use actors_admin::audit::{self, AuditLog, Caller, Outcome};
 use actors_services::context::Context;
 use cluster::gray::auto_drain::{Action, AutoDrain, StoredOrders, Verdict};
 use cluster::gray::evidence::Evidence;
 use cluster::gray::judge::{GrayCell, judge};
 use cluster::node::{CellId, NodeId};
 use cluster::ownership::cluster_view::ClusterView;
-use cluster::ownership::layout::{DrainOrigin, DrainTarget, FULL, Layout, Order};
+use cluster::ownership::layout::{DrainOrigin, DrainTarget, FULL, Layout, Order, OrderError};
 use futures::future::join_all;
 use proto::v1::{FactsAnswer, FactsCall};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -93,7 +95,7 @@ fn stored_orders(layout: &Layout) -> StoredOrders {
 }
 
 /// Stores an automatic order. If that fails, the next round decides again.
-async fn give_order(access: &ClusterAccess, action: Action, gray: &[GrayCell]) {
+async fn give_order(context: &Context, access: &ClusterAccess, action: Action, gray: &[GrayCell]) {
     let origin = DrainOrigin::Automatic;
     let (name, order) = match action {
         Action::Drain(cell) => {
@@ -106,8 +108,31 @@ async fn give_order(access: &ClusterAccess, action: Action, gray: &[GrayCell]) {
         Ok(_) => {
             metrics::counter!("waggle_automatic_orders_total", "order" => name).increment(1);
             tracing::warn!(?order, "gave an automatic order");
+            record_order(context, name, &order, Outcome::Done).await;
         }
-        Err(error) => tracing::info!(?order, %error, "an automatic order was not confirmed"),
+        Err(error) => {
+            tracing::info!(?order, %error, "an automatic order was not confirmed");
+            if matches!(error, OrderError::Store(_)) {
+                record_order(context, name, &order, Outcome::Unknown).await;
+            }
+        }
+    }
+}
+
+/// Adds an automatic order to the audit log.
+async fn record_order(context: &Context, name: &str, order: &Order, outcome: Outcome) {
+    let args = match order {
+        Order::Drain { target, by, .. } => json!({ "target": target.to_string(), "reason": by }),
+        Order::Undrain { target, .. } => json!({ "target": target.to_string() }),
+        Order::Rebalance => json!({}),
+    };
+    let (caller, node) = (Caller::system("automatic drain"), context.router.me().as_str());
+    let action = audit::Action::new(caller, node, &format!("cluster.{name}"), &args);
+    if let Err(error) =
+        AuditLog::new(context.host.clone(), context.store.clone()).record(action, outcome).await
+    {
+        metrics::counter!("waggle_audit_failures_total").increment(1);
+        tracing::warn!(?order, %error, "cannot write an automatic order to the audit log");
     }
 }
 
@@ -128,7 +153,7 @@ async fn drain_automatically(context: Context, access: ClusterAccess) {
         let (view, gray) = (access.view.cluster(), judge(&reports.values().cloned().collect::<Vec<_>>()));
         let (verdicts, orders) = (verdicts(&view, &reports, &gray), stored_orders(view.layout()));
         if let Some(action) = state.round(host.monotonic(), &verdicts, &orders) {
-            Box::pin(give_order(&access, action, &gray)).await;
+            Box::pin(give_order(&context, &access, action, &gray)).await;
         }
     }
 }

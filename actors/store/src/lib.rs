@@ -4,6 +4,7 @@
 //! and redb (the `cells-store-redb` crate). `remote` is the client for another node's engine, and `service` is its
 //! server. One contract suite runs against all implementations.
 
+pub mod audit_log;
 pub mod batcher;
 pub mod by_timestamp;
 mod compat;

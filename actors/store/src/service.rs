@@ -38,7 +38,7 @@ impl StoreService {
     }
 
     /// Handles an encoded `StoreCall` and returns an encoded `StoreAnswer`. Writes are refused unless `may_write` is
-    /// set.
+    /// set, except for entries of the audit log.
     ///
     /// The store is called before this returns, so calls keep their order. The transport limits the size of a call.
     /// Only the store's read limits bound the size of a response.
@@ -49,7 +49,7 @@ impl StoreService {
 
     fn dispatch(&self, call: Bytes, may_write: bool) -> Result<ResponseFuture, MalformedMessage> {
         let call = StoreCall::decode(call)?.call.ok_or(MalformedMessage::Missing("call"))?;
-        if !may_write && is_write(&call) {
+        if !may_write && is_write(&call) && !is_audit_append(&call) {
             metrics::counter!("waggle_calls_refused_total", "why" => "role").increment(1);
             tracing::warn!("refused a write from a node whose certificate lacks the channels role");
             let why = "writing to the store requires the channels role".to_owned();
@@ -165,6 +165,11 @@ fn is_write(call: &Call) -> bool {
         Call::ReplaceLayout(_) => true,
         _ => matches!(call, Call::Append(_) | Call::RetainLog(_) | Call::RetainViews(_) | Call::Claim(_)),
     }
+}
+
+fn is_audit_append(call: &Call) -> bool {
+    let Call::Append(append) = call else { return false };
+    append.clone().try_into().is_ok_and(|append| crate::audit_log::is_only_entries(&append))
 }
 
 fn respond<T: WireResult>(result: StoreFuture<T>) -> ResponseFuture {

@@ -3,11 +3,13 @@
 use super::sample_run::{C1, C2, content, set_content};
 use super::{Case, case};
 use crate::invariants::{
-    bounds, cell_isolation, convergence, corruption_detection, fan_out, no_leaks, no_panic, one_owner,
-    send_order,
+    bounds, cell_isolation, cell_placement, convergence, corruption_detection, fan_out, no_leaks, no_panic,
+    one_owner, send_order,
 };
 use crate::world::recorder::MetricsRecorder;
 use actors_channel::config::Config;
+use cluster::ownership::{slots::Slot, table::Owner};
+use proto::v1::SlotRow;
 use std::collections::BTreeMap;
 
 const WORK: bounds::Work = bounds::Work {
@@ -71,6 +73,14 @@ pub const CASES: &[Case] = &[
     }),
     case(&cell_isolation::INVARIANT, "a message leaves its cell", |_| {
         cell_isolation::check(&BTreeMap::new(), &[(("a".into(), "b".into()), 1)].into())
+    }),
+    case(&cell_placement::INVARIANT, "a healthy node's slot leaves and comes back", |_| {
+        let slot = Slot::new(0).expect("a slot");
+        let owners = |epoch| {
+            let row = SlotRow { epoch, node: "n".into(), boot: 1, cell: "a".into() };
+            Owner::from_row(slot, &row).expect("valid names").map(|owner| (slot, owner)).into_iter().collect()
+        };
+        cell_placement::unmoved("a fault", &owners(1), &owners(3), |_| true)
     }),
     case(&no_leaks::INVARIANT, "a session leaks", |_| no_leaks::after_all_left(1, &[])),
     case(&no_panic::INVARIANT, "a channel panics", |_| no_panic::caught(&counted(PANICS[0]), 0)),
