@@ -1,5 +1,6 @@
 //! Episodes with drains. Unless stated otherwise, cell 0 is drained by an order at cell 1.
 
+use super::EPISODES;
 use super::faults::TAKEN_OVER_WITHIN;
 use super::fixture::{Cells, drain, undrain};
 use crate::invariants::cell_placement::{self, INVARIANT, Owners};
@@ -55,11 +56,17 @@ pub(super) async fn stepwise(cells: Cells) -> Result<(), Violation> {
     cells.wait_for(MOVED_WITHIN, |owners| cell_placement::owns(owners, second, 0)).await.map(drop)
 }
 
-/// Drains one of two cells while it is frozen or cut off. The other cell has no majority, so only the order helps.
+/// Drains one of two cells while it is frozen, cut off, or answers only gossip. The other cell has no majority, and in
+/// the last case no reason to declare it dead, so only the order helps.
 pub(super) async fn unreachable(cells: Cells) -> Result<(), Violation> {
-    match cells.rng.chance(1, 2) {
-        true => cells.machines(0).into_iter().for_each(|machine| cells.world.pause(machine, STAYS_FOR)),
-        false => cells.all_paths(0).into_iter().for_each(|(one, other)| cells.world.partition(one, other)),
+    let (world, stalled) = (&cells.world, Some((STAYS_FOR, STAYS_FOR)));
+    match world.seed() / EPISODES.len() as u64 % 3 {
+        0 => cells
+            .all_paths(0)
+            .into_iter()
+            .for_each(|(one, other)| world.set_stream_delay(one, other, stalled)),
+        1 => cells.machines(0).into_iter().for_each(|machine| world.pause(machine, STAYS_FOR)),
+        _ => cells.all_paths(0).into_iter().for_each(|(one, other)| world.partition(one, other)),
     }
     cells.world.sleep(Duration::from_millis(cells.rng.below(4000))).await;
     cell_placement::unmoved("half of the nodes", &cells.first_owners, &cells.owners().await, |_| true)?;
