@@ -181,6 +181,7 @@ impl Node {
             take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
         }
         if let Some(others) = &others {
+            others.view.read_layout().await;
             clustered::spawn_gateway_monitors(&gateway, others.view.clone());
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
@@ -205,6 +206,11 @@ impl Node {
     /// Advertises this node's endpoint, so that other nodes may direct clients to it.
     pub fn advertise_endpoint(&self) {
         self.endpoint.open();
+    }
+
+    /// Returns the node's view of its cluster, or `None` on a standalone node.
+    pub fn cell_view(&self) -> Option<cluster::charm::CellViewHandle> {
+        self.cluster.as_ref().map(|cluster| cluster.view.clone())
     }
 
     /// Returns whether this node knows an owner for every slot. In cluster mode it learns of them as links come up.

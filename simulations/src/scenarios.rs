@@ -94,6 +94,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
     },
     Scenario {
+        name: "cell-traffic",
+        about: "three cells: the bridge under faults, gray cells, and the automatic drain",
+        run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
+    },
+    Scenario {
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),

@@ -120,6 +120,13 @@ fn a_cell_whose_owners_die_and_freeze_replays_to_the_byte() {
     }
 }
 
+/// Six consecutive seeds cover the bridge, each kind of gray cell, and a loaded cell.
+#[test]
+fn bridges_survive_faults_and_gray_cells_are_drained() {
+    let lines = printed(start(&simulator_path(), "cell-traffic", "", "1..6", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
+}
+
 #[test]
 fn nodes_that_gossip_on_bad_paths_replay_to_the_byte() {
     for line in run_twice("membership", "0.05", "1..4") {

@@ -67,11 +67,13 @@ pub async fn stop(
     stopped
 }
 
-/// The nodes of one cell, each on its own machine.
+/// The nodes of one cell or several, each on its own machine.
 #[derive(Clone)]
 pub struct CellNetwork {
     world: World,
+    /// The cell of the nodes that are not in `cells`.
     cell: CellId,
+    cells: BTreeMap<NodeId, CellId>,
     machines: BTreeMap<NodeId, MachineId>,
     members: BTreeSet<NodeId>,
     store: NodeId,
@@ -107,7 +109,22 @@ impl CellNetwork {
             }
         }
         let (world, cell) = (world.clone(), CellId::parse(cell).expect("a valid name"));
-        Self { world, cell, machines, members: names, store: name, proofs }
+        Self { world, cell, cells: BTreeMap::new(), machines, members: names, store: name, proofs }
+    }
+
+    /// Deals the members out to this many cells in turn, so that names alone do not sort them by cell. With several
+    /// cells, the store is in none of them.
+    pub fn in_cells(mut self, cells: usize) -> Self {
+        let name = |at: usize| CellId::parse(&format!("{}-{}", self.cell, at % cells)).expect("a valid name");
+        if cells > 1 {
+            self.cells = self.members.iter().enumerate().map(|(at, node)| (node.clone(), name(at))).collect();
+        }
+        self
+    }
+
+    /// Returns a node's cell.
+    pub fn cell_of(&self, node: &NodeId) -> &CellId {
+        self.cells.get(node).unwrap_or(&self.cell)
     }
 
     /// Returns all machines.
@@ -122,7 +139,7 @@ impl CellNetwork {
 
     /// Creates a new incarnation of a node on its freshly booted machine.
     fn new_incarnation(&self, node: &NodeId, host: &Host) -> Me {
-        Me { id: node.clone(), boot: BootId(host.entropy().next_u64()), cell: self.cell.clone() }
+        Me { id: node.clone(), boot: BootId(host.entropy().next_u64()), cell: self.cell_of(node).clone() }
     }
 
     /// Starts a node's links and its RPC layer.

@@ -5,6 +5,7 @@ use super::{POLL_INTERVAL, is_owned};
 use crate::harness::cell_network;
 use crate::harness::cell_network::{CellNetwork, Topology};
 use crate::world::World;
+use crate::world::hooked_store::{HookedStore, StoreHook};
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
 use crate::world::report::Violation;
 use actors::node::Node;
@@ -55,6 +56,7 @@ pub(super) struct FailoverCluster {
     /// The store, which checks can read directly without a simulated machine.
     pub(super) store: Arc<MemoryStore>,
     network: CellNetwork,
+    config: Config,
     /// The machine that hosts the store.
     pub(super) store_machine: MachineId,
     /// Whether slot owners also act as gateways.
@@ -92,18 +94,37 @@ pub(super) fn workspace() -> WorkspaceId {
 impl FailoverCluster {
     /// Creates the cluster and starts its store. [`Self::keep_up`] boots the nodes.
     pub(super) fn new(world: &World, nodes: usize) -> Self {
+        let cluster =
+            Self::without_store(world, nodes, world.entropy("town").chance(1, 2), Config::default());
+        cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
+        cluster
+    }
+
+    /// Like [`Self::new`], but the slot owners form several cells and all act as gateways, and the store has a hook.
+    pub(super) fn in_cells(
+        world: &World,
+        (nodes, cells): (usize, usize),
+        config: Config,
+        hook: impl StoreHook,
+    ) -> Self {
+        let mut cluster = Self::without_store(world, nodes, true, config);
+        cluster.network = cluster.network.in_cells(cells);
+        let store = HookedStore::new(MemoryStore::clone(&cluster.store), hook);
+        cluster.network.serve_store(&world.boot(cluster.store_machine), Arc::new(store));
+        cluster
+    }
+
+    fn without_store(world: &World, nodes: usize, members_take_users: bool, config: Config) -> Self {
         let (second, name) = (world.machine("second", Hardware::default()), |number| name(nodes, number));
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
         let members = (0..nodes).map(name).map(machine).collect();
         let gateways = (nodes..nodes + GATEWAYS).map(name).map(machine).collect();
         let store = machine(NodeId::parse("store").expect("a valid name"));
-        let members_take_users = world.entropy("town").chance(1, 2);
         let of_gateways: &[Role] = if members_take_users { &[Role::Gateway] } else { &[] };
         let roles = Roles::of(&[of_gateways, &[Role::Channels]].concat());
         let store_machine = store.1;
         let neighbours = CellNetwork::new(world, "town", Topology { members, roles, gateways, store });
         let memory = Arc::new(MemoryStore::new());
-        neighbours.serve_store(&world.boot(store_machine), memory.clone());
         let (seats, hurried, troubled, listens, latest, first, logs) = Default::default();
         let (world, store) = (world.clone(), memory);
         Self {
@@ -111,6 +132,7 @@ impl FailoverCluster {
             nodes,
             store,
             network: neighbours,
+            config,
             store_machine,
             members_take_users,
             seats,
@@ -210,7 +232,7 @@ impl FailoverCluster {
         let machine = self.machine(number);
         let host = self.world.boot(machine);
         let incarnation = self.world.incarnation(machine).expect("the machine was just booted");
-        let config = Config { rate_per_s: 1_000_000, rate_burst: 1_000_000, ..Config::default() };
+        let config = Config { rate_per_s: 1_000_000, rate_burst: 1_000_000, ..self.config.clone() };
         let id = self.name(number);
         let starting = self.network.start(&host, &id, &config);
         let Some(node) = self.world.while_alive(incarnation, starting).await else { return };

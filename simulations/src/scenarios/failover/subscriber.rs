@@ -80,7 +80,7 @@ fn preferred_gateway(
 }
 
 /// Runs a session at a node until the node dies, closes the session or is silent for too long.
-async fn run_session(
+pub(super) async fn run_session(
     fixture: &FailoverCluster,
     history: &SharedHistory,
     person: usize,

@@ -1,0 +1,101 @@
+//! The cell-traffic scenario runs the failover scenario's cluster as three cells. Its gateway-only nodes form a fourth.
+//!
+//! Consecutive seeds check the bridge, each kind of gray cell with the automatic drain, and a cell under load.
+
+mod bridge;
+mod gray;
+
+use super::fixture::{FailoverCluster, workspace};
+use crate::scenarios::Settings;
+use crate::world::{World, machine::Hardware, report::Violation};
+use actors::node::Node;
+use actors_channel::config::Config;
+use actors_channel::router::Router;
+use actors_services::context::Context;
+use actors_store::LogId;
+use cluster::host::{Entropy, Host};
+use cluster::node::CellId;
+use cluster::ownership::cluster_view::ClusterView;
+use gray::Trouble;
+use proto::id::WorkspaceId;
+use std::sync::Arc;
+use std::time::Duration;
+
+const CELLS: usize = 3;
+/// The episodes. `None` is that of the bridge.
+const EPISODES: [Option<Trouble>; 6] = [
+    None,
+    Some(Trouble::Errors),
+    Some(Trouble::SlowAppends),
+    Some(Trouble::OneWayLoss),
+    Some(Trouble::SlowLinks),
+    Some(Trouble::Load),
+];
+/// Time within which a new cluster has all its links, and no slot moves any more.
+const SETTLED_WITHIN: Duration = Duration::from_secs(3);
+
+/// The running cluster.
+#[derive(Clone)]
+struct Cluster {
+    fixture: Arc<FailoverCluster>,
+    world: World,
+    /// The machine on which clients run.
+    clients: Host,
+    rng: Entropy,
+    /// The channels of the fixture's workspace.
+    logs: Vec<LogId>,
+}
+
+/// Runs the scenario.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    let (trouble, rng) = (EPISODES[(world.seed() % EPISODES.len() as u64) as usize], world.entropy("cells"));
+    let nodes = settings.nodes.unwrap_or(CELLS * (2 + rng.below(2) as usize)).max(2 * CELLS);
+    let config = Config {
+        auto_drain: trouble.is_some(),
+        auto_drain_after_ms: gray::DRAIN_AFTER.as_millis() as u64,
+        auto_undrain_after_ms: gray::UNDRAIN_AFTER.as_millis() as u64,
+        ..Config::default()
+    };
+    let faults = gray::AppendFaults::new(&world);
+    let fixture = Arc::new(FailoverCluster::in_cells(&world, (nodes, CELLS), config, faults.clone()));
+    let clients = world.boot(world.machine("people", Hardware::default()));
+    for number in 0..fixture.node_count() {
+        let fixture = fixture.clone();
+        clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    let logs = fixture.populate(fixture.node_count()).await;
+    world.sleep(SETTLED_WITHIN).await;
+    let cluster = Cluster { fixture, world, clients, rng, logs };
+    cluster.world.count_of("episode", &trouble.map_or("Bridge".to_owned(), |trouble| format!("{trouble:?}")));
+    match trouble {
+        None => Box::pin(bridge::run(&cluster)).await,
+        Some(trouble) => Box::pin(gray::run(&cluster, trouble, &faults)).await,
+    }
+}
+
+impl Cluster {
+    fn node(&self, number: usize) -> Node {
+        self.fixture.node(number).expect("no fault has ended this node").1
+    }
+
+    fn view(&self, number: usize) -> Arc<ClusterView> {
+        self.node(number).cell_view().expect("the node is clustered").cluster()
+    }
+
+    fn cell_of(&self, number: usize) -> CellId {
+        self.node(number).me.cell.clone()
+    }
+
+    fn nodes_of(&self, cell: &CellId) -> Vec<usize> {
+        (0..self.fixture.node_count()).filter(|number| self.cell_of(*number) == *cell).collect()
+    }
+
+    fn home_of(&self, workspace: &WorkspaceId) -> CellId {
+        self.view(0).home_of(Router::slot(&Context::workspace(workspace))).expect("a cell is known").clone()
+    }
+
+    /// Returns the home cell of the fixture's workspace.
+    fn home(&self) -> CellId {
+        self.home_of(&workspace())
+    }
+}
