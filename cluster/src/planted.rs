@@ -141,9 +141,9 @@ bugs! {
     /// A gateway subscribes twice when two shards request it concurrently, and receives two copies.
     TwoCopies: "two-copies" breaks "I9",
     /// An owner sends each gateway of another cell its own copy.
-    BridgeUnused: "bridge-unused" breaks "I9, bridge",
+    BridgeUnused: "bridge-unused" breaks "I9, cells",
     /// The tails of events that go through a bridge are never announced.
-    BridgedTailNotAnnounced: "bridged-tail-not-announced" breaks "liveness, bridge",
+    BridgedTailNotAnnounced: "bridged-tail-not-announced" breaks "liveness, cells",
 
     /// An edit does not reach the message's row in the view.
     EditNotShown: "edit-not-shown" breaks "I10",
