@@ -10,7 +10,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 OUT = os.path.join(ROOT, "target", "benches")
-WAGGLE = os.path.join(ROOT, "target", "dist", "waggle")
+WAGGLE = os.environ.get("WAGGLE") or os.path.join(ROOT, "target", "dist", "waggle")
 TICKS = os.sysconf("SC_CLK_TCK")
 # One step of a run may take this long; then it hangs and the run fails.
 STEP_S = 300

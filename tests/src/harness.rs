@@ -94,6 +94,8 @@ pub struct ServeOptions {
     pub env: Vec<(String, String)>,
     /// A command prefix that starts the process in another network namespace ([`lan::Lan::command_prefix`]).
     pub command_prefix: Vec<String>,
+    /// Another build of `waggle` to run, such as the released one.
+    pub program: Option<PathBuf>,
 }
 
 /// A process that is not ready yet. Dropping it kills the process.
@@ -111,8 +113,8 @@ impl StartingNode {
             Some(data) => data,
             None => Arc::new(ScratchDir::new()?),
         };
-        let mut words =
-            serve.command_prefix.into_iter().map(OsString::from).chain([binary("waggle")?.into()]);
+        let program = serve.program.map_or_else(|| binary("waggle"), Ok)?;
+        let mut words = serve.command_prefix.into_iter().map(OsString::from).chain([program.into()]);
         let mut child = Command::new(words.next().context("the command line is not empty")?)
             .args(words)
             .args(serve.launch.args(&data, serve.port))

@@ -7,6 +7,7 @@ mod credential_rotation;
 mod fan_out;
 mod joining;
 mod link_failure;
+pub(crate) mod multi_cell;
 mod no_majority;
 mod order;
 mod preferred_gateway;

@@ -6,12 +6,14 @@
 //!
 //! `WAGGLE_SOCKETS=5000` runs the long form.
 
+mod cut_cell;
+
 use super::large_channel::LargeChannel;
 use super::load::{LANES, Load, SENDERS};
 use super::recorder::Recorder;
 use super::{verify, wait_for_load};
 use crate::native::fixture;
-use crate::native::fixture::NodeFixture;
+use crate::native::fixture::{NodeFixture, WORKSPACE};
 use crate::serve::{text, waggle};
 use crate::up::{owner, wait_until_healthy};
 use anyhow::{Context, Result, ensure};
@@ -77,7 +79,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    async fn start() -> Result<Self> {
+    /// Starts the nodes in one cell or in three.
+    async fn start(has_cells: bool) -> Result<Self> {
         let (lan, data) = (Lan::of(STORE).await?, Arc::new(ScratchDir::new()?));
         let credentials = data.path().join("credentials").display().to_string();
         let admin = async |words: &[&str]| {
@@ -89,10 +92,15 @@ impl Cluster {
         admin(&["init"]).await?;
         for machine in 1..=STORE {
             let role = if machine == STORE { "store" } else { "gateway,channels" };
-            admin(&["cert", &name(machine), "--role", role]).await?;
+            let cell = cut_cell::cell(machine).filter(|_| has_cells);
+            let in_cell = cell.as_deref().map(|cell| vec!["--cell", cell]).unwrap_or_default();
+            admin(&[vec!["cert", &name(machine), "--role", role], in_cell].concat()).await?;
             let folder = data.path().join(name(machine));
             fs::create_dir_all(&folder)?;
-            fs::write(folder.join("waggle.toml"), config_file(machine, role, &data))?;
+            fs::write(
+                folder.join("waggle.toml"),
+                config_file(machine, role, cell.as_deref().unwrap_or("cell-1"), &data),
+            )?;
         }
         let serve = |machine| {
             let plain = fixture::serve_options(&[PINGS]);
@@ -110,13 +118,24 @@ impl Cluster {
         let store = StartingNode::spawn(serve(STORE))?.ready().await?;
         let starting: Vec<_> =
             (2..=NODES).map(|machine| StartingNode::spawn(serve(machine))).collect::<Result<_>>()?;
-        let fixture = NodeFixture::open(serve(1)).await?;
+        let fixture = NodeFixture::reopen(serve(1)).await?;
+        let on_block = if has_cells { vec!["--block", cut_cell::BLOCK] } else { Vec::new() };
+        fixture.node.admin(&[vec!["workspace", "create", WORKSPACE], on_block].concat()).await?;
         let mut others = Vec::new();
         for node in starting {
             others.push(node.ready().await?);
         }
         others.push(store);
         Ok(Self { fixture, others, lan })
+    }
+
+    /// Stops the nodes, then the store, and returns the data directory.
+    async fn stop(self) -> Result<Arc<ScratchDir>> {
+        let data = self.fixture.node.data.clone();
+        for node in [vec![self.fixture.node], self.others].into_iter().flatten() {
+            ensure!(node.ended().await? == 0, "a node did not drain");
+        }
+        Ok(data)
     }
 
     fn node(&self, machine: usize) -> &Node {
@@ -191,7 +210,7 @@ fn socket_url(machine: usize) -> String {
 }
 
 /// Returns a node's configuration file.
-fn config_file(machine: usize, role: &str, data: &ScratchDir) -> String {
+fn config_file(machine: usize, role: &str, cell: &str, data: &ScratchDir) -> String {
     let (name, own, data) = (name(machine), address(machine), data.path().display().to_string());
     let members: Vec<String> = (1..=NODES).map(self::name).collect();
     let (roles, seed): (Vec<&str>, _) = (role.split(',').collect(), address(STORE));
@@ -201,6 +220,7 @@ fn config_file(machine: usize, role: &str, data: &ScratchDir) -> String {
         r#"
         [node]
         name = "{name}"
+        cell = "{cell}"
         roles = {roles:?}
         data = "{data}/{name}"
         [cluster]
@@ -226,7 +246,7 @@ async fn a_cluster_whose_cables_are_pulled_loses_doubles_and_moves_nothing() -> 
         return lan::run_inside(own).await;
     }
     let rng = Entropy::from_u64(super::env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cables");
-    let cluster = Box::pin(Cluster::start()).await?;
+    let cluster = Box::pin(Cluster::start(false)).await?;
     Box::pin(wait_until_healthy(&cluster.fixture.node)).await?;
     let recorder = Arc::new(Recorder::open(&cluster.fixture).await?);
     let large_channel = LargeChannel::start(&cluster.fixture, &recorder).await?;
@@ -239,10 +259,7 @@ async fn a_cluster_whose_cables_are_pulled_loses_doubles_and_moves_nothing() -> 
     }
     let summary = large_channel.verify().await?;
     let readers = verify::collect_deliveries(&cluster.fixture.node, load, &recorder).await?;
-    let data = cluster.fixture.node.data.clone();
-    for node in [vec![cluster.fixture.node], cluster.others].into_iter().flatten() {
-        ensure!(node.ended().await? == 0, "a node did not drain");
-    }
+    let data = cluster.stop().await?;
     let verdict = verify::check_run(&data.path().join(name(STORE)), &recorder, &readers).await?;
     println!(
         "{in_flight} of {} faults hit posts in flight\n{verdict:?}\n{summary:?}",

@@ -1,0 +1,159 @@
+//! Drains, the loss of a cell and a rolling upgrade, in a cluster of real processes under load.
+//!
+//! No acknowledged command is lost, duplicated or moved, every subscriber receives all events in order, and neither a
+//! native client nor a caller of the Web API sees an error.
+
+mod from_release;
+
+use super::large_channel::LargeChannel;
+use super::load::{LANES, Load, SENDERS};
+use super::recorder::Recorder;
+use super::{env_number, verify};
+use crate::native::fixture::{NodeFixture, TestUser};
+use crate::up::multi_cell::fixture::{CellsFixture, total};
+use anyhow::{Context, Result, ensure};
+use cluster::host::Entropy;
+use serde_json::{Value, json};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use tests::harness::{http, step};
+
+/// The maximum number of Web API posts during one event. They are read back in one page.
+const API_POSTS_MAX: usize = 900;
+
+/// Native senders and subscribers, and one caller of the Web API.
+struct Traffic {
+    recorder: Arc<Recorder>,
+    load: Load,
+    large_channel: LargeChannel,
+    api_url: String,
+    caller: TestUser,
+    api_channel: String,
+}
+
+impl Traffic {
+    async fn start(fixture: &NodeFixture) -> Result<Self> {
+        let rng = Entropy::from_u64(env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cells");
+        let recorder = Arc::new(Recorder::open(fixture).await?);
+        let caller = fixture.person("caller").await?;
+        let api_channel = fixture.channel("calls", &[&caller]).await?;
+        let large_channel = Box::pin(LargeChannel::start(fixture, &recorder)).await?;
+        let load = Box::pin(Load::start(fixture, recorder.clone(), &rng)).await?;
+        Ok(Self { recorder, load, large_channel, api_url: fixture.node.api_url.clone(), caller, api_channel })
+    }
+
+    /// Waits until every sender has an ack for a new command, and every subscriber has a new message.
+    async fn served(&self) -> Result<()> {
+        for _ in 0..2 {
+            let everyone = self.recorder.wait_for_all_lanes(SENDERS * LANES, self.recorder.acks());
+            step("an ack for every sender", everyone).await??;
+        }
+        self.large_channel.post_and_wait().await
+    }
+
+    /// Runs an event while posting through the Web API. Checks that no client is refused, and that all are served
+    /// afterwards.
+    async fn during(&self, name: &str, event: impl Future<Output = Result<()>>) -> Result<()> {
+        let (refused, is_over) = (self.load.refused(), AtomicBool::new(false));
+        self.recorder.longest_wait();
+        let event = pin!(async {
+            event.await?;
+            self.served().await?;
+            is_over.store(true, Relaxed);
+            anyhow::Ok(())
+        });
+        tokio::try_join!(event, Box::pin(self.post_until(name, &is_over))).context(name.to_owned())?;
+        println!("{name}: the longest wait was {:?}", self.recorder.longest_wait());
+        ensure!(
+            self.load.refused() == refused,
+            "{name}: {} commands were refused",
+            self.load.refused() - refused
+        );
+        Ok(())
+    }
+
+    /// Posts one message after another, and then checks that the history ends with exactly these.
+    async fn post_until(&self, name: &str, is_over: &AtomicBool) -> Result<()> {
+        let call = async |method: &str, args: Value| {
+            let answer = http::api(&self.api_url, method, &self.caller.token, &args).await?;
+            ensure!(answer["ok"] == true, "{method} returned {answer}");
+            Ok(answer)
+        };
+        let mut posted = Vec::new();
+        while !is_over.load(Relaxed) && posted.len() < API_POSTS_MAX {
+            posted.push(format!("{name}: {}", posted.len()));
+            call("chat.postMessage", json!({ "channel": self.api_channel, "text": posted.last() })).await?;
+        }
+        let page =
+            call("conversations.history", json!({ "channel": self.api_channel, "limit": 999 })).await?;
+        let texts =
+            page["messages"].as_array().context("messages")?.iter().rev().filter_map(|m| m["text"].as_str());
+        let stored: Vec<&str> = texts.filter(|text| text.starts_with(&format!("{name}: "))).collect();
+        ensure!(stored == posted, "{} posts were acknowledged, but the history has {stored:?}", posted.len());
+        Ok(())
+    }
+
+    /// Stops the traffic and the cluster, and checks the invariants against the stored data.
+    async fn verify(self, cells: CellsFixture) -> Result<()> {
+        let subscribers = self.large_channel.verify().await?;
+        let readers = verify::collect_deliveries(&cells.fixture.node, self.load, &self.recorder).await?;
+        let data = cells.stop().await?;
+        let verdict = verify::check_run(&data.path().join("store"), &self.recorder, &readers).await?;
+        println!("{verdict:?}\n{subscribers:?}");
+        Ok(())
+    }
+}
+
+async fn drain(cells: &CellsFixture, cell: &str) -> Result<()> {
+    cells.json(&["drain", cell]).await?;
+    cells.until_empty(cell).await
+}
+
+async fn undrain(cells: &CellsFixture, cell: &str) -> Result<()> {
+    cells.until_up().await?;
+    cells.json(&["undrain", cell]).await?;
+    cells.until_status(&format!("{cell} to own slots"), |status| total(status, cell, "slots") > 0).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn draining_freezing_and_killing_the_home_cell_is_invisible_to_clients() -> Result<()> {
+    let mut cells = Box::pin(CellsFixture::start(3, 2)).await?;
+    let traffic = Box::pin(Traffic::start(&cells.fixture)).await?;
+    let home = cells.home_of("calls").await?;
+    // The freeze comes first, while all clients are still connected through the load balancer.
+    let frozen = async {
+        cells.signal(&home, libc::SIGSTOP)?;
+        drain(&cells, &home).await
+    };
+    traffic.during("drain of a frozen cell", Box::pin(frozen)).await?;
+    cells.signal(&home, libc::SIGCONT)?;
+    traffic.during("undrain of a thawed cell", Box::pin(undrain(&cells, &home))).await?;
+    traffic.during("drain", Box::pin(drain(&cells, &home))).await?;
+    traffic.during("undrain", Box::pin(undrain(&cells, &home))).await?;
+    let killed = async {
+        cells.kill(&home).await?;
+        cells.until_empty(&home).await
+    };
+    traffic.during("kill of a cell", Box::pin(killed)).await?;
+    Box::pin(traffic.verify(cells)).await
+}
+
+/// Follows the documented procedure. The new binary is the same one; `from_release` starts from the released one.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn upgrading_cell_by_cell_is_invisible_to_clients() -> Result<()> {
+    let mut cells = Box::pin(CellsFixture::start(3, 2)).await?;
+    let traffic = Box::pin(Traffic::start(&cells.fixture)).await?;
+    for cell in ["cell-1", "cell-2", "cell-3"] {
+        let upgrade = async {
+            drain(&cells, cell).await?;
+            for member in cells.members_of(cell) {
+                cells.stop_node(&member.name).await?;
+            }
+            cells.restart(cell).await?;
+            undrain(&cells, cell).await
+        };
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade)).await?;
+    }
+    Box::pin(traffic.verify(cells)).await
+}

@@ -1,0 +1,66 @@
+//! A cluster of several cells, tested from the point of view of an operator and of clients.
+
+mod clients;
+pub(crate) mod fixture;
+mod orders;
+mod waiting;
+
+use crate::serve::{text, waggle};
+use anyhow::{Context, Result, ensure};
+use fixture::CellsFixture;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// Returns the values of one field in a list of objects.
+fn column(rows: &Value, field: &str) -> Vec<Value> {
+    rows.as_array().into_iter().flatten().map(|row| row[field].clone()).collect()
+}
+
+#[tokio::test]
+async fn cells_appear_in_every_view_and_a_workspace_stays_in_one() -> Result<()> {
+    let cells = CellsFixture::start(3, 2).await?;
+    let expected = ["cell-1", "cell-1", "cell-2", "cell-2", "cell-3", "cell-3", "store"];
+    assert_eq!(column(&cells.fixture.node.ready["nodes"], "cell"), expected);
+    let status = cells.json(&["status"]).await?;
+    assert_eq!(column(&status["nodes"], "cell"), expected);
+    assert_eq!(column(&status["cells"], "up"), [2, 2, 2]);
+    for cell in status["cells"].as_array().context("cells")? {
+        let blocks = cell["blocks"].as_u64().context("blocks")?;
+        ensure!(blocks > 60 && cell["slots"] == 16 * blocks, "a cell owns exactly its blocks: {cell}");
+    }
+    assert_eq!(column(&cells.json(&["ring"]).await?["nodes"], "cell"), expected[..6]);
+
+    let mut places = BTreeSet::new();
+    for number in 0..8 {
+        let channel = cells.fixture.channel(&format!("tea{number}"), &[]).await?;
+        let placement = &cells.json(&["placement", &channel]).await?["placement"];
+        places.extend([placement["cell"].to_string(), placement["home"].to_string()]);
+    }
+    let home = cells.home_of("tea0").await?;
+    assert_eq!(places, [json!(home).to_string()].into());
+    let top = ["top", "--every", "1", "--times", "1"];
+    for words in [&["status"][..], &["ring"], &["placement", "tea0"], &["why", "tea0"], &top] {
+        let (code, printed) = cells.run(words).await?;
+        ensure!(code == Some(0) && printed.contains(&home), "{words:?}: {printed}");
+    }
+
+    // The certificate names the cell, so the node cannot join another one.
+    let file = cells.fixture.node.data.path().join("node-1/waggle.toml").display().to_string();
+    let elsewhere = cells.fixture.node.data.path().join("elsewhere").display().to_string();
+    let moved = ["serve", "--config", &file, "--data", &elsewhere, "--listen", "127.0.0.1:0"];
+    let output = waggle(&moved, &[("WAGGLE_NODE__CELL", "cell-2")]).await?;
+    let printed = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{printed}");
+    ensure!(["certificate", "cell-1", "cell-2"].iter().all(|word| printed.contains(word)), "{printed}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn up_refuses_an_impossible_number_of_cells() -> Result<()> {
+    for (cells, expected) in [("0", "--cells"), ("11", "cannot start 33 nodes")] {
+        let output = waggle(&["up", "--cells", cells, "--nodes", "3"], &[]).await?;
+        let printed = text(&output.stderr);
+        ensure!(output.status.code() == Some(2) && printed.contains(expected), "{printed}");
+    }
+    Ok(())
+}
