@@ -16,7 +16,7 @@ use crate::telemetry::Telemetry;
 use cells_http::listener;
 use child::{ChildError, NodeProcess};
 use cluster::host::Host;
-use futures::future::{join_all, try_join_all};
+use futures::future::{OptionFuture, join_all, try_join_all};
 use load_balancer::LoadBalancer;
 use plan::{CONFIG_FILE, ClusterPlan, PlanError};
 pub use plan::{NODES_MAX, UpOptions};
@@ -38,6 +38,11 @@ const EXIT_GRACE: Duration = Duration::from_secs(5);
 /// How often to check whether a previous cluster's process has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The ports from which a seed address is chosen. The kernel assigns none of them to other sockets meanwhile.
+const SEED_PORTS: std::ops::Range<u16> = 12_000..16_000;
+/// The number of those ports that are tried.
+const SEED_ATTEMPTS_MAX: usize = 64;
+
 /// The reason the cluster failed to start. Nothing is left running, and the data is unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum UpError {
@@ -53,6 +58,9 @@ pub enum UpError {
     /// Creating the operator socket failed.
     #[error("cannot create the operator socket {0}: {1}")]
     Operator(PathBuf, io::Error),
+    /// The database cannot be used.
+    #[error(transparent)]
+    Database(#[from] cells_store_cassandra::OpenError),
     /// A node failed to start.
     #[error(transparent)]
     Child(#[from] ChildError),
@@ -63,7 +71,8 @@ pub struct LocalCluster {
     /// The contents of the ready line.
     pub ready: ReadyInfo,
     host: Host,
-    store: NodeProcess,
+    /// The store node. `None` if the nodes use a database.
+    store: Option<NodeProcess>,
     nodes: Vec<NodeProcess>,
     /// Stops the load balancer.
     balancer_stop: CancellationToken,
@@ -90,6 +99,17 @@ async fn wait_for_previous_cluster(host: &Host, root: &Path, limit: Duration) ->
     Ok(())
 }
 
+/// Returns a free address for the first node of a cluster without a store node. The other nodes need it as their seed
+/// before that node is ready.
+fn free_address(host: &Host) -> io::Result<String> {
+    let bind = |_| {
+        let offset = host.entropy().below(SEED_PORTS.len() as u64) as u16;
+        let address = format!("127.0.0.1:{}", SEED_PORTS.start + offset);
+        std::net::TcpListener::bind(&address).and(std::net::UdpSocket::bind(&address)).ok().map(|_| address)
+    };
+    (0..SEED_ATTEMPTS_MAX).find_map(bind).ok_or_else(|| io::ErrorKind::AddrInUse.into())
+}
+
 impl LocalCluster {
     /// Starts a cluster of one cell. Returns when all nodes are ready.
     pub async fn start(host: Host, options: UpOptions, telemetry: &Telemetry) -> Result<Self, UpError> {
@@ -107,15 +127,22 @@ impl LocalCluster {
         let failed = |error| UpError::Listen(options.listen.clone(), error);
         let listener = listener::bind(&options.listen).await.map_err(failed)?;
         let public = crate::boot::url(listener.local_addr().map_err(failed)?);
+        if let Some(database) = &topology.database {
+            // Create the keyspace and report problems once, instead of in every node.
+            Box::pin(cells_store_cassandra::connect(&host, database)).await?;
+        }
         let plan = ClusterPlan::make(directory.path(), &options, topology, &public, host.now_us())?;
 
         wait_for_previous_cluster(&host, directory.path(), options.drain + EXIT_GRACE).await?;
-        let store = NodeProcess::start(&host, plan.store(), &options.log_format, telemetry).await?;
-        let seed = store.ready.address.clone().unwrap_or_default();
         let start = |node| NodeProcess::start(&host, node, &options.log_format, telemetry);
+        let store = OptionFuture::from(plan.store().map(start)).await.transpose()?;
+        let seed = match &store {
+            Some(store) => store.ready.address.clone().unwrap_or_default(),
+            None => free_address(&host).map_err(|error| UpError::Listen("127.0.0.1".to_owned(), error))?,
+        };
         let starting = plan.nodes(&seed)?.into_iter().map(start);
         let nodes: Vec<NodeProcess> = try_join_all(starting).await?;
-        let all: Vec<NodeReady> = nodes.iter().chain([&store]).map(|child| child.ready.clone()).collect();
+        let all: Vec<NodeReady> = nodes.iter().chain(&store).map(|child| child.ready.clone()).collect();
         plan.persist_addresses(&all)?;
 
         let operator = directory.path().join(operator::SOCKET_FILE);
@@ -136,7 +163,7 @@ impl LocalCluster {
 
     /// Logs each child process that exits. Never completes.
     pub async fn watch(&mut self) {
-        join_all(self.nodes.iter_mut().chain([&mut self.store]).map(NodeProcess::report_exit)).await;
+        join_all(self.nodes.iter_mut().chain(&mut self.store).map(NodeProcess::report_exit)).await;
         std::future::pending().await
     }
 
@@ -145,8 +172,8 @@ impl LocalCluster {
         self.balancer_stop.cancel();
         let host = &self.host;
         let nodes = join_all(self.nodes.iter_mut().map(|node| node.stop(host, self.drain))).await;
-        let store = self.store.stop(host, self.drain).await;
+        let store = OptionFuture::from(self.store.as_mut().map(|store| store.stop(host, self.drain))).await;
         let _ = std::fs::remove_file(&self.ready.operator);
-        nodes.into_iter().all(|clean| clean) && store
+        nodes.into_iter().all(|clean| clean) && store != Some(false)
     }
 }

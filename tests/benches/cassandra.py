@@ -13,9 +13,10 @@ SCRIPT = os.path.join(machine.ROOT, "tests", "servers", "cassandra", "cassandra.
 def engine(repeats: int, scale: float) -> Samples:
     """Runs the Rust benchmark on a server of its own. $CASSANDRA_BENCH names a build of it to use."""
     built = os.environ.get("CASSANDRA_BENCH")
-    bench = [built] if built else ["cargo", "bench", "-q", "--profile", "dist", "-p", "cells", "--bench", "cassandra", "--"]
+    cargo = ["cargo", "bench", "-q", "--profile", "dist", "-p", "cells", "--bench", "cassandra"]
+    bench = [built] if built else [*cargo, "--"]
     if not built:
-        subprocess.run([*bench[:-1], "--no-run"], check=True, cwd=machine.ROOT)
+        subprocess.run([*cargo, "--no-run"], check=True, cwd=machine.ROOT)
     with_url = ["sh", "-c", f'"$@" "cassandra://$CASSANDRA_CONTACT/bench" {repeats} {scale}', "sh"]
     env = {"CASSANDRA_HEAP": "1G", **os.environ, "CASSANDRA_PORT": "auto", "CASSANDRA_CLUSTER": f"bench-{os.getpid()}"}
     command = [SCRIPT, "run", *with_url, *bench]

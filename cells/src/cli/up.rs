@@ -35,7 +35,7 @@ pub(super) struct Up {
 
 impl Up {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let topology = Topology { cells: self.cells.map(usize::from) };
+        let mut topology = Topology { cells: self.cells.map(usize::from), database: None };
         let count = topology.node_count(self.nodes.into());
         if count > NODES_MAX {
             eprintln!(
@@ -50,6 +50,7 @@ impl Up {
             config.gateway.tls_cert.is_empty() && config.gateway.tls_key.is_empty(),
             "`waggle up` serves plain http; remove gateway.tls_cert and gateway.tls_key, or use `waggle serve`"
         );
+        topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
         let telemetry = Telemetry::start(&config.log)?;
         let text = config.log.format == Format::Text
             || config.log.format == Format::Auto && std::io::stderr().is_terminal();

@@ -20,6 +20,8 @@ use toml::{Table, Value};
 pub const NODES_MAX: usize = 32;
 /// Name of the process that hosts the store.
 const STORE: &str = "store";
+/// Name of the first of the other nodes.
+const FIRST_NODE: &str = "node-1";
 /// The folder for file contents, shared by all nodes.
 const FILES: &str = "files";
 /// The store file of a standalone node, as created by `waggle serve`.
@@ -97,7 +99,7 @@ impl ClusterPlan {
         now: Micros,
     ) -> Result<Self, PlanError> {
         let (alone, moved) = (root.join(STANDALONE_STORE_FILE), root.join(STORE).join(STANDALONE_STORE_FILE));
-        if alone.exists() {
+        if alone.exists() && topology.database.is_none() {
             return Err(PlanError::Alone(alone, moved));
         }
         let plan = Self {
@@ -110,7 +112,7 @@ impl ClusterPlan {
         if !credentials.join(AUTHORITY_FILE).exists() {
             folder::create_ca(&credentials, now)?;
         }
-        for name in plan.names().chain([STORE.to_owned()]) {
+        for name in plan.names().chain(plan.store().map(|store| store.name)) {
             for file in [credentials.join(format!("{name}.pem")), credentials.join(format!("{name}.key"))] {
                 remove_if_exists(&file)?;
             }
@@ -126,7 +128,9 @@ impl ClusterPlan {
                 CERTIFICATE_DAYS,
             )?;
         }
-        plan.write(STORE, None, &[])?;
+        if plan.store().is_some() {
+            plan.write(STORE, None, &[])?;
+        }
         Ok(plan)
     }
 
@@ -150,9 +154,9 @@ impl ClusterPlan {
         NodeSpec { name, file, sets: self.options.sets.iter().cloned().chain(cell).collect() }
     }
 
-    /// Returns the arguments for the store node, which starts first.
-    pub(super) fn store(&self) -> NodeSpec {
-        self.spec(STORE)
+    /// Returns the arguments for the store node, which starts first. There is none if the nodes use a database.
+    pub(super) fn store(&self) -> Option<NodeSpec> {
+        self.topology.database.is_none().then(|| self.spec(STORE))
     }
     /// Writes the other nodes' configurations with this seed address, and returns their arguments.
     pub(super) fn nodes(&self, seed: &str) -> Result<Vec<NodeSpec>, PlanError> {
@@ -173,10 +177,13 @@ impl ClusterPlan {
         let path = |path: &Path| Value::String(path.display().to_string());
         // Only the first node seeds an empty store.
         let bootstrap = match self.options.bootstrap {
-            Bootstrap::Demo if name == "node-1" => "demo",
+            Bootstrap::Demo if name == FIRST_NODE => "demo",
             _ => "none",
         };
-        let address = found.and_then(|found| found.address.as_deref()).unwrap_or("127.0.0.1:0");
+        let database = self.topology.database.as_ref();
+        // Without a store node, the first node is the seed.
+        let seed = seeds.first().copied().filter(|_| database.is_some() && name == FIRST_NODE);
+        let address = found.and_then(|found| found.address.as_deref()).or(seed).unwrap_or("127.0.0.1:0");
         let listen = found.and_then(|found| host_and_port(&found.base_url));
         let listen = listen.as_deref().unwrap_or("127.0.0.1:0");
         let mut actors = vec![("public_url", text(&self.public_url))];
@@ -199,7 +206,7 @@ impl ClusterPlan {
                     ("listen", text(address)),
                     ("seeds", list(seeds.iter().map(|seed| (*seed).to_owned()).collect())),
                     ("members", list(self.names().collect())),
-                    ("store", text(STORE)),
+                    ("store", text(if database.is_some() { "" } else { STORE })),
                 ],
             ),
             ("gateway", vec![("listen", text(listen))]),
@@ -212,6 +219,7 @@ impl ClusterPlan {
             table.insert(section.to_owned(), Value::Table(settings));
         }
         let file = folder.join(CONFIG_FILE);
+        table.extend(database.map(|database| ("cassandra".to_owned(), database_section(database))));
         let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&file, table.to_string()));
         written.map_err(|error| PlanError::File(file, error))
     }
@@ -225,6 +233,21 @@ fn file_settings(folder: Value, sets: &[String]) -> Vec<(&'static str, Value)> {
         Some((key, Value::String(value.to_owned())))
     });
     given.chain([("folder", folder)]).collect()
+}
+
+/// Returns the database's settings with absolute paths, so that a node can be restarted from any directory.
+fn database_section(database: &cells_store_cassandra::Config) -> Value {
+    let mut database = database.clone();
+    for file in [
+        &mut database.password_file,
+        &mut database.ca_file,
+        &mut database.certificate_file,
+        &mut database.key_file,
+    ] {
+        // An empty path has no absolute form, and stays empty.
+        *file = std::path::absolute(&*file).unwrap_or_default().display().to_string().into();
+    }
+    Value::try_from(database).expect("the settings came from TOML values")
 }
 
 /// Returns a process's roles: the store node has only the store role, and the others have the rest.

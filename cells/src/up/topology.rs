@@ -9,6 +9,8 @@ pub(super) const STORE_CELL: &str = "store";
 pub struct Topology {
     /// The number of cells. If it is set, the node count applies to each cell, and the store is in none of them.
     pub cells: Option<usize>,
+    /// The database that all nodes connect to. If it is set, the cluster has no store node.
+    pub database: Option<cells_store_cassandra::Config>,
 }
 
 impl Topology {
@@ -37,6 +39,6 @@ mod tests {
         };
         assert_eq!(names(Topology::default()), ["node-1 ", "node-2 "]);
         let expected = ["node-1 cell-1", "node-2 cell-1", "node-3 cell-2", "node-4 cell-2"];
-        assert_eq!(names(Topology { cells: Some(2) }), expected);
+        assert_eq!(names(Topology { cells: Some(2), database: None }), expected);
     }
 }

@@ -73,7 +73,7 @@ impl Database {
     /// Verifies the commit log and the schema, creates a missing keyspace, and prepares the engine's statements.
     pub async fn open(&self) -> Result<Arc<dyn Statements>, OpenError> {
         let mut report = Box::pin(self.check()).await?;
-        // Version 0 is an empty keyspace, or one whose creation was interrupted. Later steps are the operator's decision.
+        // Version 0 is an empty keyspace, or one whose creation was interrupted. The operator starts later steps.
         if report.schema_version == 0 {
             report.require_durability(&self.config)?;
             Box::pin(self.migrate()).await?;

@@ -131,7 +131,8 @@ pub enum ReadMode {
     Quorum,
     /// Like `Quorum`, but first completes a swap that the database has accepted and not committed.
     Serial,
-    /// Like `Quorum`, with the redo record.
+    /// Like `Quorum`, with the redo record. Until a swap is confirmed or a serial read has seen it, the record may be
+    /// that of the previous version.
     WithRedo,
 }
 

@@ -17,9 +17,11 @@ cassandra_suite() {
 }
 
 # on_cassandra COMMAND...: runs SDK tests with every node that they start on one Cassandra server.
+# Each node creates a keyspace, so the server gets more memory and does not flush its schema after every table.
 on_cassandra() {
-  CASSANDRA_PORT=auto CASSANDRA_CLUSTER=sdk-$$ WAGGLE_REAL=$WAGGLE WAGGLE=$PWD/tests/servers/cassandra/waggle \
-    $cassandra run "$@"
+  local flags='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dcassandra.test.flush_local_schema_changes=false'
+  CASSANDRA_JVM_FLAGS=$flags CASSANDRA_HEAP=2G CASSANDRA_PORT=auto CASSANDRA_CLUSTER=sdk-$$ $cassandra run \
+    env WAGGLE_REAL="$WAGGLE" WAGGLE="$PWD/tests/servers/cassandra/waggle" "$@"
 }
 
 cassandra_tests() {
@@ -44,5 +46,5 @@ nightly_cassandra() {
     [ "$file" = test_readme.py ] || counted "cassandra-${file%.py}" python_counts on_cassandra \
       "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done
-  CASSANDRA_HEAP=1G counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
+  counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
 }

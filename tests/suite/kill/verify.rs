@@ -77,11 +77,21 @@ pub(super) async fn check_run(folder: &Path, recorder: &Recorder, readers: &[Str
     let machine = Machine::start(Threads { shards: 1, workers: 2, blocking_max: 4 })?;
     let store = folder.join("store.redb");
     let store = RedbStore::open_file(machine.host(), &store, StorageConfig::default())?;
-    let tenant = tenant(&store).await?;
-    let logs = read_back(&store, &tenant).await?;
-    check_history(&recorder.oracle.history(), &logs, readers)?;
-    views::check(&store, &tenant, &logs, &Entropy::from_u64(1)).await?;
+    let verdict = Box::pin(check_store(&store, recorder, readers)).await?;
     store.close().await;
+    Ok(verdict)
+}
+
+/// Checks the recorded history against a store that no node is using.
+pub(super) async fn check_store(
+    store: &dyn Store,
+    recorder: &Recorder,
+    readers: &[String],
+) -> Result<Verdict> {
+    let tenant = tenant(store).await?;
+    let logs = read_back(store, &tenant).await?;
+    check_history(&recorder.oracle.history(), &logs, readers)?;
+    views::check(store, &tenant, &logs, &Entropy::from_u64(1)).await?;
     let noted = recorder.oracle.history();
     let runs = noted.shown.values().flatten().flat_map(|(_, shown)| &shown.runs);
     let shown = runs.map(|run| run.prints.len()).sum();

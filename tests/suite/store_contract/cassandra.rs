@@ -5,7 +5,7 @@ mod engine;
 use super::differential;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
-    Batch, Get, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
+    Batch, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
 };
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -44,6 +44,8 @@ enum Fault {
     DownAfterSwap,
     /// Swaps are applied, but their responses are lost.
     SwapResponseLost,
+    /// Until a serial read, a quorum has the head's new version without its redo record.
+    RedoNotReplicated,
 }
 
 #[derive(Default)]
@@ -121,6 +123,12 @@ impl Statements for Connection {
     }
     fn get(&self, mut get: Get) -> StatementFuture<Option<Versioned>> {
         get.key.insert_str(0, &self.prefix);
+        if self.observed().fault == Fault::RedoNotReplicated {
+            match get.mode {
+                ReadMode::Serial => self.observed().fault = Fault::None,
+                _ => get.mode = ReadMode::Quorum,
+            }
+        }
         self.send("get", SERVER.statements.get(get))
     }
     fn swap(&self, mut swap: Swap) -> StatementFuture<bool> {

@@ -11,8 +11,8 @@ use cluster::host::FaultPoint;
 use proto::record::seal_at;
 use std::convert::Infallible;
 
-/// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB by
-/// default. Channels keep their appends well below this.
+/// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB
+/// by default. Channels keep their appends well below this.
 const REDO_BYTES_MAX: usize = 7 * 1024 * 1024;
 
 impl CassandraStore {
@@ -30,7 +30,8 @@ impl CassandraStore {
         }
         let head = next_head(&append, previous.as_ref());
         let redo = redo::compile(&append, previous.as_ref());
-        let (record, sealed) = (seal_at(name.as_bytes(), &head), seal_at(name.as_bytes(), &redo));
+        let record = seal_at(name.as_bytes(), &head);
+        let sealed = seal_at(&keys::redo_location(&name, head.head.tail), &redo);
         // A committed append whose writes the database rejects would block its log for ever.
         if sealed.len() > REDO_BYTES_MAX
             || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX)

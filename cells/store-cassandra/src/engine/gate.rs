@@ -121,7 +121,7 @@ impl Gate {
         }
     }
 
-    /// Records a failure. It does not count if another statement succeeded meanwhile, as happens when one replica fails.
+    /// Records a failure. It does not count if another statement succeeded meanwhile, as when only one replica fails.
     fn failed(self: &Arc<Self>, error: &StatementError, successes_at_start: u64) {
         let mut breaker = super::lock(&self.breaker);
         if breaker.successes != successes_at_start || matches!(error, StatementError::Rejected(_)) {

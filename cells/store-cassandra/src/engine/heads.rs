@@ -3,12 +3,13 @@
 //! A head is *settled* once those writes are known to be done. The engine replaces only settled heads, so a redo record
 //! is never overwritten while it is needed.
 
-use super::records::{LogHead, Progress};
+use super::records::{LogHead, Progress, Redo};
 use super::rows::{APPLIED, Writes};
 use super::{CassandraStore, keys, lock};
 use crate::statement::{Get, ReadMode, Register, Versioned};
 use actors_store::{LogId, StoreError, StoreFuture};
 use futures::future::try_join;
+use proto::record::{RecordError, open_at};
 use std::collections::BTreeMap;
 
 /// The cache holds up to twice this number of heads.
@@ -105,16 +106,39 @@ impl CassandraStore {
             return Ok(());
         }
         let (name, tail) = (keys::log_name(log), head.head.tail);
-        let stored = self.get(Register::Head, &name, ReadMode::WithRedo).await?;
-        let stored = stored.ok_or_else(|| Register::Head.damaged(&name, "it has disappeared"))?;
-        // A record that was replaced or cleared had been applied before.
-        if stored.version == tail && !stored.redo.is_empty() {
-            let redo = Register::Head.open(&name, &stored.redo)?;
+        let redo = match self.read_redo(&name, tail).await? {
+            Some(Ok(redo)) => Some(redo),
+            None => None,
+            // Read repair copies only the columns that were selected, so a quorum can hold a new version beside the
+            // previous record. A serial read commits the whole swap to a quorum.
+            Some(Err(_)) => {
+                self.get(Register::Head, &name, ReadMode::Serial).await?;
+                match self.read_redo(&name, tail).await? {
+                    // Retention clears a record only after it was applied.
+                    Some(Err(RecordError::Short(0))) => None,
+                    redo => redo.transpose().map_err(|why| Register::Head.damaged(&name, why))?,
+                }
+            }
+        };
+        if let Some(redo) = redo {
             Box::pin(self.apply(log, tail, redo, Writes::default())).await?;
             metrics::counter!("waggle_cassandra_repairs_total").increment(1);
         }
         self.mark_settled(log, head);
         Ok(())
+    }
+
+    /// Reads the redo record of the append that ended at `tail`. Returns `None` if a later append has replaced it,
+    /// which implies that it was applied.
+    async fn read_redo(
+        &self,
+        name: &str,
+        tail: u64,
+    ) -> Result<Option<Result<Redo, RecordError>>, StoreError> {
+        let stored =
+            self.get(Register::Head, name, ReadMode::WithRedo).await?.filter(|stored| stored.version >= tail);
+        let stored = stored.ok_or_else(|| Register::Head.damaged(name, "its version has fallen"))?;
+        Ok((stored.version == tail).then(|| open_at(&keys::redo_location(name, tail), &stored.redo)))
     }
 
     /// Records that a head is settled: in this process at once, and in the database in the background.

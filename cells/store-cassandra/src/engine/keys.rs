@@ -61,6 +61,11 @@ pub fn of_due(log: &LogId) -> Partition {
     global(Table::Due, xxhash_rust::xxh3::xxh3_64(log_name(log).as_bytes()) % DUE_SHARDS)
 }
 
+/// Returns the key to which a redo record is sealed. It opens only as the record of this tail.
+pub fn redo_location(log_name: &str, tail: u64) -> Vec<u8> {
+    number_and_text(tail, log_name)
+}
+
 pub fn number(number: u64) -> Vec<u8> {
     number.to_be_bytes().to_vec()
 }

@@ -14,7 +14,7 @@ use proto::record::Record;
 use proto::v1::{Event, ItemKind, LogRow, ReactionRow, ReplyOfRow};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The lowest timestamp of an ordinary write. Read as microseconds, all timestamps lie in the past, as ScyllaDB demands.
+/// The lowest timestamp of an ordinary write. ScyllaDB rejects timestamps in the future, and all of these are past.
 const STAMP_BASE: u64 = 1 << 48;
 /// A timestamp above those of all appends, for rows that must never return.
 pub const STAMP_FINAL: u64 = 1 << 49;

@@ -66,6 +66,18 @@ fn an_abandoned_append_is_completed_by_the_next_owner() {
 }
 
 #[test]
+fn a_repair_waits_for_a_redo_record_that_read_repair_left_behind() {
+    on_connection(async |connection| {
+        let (other, mut log) = (connection.another(), LogBuilder::new("C1"));
+        connection.observed().fault = Fault::DownAfterSwap;
+        connection.engine().append(log.posts(&["one"])).await.expect_err("its writes fail");
+        other.observed().fault = Fault::RedoNotReplicated;
+        let page = other.engine().log(&log.id, 0, 9).await.expect("a page");
+        assert_eq!(page.events.iter().map(text).collect::<Vec<_>>(), ["one"]);
+    });
+}
+
+#[test]
 fn an_append_on_a_guessed_tail_completes_its_predecessor_first() {
     on_connection(async |connection| {
         let (owner, successor) = (connection.engine(), connection.another().engine());

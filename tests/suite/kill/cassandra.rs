@@ -1,0 +1,194 @@
+//! Three cells on a real Cassandra, under load. No acknowledged command is lost, duplicated or moved, and the views
+//! equal the log.
+//!
+//! The suite runs one failover on a single database node. The module `three_replicas` belongs to the nightly run.
+
+use super::load::{LANES, Load, SENDERS};
+use super::recorder::Recorder;
+use super::{verify, within};
+use crate::cassandra::PATIENT;
+use crate::up::multi_cell::fixture::{CellsFixture, serve_options};
+use crate::up::owner;
+use anyhow::{Context, Result, bail, ensure};
+use cells_machine::{Machine, Threads};
+use cells_store_cassandra::statement::{Get, Partition, ReadMode, Register, Select, Statements, Table};
+use cells_store_cassandra::{Config, Database};
+use cluster::host::Entropy;
+use std::sync::Arc;
+use std::time::Duration;
+use tests::harness::cassandra::{new_url, shared_contact};
+use tests::harness::step;
+
+const CELLS: [&str; 3] = ["cell-1", "cell-2", "cell-3"];
+/// The number of attempts to stop an owner in the middle of an append.
+const FREEZES_MAX: usize = 20;
+/// How long the database gets to finish the statements of frozen nodes.
+const SETTLE_TIME: Duration = Duration::from_millis(700);
+
+/// A cluster under load.
+struct Run {
+    cells: CellsFixture,
+    recorder: Arc<Recorder>,
+    load: Load,
+    config: Config,
+    machine: Machine,
+}
+
+impl Run {
+    async fn start(contact: &str, env: &[(&str, &str)]) -> Result<Self> {
+        let config = Config { url: new_url(contact), timeout_ms: 60_000, ..Config::default() };
+        let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
+        Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
+        let mut serve = serve_options(CELLS.len(), 1);
+        serve.args.extend(["--store".to_owned(), config.url.clone()]);
+        serve.env.extend(env.iter().map(|(name, value)| (name.to_string(), value.to_string())));
+        let cells = Box::pin(CellsFixture::open(serve)).await?;
+        ensure!(cells.fixture.node.pid_of("store").is_err(), "there must be no store process");
+        let recorder = Arc::new(Recorder::open(&cells.fixture).await?);
+        let load = Box::pin(Load::start(&cells.fixture, recorder.clone(), &Entropy::from_u64(1))).await?;
+        let run = Self { cells, recorder, load, config, machine };
+        run.served("the start").await?;
+        Ok(run)
+    }
+
+    /// Waits until every sender has an ack for a command that it sent after this call.
+    async fn served(&self, after: &str) -> Result<()> {
+        for _ in 0..2 {
+            let everyone = self.recorder.wait_for_all_lanes(SENDERS * LANES, self.recorder.acks());
+            step(&format!("an ack for every sender after {after}"), everyone).await??;
+        }
+        let (waited, refused) = (self.recorder.longest_wait(), self.load.refused());
+        println!("after {after}: the longest wait was {waited:?}; {refused} retryable refusals so far");
+        Ok(())
+    }
+
+    /// Kills an owner whose conditional write is committed and whose plain writes were never sent. Returns its cell.
+    async fn kill_within_an_append(&mut self) -> Result<String> {
+        let database = Box::pin(Database::connect(&self.machine.host(), &self.config)).await?;
+        let statements = Box::pin(database.open()).await?;
+        let logs = statements.list(Register::Head, None, 1000).await?;
+        for _ in 0..FREEZES_MAX {
+            let mut owners = Vec::new();
+            for channel in &self.load.channels {
+                let log = logs.iter().find(|log| log.ends_with(channel)).context("the channel's log")?;
+                owners.push((log, owner(&self.cells.fixture.node, channel).await?));
+            }
+            // With all nodes frozen, nothing completes an append while this test looks for one.
+            CELLS.iter().try_for_each(|cell| self.cells.signal(cell, libc::SIGSTOP))?;
+            within(SETTLE_TIME, std::future::pending::<()>()).await;
+            let mut victim = None;
+            for (log, owner) in owners {
+                if victim.is_none() && lacks_last_event(&*statements, log).await? {
+                    victim = self
+                        .cells
+                        .members()
+                        .into_iter()
+                        .find(|node| node.name == owner)
+                        .map(|node| node.cell);
+                }
+            }
+            if let Some(cell) = &victim {
+                self.cells.kill(cell).await?;
+            }
+            let mut others = CELLS.iter().filter(|cell| victim.as_deref() != Some(**cell));
+            others.try_for_each(|cell| self.cells.signal(cell, libc::SIGCONT))?;
+            match victim {
+                Some(cell) => return Ok(cell),
+                None => self.served("a pause of all nodes").await?,
+            }
+        }
+        bail!("none of {FREEZES_MAX} pauses fell within an append")
+    }
+
+    /// Stops the load and the cluster, and checks the invariants against the database.
+    async fn verify(self) -> Result<()> {
+        let readers = verify::collect_deliveries(&self.cells.fixture.node, self.load, &self.recorder).await?;
+        self.cells.stop().await?;
+        let store = Box::pin(cells_store_cassandra::connect(&self.machine.host(), &self.config)).await?;
+        println!("{:?}", Box::pin(verify::check_store(&store, &self.recorder, &readers)).await?);
+        Ok(())
+    }
+}
+
+/// Returns whether a log's head names an event whose row is missing.
+async fn lacks_last_event(statements: &dyn Statements, log: &str) -> Result<bool> {
+    let head = statements.get(Get { register: Register::Head, key: log.to_owned(), mode: ReadMode::Quorum });
+    let tail = head.await?.context("a head")?.version;
+    let part = actors_store::row_keys::bucket_of(tail).into();
+    let partition = Partition { table: Table::Log, scope: log.to_owned(), part };
+    let [from, before] = [tail, tail + 1].map(|seq| seq.to_be_bytes().to_vec());
+    Ok(statements.select(Select { partition, from, before, descending: false, limit: 1 }).await?.is_empty())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_owner_killed_before_its_view_writes_loses_nothing() -> Result<()> {
+    let mut run = Box::pin(Run::start(&shared_contact(), &[PATIENT])).await?;
+    Box::pin(run.kill_within_an_append()).await?;
+    run.served("the kill of an owner within an append").await?;
+    Box::pin(run.verify()).await
+}
+
+mod three_replicas {
+    use super::*;
+    use tests::harness::cassandra::Cassandra;
+
+    async fn restart_replicas(cassandra: &Cassandra) -> Result<()> {
+        cassandra.control(&["start"]).await?;
+        cassandra.control(&["wait"]).await
+    }
+
+    /// Starts three replicas and three cells with the default timeouts.
+    async fn start() -> Result<(Cassandra, Run)> {
+        let cassandra = Cassandra::start(3, &[])?;
+        let run = Box::pin(Run::start(&cassandra.contact, &[])).await?;
+        Ok((cassandra, run))
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_frozen_and_a_killed_replica_lose_nothing() -> Result<()> {
+        let (cassandra, run) = start().await?;
+        cassandra.control(&["pause", "2"]).await?;
+        run.served("the freeze of a replica").await?;
+        cassandra.control(&["resume", "2"]).await?;
+        cassandra.control(&["wait"]).await?;
+        run.served("the thaw").await?;
+        // The first replica is also the first contact point.
+        cassandra.control(&["kill", "1"]).await?;
+        run.served("the kill of a replica").await?;
+        Box::pin(run.verify()).await
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn a_killed_owner_and_a_lost_zone_lose_nothing() -> Result<()> {
+        let (cassandra, mut run) = start().await?;
+        let cell = Box::pin(run.kill_within_an_append()).await?;
+        run.served("the kill of an owner within an append").await?;
+        run.cells.restart(&cell).await?;
+        Box::pin(run.cells.until_up()).await?;
+        run.cells.json(&["rebalance"]).await?;
+        let home = run.cells.home_of(&run.load.channels[0]).await?;
+        run.served("its restart").await?;
+        let replica = home.trim_start_matches("cell-");
+        let kill = ["kill", replica];
+        tokio::try_join!(cassandra.control(&kill), run.cells.kill(&home))?;
+        run.served("the kill of a cell and its replica").await?;
+        Box::pin(run.verify()).await
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn killing_everything_loses_nothing() -> Result<()> {
+        let (cassandra, mut run) = start().await?;
+        CELLS.iter().try_for_each(|cell| run.cells.signal(cell, libc::SIGSTOP))?;
+        for replica in ["1", "2", "3"] {
+            cassandra.control(&["kill", replica]).await?;
+        }
+        for cell in CELLS {
+            run.cells.kill(cell).await?;
+        }
+        restart_replicas(&cassandra).await?;
+        let nodes: Vec<String> = run.cells.members().into_iter().map(|node| node.name).collect();
+        run.cells.start_nodes(&nodes).await?;
+        run.served("the kill and restart of everything").await?;
+        Box::pin(run.verify()).await
+    }
+}
