@@ -41,6 +41,10 @@ pub(super) struct Restore {
 impl Backup {
     pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
         let operator = node.unwrap_or_else(request::default_operator);
+        if crate::operator::address::is_remote(&operator) {
+            eprintln!("waggle: a backup cannot be taken remotely; run it on the machine that has the store");
+            return ExitCode::from(exit::USAGE);
+        }
         let data = if operator.is_dir() { operator } else { operator.with_file_name("") };
         let mut is_absent = false;
         let connect = || {
