@@ -62,6 +62,7 @@ async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() ->
     assert_eq!(found, json!([true, 1, 1, "batch"]));
 
     let first = NodeFixture::open(on_database(&url, &[PATIENT])).await?;
+    assert!(first.node.admin(&["audit", "--all", "--json"]).await?.contains("store.migrate"));
     let ann = first.person("ann").await?;
     let channel = first.channel("tea", &[&ann]).await?;
     first.node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "kept" })).await?;

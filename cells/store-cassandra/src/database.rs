@@ -96,6 +96,16 @@ impl Database {
         Ok(())
     }
 
+    /// Returns the host on which this connection was made.
+    pub fn host(&self) -> &Host {
+        &self.host
+    }
+
+    /// Returns the configured limits on statements.
+    pub fn limits(&self) -> crate::Limits {
+        self.config.limits()
+    }
+
     /// Returns the nodes of the local data centre, by address.
     pub(crate) fn nodes(&self) -> Vec<Arc<Node>> {
         let mut nodes = self.session.get_cluster_state().get_nodes_info().to_vec();

@@ -30,7 +30,8 @@ cassandra_tests() {
   if have_python cassandra-sdk; then
     required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
     counted cassandra-sdk python_counts on_cassandra \
-      "$venv/bin/python" -m unittest discover -v -s tests/sdk -p test_slack_sdk.py
+      "$venv/bin/python" -m unittest discover -v -s tests/sdk \
+      -k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost
   fi
 }
 

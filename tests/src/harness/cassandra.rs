@@ -63,7 +63,10 @@ impl Drop for Cassandra {
 pub fn shared_contact() -> String {
     static SHARED: OnceLock<Cassandra> = OnceLock::new();
     std::env::var("CASSANDRA_CONTACT").unwrap_or_else(|_| {
-        SHARED.get_or_init(|| Cassandra::start(1, &[("CASSANDRA_HEAP", "1G")]).expect("Cassandra")).contact.clone()
+        SHARED
+            .get_or_init(|| Cassandra::start(1, &[("CASSANDRA_HEAP", "1G")]).expect("Cassandra"))
+            .contact
+            .clone()
     })
 }
 

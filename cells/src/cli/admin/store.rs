@@ -3,14 +3,17 @@
 use crate::cli::stop::THREAD_STOP_TIMEOUT;
 use crate::cli::{output, table, terminal};
 use crate::config::{self, Sources};
+use crate::operator::caller::this_process;
+use actors_admin::audit::{Action, AuditLog, Outcome};
 use anyhow::{Context, Result, ensure};
 use cells_machine::{Machine, Threads};
-use cells_store_cassandra::Database;
 use cells_store_cassandra::schema::{Report, Step, VERSION};
+use cells_store_cassandra::{CassandraStore, Database};
 use clap::{Args, Subcommand};
 use serde_json::json;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::sync::Arc;
 
 #[derive(Debug, Subcommand)]
 pub(super) enum StoreCommand {
@@ -91,6 +94,12 @@ async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
     if !dry_run {
         warn(&database.check().await?);
     }
+    if !dry_run
+        && !steps.is_empty()
+        && let Err(error) = Box::pin(record_migration(database)).await
+    {
+        eprintln!("waggle: warning: the migration is done, but is not in the audit log: {error}");
+    }
     let describe = |Step { version, summary, statements, .. }: &Step| match dry_run {
         true => format!("-- version {version}: {summary}\n{};", statements.join(";\n")),
         false => format!("migrated to version {version}: {summary}"),
@@ -100,6 +109,13 @@ async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
         false if steps.is_empty() => format!("the schema is up to date (version {VERSION})"),
         false => steps.iter().map(describe).collect::<Vec<_>>().join("\n"),
     })
+}
+
+async fn record_migration(database: &Database) -> Result<()> {
+    let (host, limits) = (database.host().clone(), database.limits());
+    let store = CassandraStore::new(host.clone(), database.open().await?, limits);
+    let action = Action::new(this_process(), "", "store.migrate", &json!({ "version": VERSION }));
+    Ok(AuditLog::new(host, Arc::new(store)).record(action, Outcome::Done).await?)
 }
 
 async fn check(database: &Database, json: bool) -> Result<()> {

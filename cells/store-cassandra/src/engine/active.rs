@@ -58,8 +58,8 @@ impl CassandraStore {
         };
         let mut slots = lock(&self.0.slots);
         let known = slots.entry(slot).or_default();
-        if known.epoch != epoch {
-            let minute = known.minute.max(stored.map_or(0, |stored| stored.position));
+        let minute = known.minute.max(stored.map_or(0, |stored| stored.position));
+        if known.epoch != epoch || known.minute != minute {
             *known = SlotActivity { epoch, minute, ..SlotActivity::default() };
         }
         let mut minutes: Vec<u64> =
