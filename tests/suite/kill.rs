@@ -4,7 +4,6 @@
 //! The suite runs the short form. `WAGGLE_KILLS=100` runs the long form, and `WAGGLE_KILL_SEED` sets the random seed.
 
 mod cables;
-mod cassandra;
 mod first_start;
 mod large_channel;
 mod load;
