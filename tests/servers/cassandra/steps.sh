@@ -1,0 +1,51 @@
+# The steps of tests/run that need Cassandra. That script sources this file.
+# shellcheck shell=bash disable=SC2154 # tests/run sets `venv`.
+
+cassandra=tests/servers/cassandra/cassandra.sh
+
+works_java() { command -v mvn && command -v setpriv && java -version 2>&1 | grep 'version "17'; } >/dev/null
+
+have_cassandra() {
+  have java openjdk-17-jre-headless maven util-linux ||
+    { skip "$1" 'needs Java 17 and Maven (Debian: openjdk-17-jre-headless maven)' && return 1; }
+  required install-cassandra $cassandra fetch
+}
+
+# cassandra_suite NAME ARGUMENTS...: runs tests of tests/suite that need Cassandra.
+cassandra_suite() {
+  counted "$1" cargo_counts cargo test --locked --workspace --test suite -- "${@:2}"
+}
+
+# on_cassandra COMMAND...: runs SDK tests with every node that they start on one Cassandra server.
+# Each node creates a keyspace, so the server gets more memory and does not flush its schema after every table.
+on_cassandra() {
+  local flags='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dcassandra.test.flush_local_schema_changes=false'
+  CASSANDRA_JVM_FLAGS=$flags CASSANDRA_HEAP=2G CASSANDRA_PORT=auto CASSANDRA_CLUSTER=sdk-$$ $cassandra run \
+    env WAGGLE_REAL="$WAGGLE" WAGGLE="$PWD/tests/servers/cassandra/waggle" "$@"
+}
+
+cassandra_tests() {
+  have_cassandra cassandra || return 0
+  cassandra_suite cassandra-suite cassandra:: --skip three_replicas::
+  if have_python cassandra-sdk; then
+    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    counted cassandra-sdk python_counts on_cassandra \
+      "$venv/bin/python" -m unittest discover -v -s tests/sdk \
+      -k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost
+  fi
+}
+
+# Runs the three-node failures, and each file of SDK tests on a new server. The documentation's commands are left out,
+# because they describe the embedded store.
+nightly_cassandra() {
+  have_cassandra cassandra-nightly || return 0
+  cassandra_suite cassandra-replicas cassandra::three_replicas:: --test-threads=1 --nocapture
+  sdk_tests
+  local file
+  for file in tests/sdk/test_*.py; do
+    file=${file##*/}
+    [ "$file" = test_readme.py ] || counted "cassandra-${file%.py}" python_counts on_cassandra \
+      "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
+  done
+  counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
+}
