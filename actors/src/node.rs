@@ -151,7 +151,7 @@ impl Node {
         mut handles: Option<ClusterHandles>,
     ) -> Result<Self, StartError> {
         host.fault(FaultPoint::BeforeClaims);
-        let cell = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
+        let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
         let claimed = claim_slots(&*claims, &me, &cell, &host).await?;
         let (me, table) = (Arc::new(me), Arc::new(Table::new()));
         table.apply(&claimed.rows);
@@ -168,7 +168,7 @@ impl Node {
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
         let router = Router::new(appender.clone(), config.clone(), root.clone(), lost.clone(), peers.clone());
         let endpoint = AdvertisedEndpoint::new(&config.gateway_url);
-        let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint));
+        let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
         let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
         let (shards, relay) = start_relay(&context, me.id.as_str());
@@ -186,7 +186,6 @@ impl Node {
             take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
         }
         if let Some(others) = &others {
-            others.view.read_layout().await;
             clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));

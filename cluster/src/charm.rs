@@ -29,6 +29,7 @@ use crate::ownership::claimant::{CLAIMS_PER_CALL, CellView};
 use crate::ownership::claims::{Claim, ClaimOutcome, Claims};
 use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::fence::ClaimDenied;
+use crate::ownership::layout::Layout;
 use crate::ownership::router::Router;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::{Owner, SlotTable};
@@ -45,6 +46,7 @@ use link_quality::LinkQuality;
 use moves::MoveHistory;
 use peer_report::{CELL_SERVICE, PeerReport, PeerReportService};
 use plan_cache::PlanCache;
+use proto::v1::LayoutRow;
 use std::{
     collections::{BTreeMap, BTreeSet},
     pin::pin,
@@ -212,6 +214,13 @@ impl Charm {
             stores: BTreeSet::new(),
             endpoint: door,
         }
+    }
+
+    /// Starts from a layout that was read before the manager runs.
+    #[must_use]
+    pub fn with_layout(self, row: &LayoutRow) -> Self {
+        self.layout.known.learn(Layout::from_row(row));
+        self
     }
 
     /// Returns a handle to the cell view, which each tick updates.

@@ -24,6 +24,7 @@ use cluster::ownership::slots::Slot;
 use cluster::placement::AdvertisedEndpoint;
 use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::Rpc;
+use proto::v1::LayoutRow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,22 +66,28 @@ pub struct ClusterHandles {
     pub shares_url: bool,
 }
 
-/// Returns the node's initial view of its cell, and joins the cell if the node may own slots. A standalone node is the
-/// whole cell.
+/// Returns the node's initial view of its cell and the stored layout, and joins the cell if the node may own slots. A
+/// standalone node is the whole cell.
 pub(super) async fn initial_cell_view(
     handles: Option<&mut ClusterHandles>,
     claims: &dyn Claims,
     me: &Me,
     host: &Host,
-) -> CellView {
-    let Some(handles) = handles else { return CellView::alone(me) };
+) -> (CellView, LayoutRow) {
+    let Some(handles) = handles else { return (CellView::alone(me), LayoutRow::default()) };
     handles.members = join_cell(claims, &me.id, &handles.members, host).await;
-    CellView::starting(handles.members.clone())
+    // A drained node must know that before it reports readiness. If this read fails, polling finds the layout.
+    (CellView::starting(handles.members.clone()), claims.layout().await.unwrap_or_default())
 }
 
 impl ClusterHandles {
     /// Creates the manager of this node's slots.
-    pub(super) fn charm(&self, appender: &Appender, endpoint: &AdvertisedEndpoint) -> Charm {
+    pub(super) fn charm(
+        &self,
+        appender: &Appender,
+        endpoint: &AdvertisedEndpoint,
+        layout: &LayoutRow,
+    ) -> Charm {
         Charm::new(CharmArgs {
             host: appender.host.clone(),
             me: Arc::new(appender.routes.me().clone()),
@@ -91,6 +98,7 @@ impl ClusterHandles {
             board: self.board.clone(),
             door: endpoint.clone(),
         })
+        .with_layout(layout)
     }
 
     /// Starts serving peers, managing the slots and reacting to ownership changes. Returns the handle for leaving, and

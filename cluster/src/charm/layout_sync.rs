@@ -84,7 +84,7 @@ impl LayoutSync {
         Err(OrderError::Contended)
     }
 
-    pub(super) async fn read(&self) -> Result<Layout, ClaimsError> {
+    async fn read(&self) -> Result<Layout, ClaimsError> {
         let (row, known) = (self.claims.layout().await?, self.known.now());
         if row.version == known.version() {
             return Ok(Layout::clone(&known));

@@ -51,16 +51,6 @@ impl CellViewHandle {
         }
     }
 
-    /// Reads the stored layout now, so that a starting node knows whether it is drained. If the read fails, polling
-    /// finds the layout later.
-    pub async fn read_layout(&self) {
-        if let Some(layout) = &self.layout
-            && let Err(error) = layout.read().await
-        {
-            tracing::debug!(%error, "cannot read the layout");
-        }
-    }
-
     /// Returns the history of slot moves.
     pub fn moves(&self) -> &MoveHistory {
         &self.moves
