@@ -4,6 +4,7 @@
 //! The suite runs the short form. `WAGGLE_KILLS=100` runs the long form, and `WAGGLE_KILL_SEED` sets the random seed.
 
 mod cables;
+mod cassandra;
 mod cells;
 mod first_start;
 mod large_channel;
