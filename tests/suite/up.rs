@@ -3,10 +3,13 @@
 mod bad_peers;
 mod balancer_rules;
 mod balancers;
+mod cell_traffic;
 mod credential_rotation;
 mod fan_out;
+mod gray_cell;
 mod joining;
 mod link_failure;
+pub(crate) mod multi_cell;
 mod no_majority;
 mod operators;
 mod order;
