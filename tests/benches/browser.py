@@ -3,6 +3,7 @@
 import json
 import os
 import subprocess
+from pathlib import Path
 
 import machine
 from rows import Samples
@@ -10,12 +11,12 @@ from rows import Samples
 
 def browser(repeats: int, scale: float) -> Samples:
     """First load, switching channels, scrolling a long channel, and typing under load."""
-    directory = os.path.join(machine.ROOT, "cells", "web")
-    if not os.path.isdir(os.path.join(directory, "node_modules")):
+    directory = Path(machine.ROOT, "cells", "web")
+    if not (directory / "node_modules").is_dir():
         subprocess.run(["npm", "ci", "--no-audit", "--no-fund"], cwd=directory, check=True)
     environment = {
         **os.environ,
-        "WAGGLE": os.path.abspath(machine.WAGGLE),
+        "WAGGLE": str(Path(machine.WAGGLE).resolve()),
         "WAGGLE_BENCH_SCALE": str(scale),
         "WAGGLE_BENCH_REPEATS": str(repeats),
     }

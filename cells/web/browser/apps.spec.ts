@@ -10,7 +10,7 @@ const input = (id: string, element: object) => ({
   element: { action_id: "value", ...element },
 });
 
-test("an app's slash command, button, menus, modal and stream work", async ({ server, visit }) => {
+test("an app's slash command, button, menus and modal work", async ({ server, visit }) => {
   const { ada, channel, path } = await team(server);
   const app = await startApp(server, "deploy");
   try {
@@ -70,16 +70,23 @@ test("an app's slash command, button, menus, modal and stream work", async ({ se
     };
     expect((await app.next()).view.state.values).toMatchObject(values);
     await expect(page.getByRole("dialog")).toHaveCount(0);
-
-    const { ts } = await server.api(app, "chat.startStream", { channel, markdown_text: "Rolling **out" });
-    const streamed = message(page, "Rolling");
-    await expect(streamed).toHaveAttribute("aria-busy", "true");
-    await server.api(app, "chat.appendStream", { channel, ts, markdown_text: `**\n\n${"- step\n".repeat(40)}- done` });
-    await expect(streamed.locator("strong")).toHaveText("out");
-    await expect(streamed.getByText("done")).toBeInViewport();
-    await server.api(app, "chat.stopStream", { channel, ts });
-    await expect(streamed).not.toHaveAttribute("aria-busy", "true");
   } finally {
     app.close();
   }
+});
+
+test("a streamed message grows in place", async ({ server, visit }) => {
+  const { ada, channel, path } = await team(server);
+  const app = await startApp(server, "writer");
+  app.close();
+  await server.api(ada, "conversations.invite", { channel, users: app.id });
+  const page = await visit(path, { as: ada });
+  const { ts } = await server.api(app, "chat.startStream", { channel, markdown_text: "Rolling **out" });
+  const streamed = message(page, "Rolling");
+  await expect(streamed).toHaveAttribute("aria-busy", "true");
+  await server.api(app, "chat.appendStream", { channel, ts, markdown_text: `**\n\n${"- step\n".repeat(40)}- done` });
+  await expect(streamed.locator("strong")).toHaveText("out");
+  await expect(streamed.getByText("done")).toBeInViewport();
+  await server.api(app, "chat.stopStream", { channel, ts });
+  await expect(streamed).not.toHaveAttribute("aria-busy", "true");
 });

@@ -57,7 +57,8 @@ export async function createSample(server: Server) {
   const thread = await server.post(
     bob,
     channel,
-    "I found the slow start-up. We read *every* setting twice:\n```const settings = await cache.get(team, () => load(team));```",
+    "I found the slow start-up. We read *every* setting twice:\n" +
+      "```const settings = await cache.get(team, () => load(team));```",
   );
   for (const [person, name] of [
     [ada, "tada"],

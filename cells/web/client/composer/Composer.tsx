@@ -108,6 +108,34 @@ function Tools({ timeline, area }: { timeline: Timeline; area: RefObject<HTMLTex
   );
 }
 
+function editLastOnArrowUp(event: KeyboardEvent, timeline: Timeline): void {
+  const last = event.key === "ArrowUp" && !event.altKey && timeline.messages.findLast(canEdit);
+  if (!last) return;
+  event.preventDefault();
+  editing.value = { timeline, us: last.us };
+}
+
+function attachPasted(event: ClipboardEvent, timeline: Timeline): void {
+  // Office programs put a picture of the copied text beside the text.
+  if (!event.clipboardData?.files.length || event.clipboardData.types.includes("text/rtf")) return;
+  event.preventDefault();
+  attachFiles(timeline, event.clipboardData.files);
+}
+
+function StatusLine({ timeline, failure }: { timeline: Timeline; failure?: string }) {
+  return (
+    <p class="composer-status">
+      {failure ? (
+        <span class="field-error" role="alert">
+          {failure}
+        </span>
+      ) : (
+        !timeline.threadUs && <Typing channel={timeline.channel} />
+      )}
+    </p>
+  );
+}
+
 export function Composer({ timeline, label }: { timeline: Timeline; label: string }) {
   const { channel, threadUs } = timeline;
   const draft = draftKey(channel, threadUs);
@@ -139,23 +167,13 @@ export function Composer({ timeline, label }: { timeline: Timeline; label: strin
       (error) => setStatus({ failure: explain(error) }),
     );
   };
-  const onKey = (event: KeyboardEvent) => {
-    const last = event.key === "ArrowUp" && !event.altKey && !text && timeline.messages.findLast(canEdit);
-    if (!last) return;
-    event.preventDefault();
-    editing.value = { timeline, us: last.us };
-  };
-  const onPaste = (event: ClipboardEvent) => {
-    // Office programs put a picture of the copied text beside the text.
-    if (!event.clipboardData?.files.length || event.clipboardData.types.includes("text/rtf")) return;
-    event.preventDefault();
-    attachFiles(timeline, event.clipboardData.files);
-  };
   return (
     <div class="composer">
       <div class="editor">
         <TextEditor
-          {...{ area, label, text, onKey, onPaste }}
+          {...{ area, label, text }}
+          onKey={(event) => text || editLastOnArrowUp(event, timeline)}
+          onPaste={(event) => attachPasted(event, timeline)}
           isLocked={status.isBusy}
           onText={change}
           onSubmit={submit}
@@ -180,15 +198,7 @@ export function Composer({ timeline, label }: { timeline: Timeline; label: strin
           />
         </div>
       </div>
-      <p class="composer-status">
-        {status.failure ? (
-          <span class="field-error" role="alert">
-            {status.failure}
-          </span>
-        ) : (
-          !threadUs && <Typing channel={channel} />
-        )}
-      </p>
+      <StatusLine timeline={timeline} failure={status.failure} />
     </div>
   );
 }

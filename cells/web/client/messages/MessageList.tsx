@@ -1,15 +1,16 @@
 // The scrolling list of a conversation or thread. Only the rows near the viewport are in the document.
 
 import { ArrowDown } from "lucide";
-import { Component, type ComponentChildren } from "preact";
+import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { pending, pendingIn } from "../state/pending";
 import type { Timeline } from "../state/timeline";
 import { Button } from "../ui/controls";
 import { dayName, plural } from "../ui/format";
+import { memo } from "../ui/memo";
 import { Failure, Skeleton } from "../ui/states";
 import { canEdit, editing } from "./actions";
-import { MessageRow, type MessageRowProps } from "./MessageRow";
+import { MessageRow } from "./MessageRow";
 import { type Row, rowsOf } from "./rows";
 import { useVirtualList } from "./useVirtualList";
 
@@ -29,15 +30,7 @@ interface ListProps {
   onCaughtUp?(): void;
 }
 
-/** Skips rendering a row whose properties are unchanged, as most are while the list scrolls. */
-class StableRow extends Component<MessageRowProps> {
-  shouldComponentUpdate(next: MessageRowProps) {
-    return Object.entries(next).some(([name, value]) => this.props[name as keyof MessageRowProps] !== value);
-  }
-  render() {
-    return <MessageRow {...this.props} />;
-  }
-}
+const StableRow = memo(MessageRow);
 
 function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps & { row: Row }) {
   const { message, isContinued = false } = row;
@@ -105,10 +98,24 @@ function useFollowing(timeline: Timeline, startsAtEnd: boolean) {
     const size = `${list?.scrollHeight}/${list?.clientHeight}/${timeline.messages.at(-1)?.us}`;
     if (!list || size === seen.size) return;
     seen.size = size;
-    if (seen.isAtEnd) list.scrollTop = list.scrollHeight;
-    onScroll();
+    if (!seen.isAtEnd) return onScroll();
+    list.scrollTop = list.scrollHeight;
+    // The browser's own event comes a frame later, which would show a frame without the new rows.
+    list.dispatchEvent(new Event("scroll"));
   };
   return { scroller, isAtEnd, follow, onScroll, stick };
+}
+
+function RetryButton({ timeline }: { timeline: Timeline }) {
+  const retry = () => {
+    timeline.error = undefined;
+    timeline.changes.now();
+  };
+  return (
+    <Button look="floating" onClick={retry}>
+      More messages could not be loaded. Try again
+    </Button>
+  );
 }
 
 function LoadedList(props: ListProps) {
@@ -151,10 +158,7 @@ function LoadedList(props: ListProps) {
     if ((items.at(-1)?.index ?? 0) >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
     if (isAtEnd && !timeline.hasNewer) props.onCaughtUp?.();
   });
-  const retry = () => {
-    timeline.error = undefined;
-    timeline.changes.now();
-  };
+  const isAway = !isAtEnd && (timeline.hasNewer || (virtualizer.range?.endIndex ?? Infinity) < rows.length - 1);
   return (
     <div class={`message-list ${timeline.threadUs ? "" : "from-end"}`}>
       <section
@@ -174,12 +178,9 @@ function LoadedList(props: ListProps) {
         </div>
       </section>
       {timeline.error ? (
-        <Button look="floating" onClick={retry}>
-          More messages could not be loaded. Try again
-        </Button>
+        <RetryButton timeline={timeline} />
       ) : (
-        !isAtEnd &&
-        (timeline.hasNewer || (virtualizer.range?.endIndex ?? Infinity) < rows.length - 1) && (
+        isAway && (
           <Button look="floating" icon={ArrowDown} onClick={toEnd}>
             Jump to latest
           </Button>

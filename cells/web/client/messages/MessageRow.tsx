@@ -21,7 +21,7 @@ import { editing, MessageActions } from "./actions";
 import { Reactions, SendFailure, ThreadSummary } from "./footers";
 import { MessageBody } from "./MessageBody";
 
-export interface MessageRowProps {
+interface MessageRowProps {
   timeline: Timeline;
   message: Message;
   /** Whether it continues the previous message of the same author, and so has no header. */

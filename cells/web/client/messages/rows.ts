@@ -3,7 +3,6 @@
 import { myId } from "../state/http";
 import type { Message } from "../state/message";
 import type { Timeline } from "../state/timeline";
-import { dayOf } from "../ui/format";
 
 const GROUPED_WITHIN_US = 5 * 60 * 1e6;
 
@@ -29,9 +28,11 @@ export function rowsOf(timeline: Timeline, pending: Message[], unreadAfterUs: nu
   const isUnread = ({ us, kind, user }: Message) =>
     us > (unreadAfterUs ?? Infinity) && kind === "plain" && user !== myId();
   const firstUnread = messages.find(isUnread);
+  let nextDayUs = 0;
   const rows = messages.map((message, index): Row => {
     const previous = messages[index - 1];
-    const startsDay = !threadUs && (!previous || dayOf(previous.us) !== dayOf(message.us));
+    const startsDay = !threadUs && message.us >= nextDayUs;
+    if (startsDay) nextDayUs = new Date(message.us / 1000).setHours(24, 0, 0, 0) * 1000;
     const startsUnread = message === firstUnread;
     const isContinued =
       previous && previous.us !== threadUs && !startsDay && !startsUnread && continues(previous, message);

@@ -5,7 +5,7 @@ import type { RefObject } from "preact";
 import { useCallback, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 
 const ESTIMATED_ROW_PX = 56;
-const OVERSCAN_ROWS = 6;
+const OVERSCAN_ROWS = 4;
 const PADDING_PX = 24;
 /** What stays visible above a row that the list scrolls to. */
 const CONTEXT_PX = 48;
@@ -13,12 +13,15 @@ const CONTEXT_PX = 48;
 /** Returns a virtualiser that keeps the visible rows in place when rows are added or removed at either end. */
 export function useVirtualList(scroller: RefObject<HTMLElement>, rows: { key: string }[], startIndex: number) {
   const [, render] = useReducer<number, void>((count) => count + 1, 0);
+  const [windowHeight] = useState(() => innerHeight);
   const options = {
     count: rows.length,
     getItemKey: useCallback((index: number) => rows[index]?.key ?? String(index), [rows]),
     getScrollElement: () => scroller.current,
     estimateSize: () => ESTIMATED_ROW_PX,
-    initialOffset: () => startIndex * ESTIMATED_ROW_PX,
+    initialRect: { width: 0, height: windowHeight },
+    initialOffset: () =>
+      Math.max(0, Math.min(startIndex * ESTIMATED_ROW_PX, rows.length * ESTIMATED_ROW_PX - windowHeight)),
     overscan: OVERSCAN_ROWS,
     paddingStart: PADDING_PX,
     paddingEnd: PADDING_PX / 3,

@@ -25,6 +25,7 @@ import { displayName, user } from "../state/users";
 import { IconButton } from "../ui/controls";
 import { plural } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { memo } from "../ui/memo";
 import { show, showMenu } from "../ui/overlay";
 import { ConversationIcon } from "./ConversationIcon";
 import { CreateChannel } from "./channels";
@@ -45,9 +46,15 @@ export function listedConversations(): Conversation[] {
     .sort((a, b) => Number(isDirect(a)) - Number(isDirect(b)) || title(a).localeCompare(title(b)));
 }
 
-function ConversationLink({ of }: { of: Conversation }) {
-  const [unread, mentions] = [unreadCount(of), mentionCount(of)];
-  const isCurrent = route.value.channel === of.id;
+interface LinkProps {
+  of: Conversation;
+  name: string;
+  unread: number;
+  mentions: number;
+  isCurrent: boolean;
+}
+
+const ConversationLink = memo(({ of, name, unread, mentions, isCurrent }: LinkProps) => {
   const capped = (count: number) => (count > COUNT_SHOWN_MAX ? `${COUNT_SHOWN_MAX}+` : count);
   const isMentioned = mentions > 0 && !isDirect(of);
   return (
@@ -59,7 +66,7 @@ function ConversationLink({ of }: { of: Conversation }) {
       >
         <ConversationIcon of={of} />
         <span class="grow">
-          <bdi>{title(of)}</bdi>
+          <bdi>{name}</bdi>
         </span>
         {!isCurrent && hasDraft(of.id) && (
           <span role="img" aria-label="has a draft">
@@ -79,7 +86,7 @@ function ConversationLink({ of }: { of: Conversation }) {
       </a>
     </li>
   );
-}
+});
 
 function PageLink({ page, icon, children }: { page: string; icon: IconNode; children: string }) {
   return (
@@ -107,7 +114,14 @@ function Section({ name, list, add }: { name: string; list: Conversation[]; add:
       </div>
       <ul aria-label={name}>
         {shown.map((one) => (
-          <ConversationLink key={one.id} of={one} />
+          <ConversationLink
+            key={one.id}
+            of={one}
+            name={title(one)}
+            unread={unreadCount(one)}
+            mentions={mentionCount(one)}
+            isCurrent={route.value.channel === one.id}
+          />
         ))}
       </ul>
     </>

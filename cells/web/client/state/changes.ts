@@ -1,7 +1,8 @@
 import { signal } from "@preact/signals";
 
-/** The shortest time between two renderings of data that changes continuously. */
-const RENDER_INTERVAL_MS = 50;
+/** The time between two renderings. It doubles while changes keep coming, which leaves time for the user's input. */
+const INTERVAL_MIN_MS = 50;
+const INTERVAL_MAX_MS = 400;
 
 /** Notifies components of changes to mutable data. A burst of changes causes few renderings. */
 export class Changes {
@@ -21,13 +22,13 @@ export class Changes {
   }
 
   /** Notifies at once, unless that has just happened. */
-  soon(): void {
+  soon(intervalMs = INTERVAL_MIN_MS): void {
     this.isDirty = true;
     if (this.timer) return;
     this.now();
     this.timer = setTimeout(() => {
       this.timer = undefined;
-      if (this.isDirty) this.soon();
-    }, RENDER_INTERVAL_MS);
+      if (this.isDirty) this.soon(Math.min(intervalMs * 2, INTERVAL_MAX_MS));
+    }, intervalMs);
   }
 }

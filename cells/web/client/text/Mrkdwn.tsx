@@ -9,15 +9,19 @@ const NESTING_MAX = 3;
 const SPANS_MAX = 1500;
 const STYLES: Record<string, string> = { "*": "strong", _: "em", "~": "s" };
 
-const WORD = String.raw`[\p{L}\p{N}]`;
-const EMOJI = String.raw`:[\p{L}\p{M}\p{N}_+'\-]{1,100}(?:::skin-tone-[2-6])?:`;
+/** Letters and digits, roughly. Unicode's exact classes would make the patterns slow to compile at start-up. */
+const LETTERS = String.raw`a-zA-Z\d\u00c0-\u1fff\u3040-\ud7ff`;
+const WORD = `[${LETTERS}]`;
+const EMOJI = String.raw`:[${LETTERS}_+'\-]{1,100}(?:::skin-tone-[2-6])?:`;
 /** A span ends at the next free marker, so a failed match never scans past the next possible start. */
 const styled = (mark: string) =>
-  String.raw`(?<!${WORD})[${mark}](?!\s)(?:<[^<>\n]*>|[^<\n${mark}]|(?<=${WORD})[${mark}](?=${WORD}))+(?<!\s)[${mark}](?!${WORD})`;
+  String.raw`(?<!${WORD})[${mark}](?!\s)` +
+  String.raw`(?:<[^<>\n]*>|[^<\n${mark}]|(?<=${WORD})[${mark}](?=${WORD}))+(?<!\s)[${mark}](?!${WORD})`;
 const SPAN = new RegExp(
   ["`[^`\\n]+`", "<[^<>\\n]+>", BARE_URL.source, `(?<!\\d)${EMOJI}`, ...Object.keys(STYLES).map(styled)].join("|"),
-  "gu",
+  "g",
 );
+const EMOJI_NAMES = new RegExp(`(${EMOJI})`);
 const ONLY_EMOJI = new RegExp(
   String.raw`^(?:\s*(?:${EMOJI}|\p{Extended_Pictographic}[\u200d\ufe0f\p{EMod}]*)){1,12}\s*$`,
   "u",
@@ -65,7 +69,7 @@ export function Mrkdwn({ text }: { text: string }) {
   const budget = { spans: SPANS_MAX };
   const parts = text.split(/```([\s\S]+?)```/);
   return (
-    <div class={`prose ${text.length < 400 && ONLY_EMOJI.test(text) ? "only-emoji" : ""}`}>
+    <div class={`prose ${text.length < 400 && !/^\w/.test(text) && ONLY_EMOJI.test(text) ? "only-emoji" : ""}`}>
       {parts.map((part, index) => (index % 2 ? h(CodeBlock, { text: plainText(part) }) : prose(part, budget)))}
     </div>
   );
@@ -78,6 +82,6 @@ export function InlineMrkdwn({ text }: { text: string }) {
 
 /** Renders text in which only emoji names have a meaning. */
 export function WithEmoji({ text }: { text: string }) {
-  const parts = text.split(new RegExp(`(${EMOJI})`, "u"));
+  const parts = text.split(EMOJI_NAMES);
   return <>{parts.map((part, index) => (index % 2 ? h(EmojiGlyph, { name: part.slice(1, -1) }) : part))}</>;
 }

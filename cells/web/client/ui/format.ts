@@ -1,20 +1,28 @@
 // Times and quantities in the browser's locale.
 
 const DAY_MS = 86_400_000;
-const clock = new Intl.DateTimeFormat(undefined, { hour: "numeric", minute: "2-digit" });
-const thisYear = new Intl.DateTimeFormat(undefined, { weekday: "long", month: "long", day: "numeric" });
-const otherYear = new Intl.DateTimeFormat(undefined, { dateStyle: "long" });
-const full = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
 
-export const timeOfDay = (us: number) => clock.format(us / 1000);
-export const dateAndTime = (us: number) => full.format(us / 1000);
+/** Creating a format is slow, so each is created on its first use. */
+function formatter(options: Intl.DateTimeFormatOptions) {
+  let format: Intl.DateTimeFormat | undefined;
+  return (us: number) => {
+    format ??= new Intl.DateTimeFormat(undefined, options);
+    return format.format(us / 1000);
+  };
+}
+
+export const timeOfDay = formatter({ hour: "numeric", minute: "2-digit" });
+const thisYear = formatter({ weekday: "long", month: "long", day: "numeric" });
+const otherYear = formatter({ dateStyle: "long" });
+export const dateAndTime = formatter({ dateStyle: "medium", timeStyle: "short" });
+
 /** Returns the start of the local day in milliseconds. */
-export const dayOf = (us: number) => new Date(us / 1000).setHours(0, 0, 0, 0);
+const dayOf = (us: number) => new Date(us / 1000).setHours(0, 0, 0, 0);
 
 export function dayName(us: number): string {
   const daysAgo = Math.round((dayOf(Date.now() * 1000) - dayOf(us)) / DAY_MS);
   const isThisYear = new Date(us / 1000).getFullYear() === new Date().getFullYear();
-  return ["Today", "Yesterday"][daysAgo] ?? (isThisYear ? thisYear : otherYear).format(us / 1000);
+  return ["Today", "Yesterday"][daysAgo] ?? (isThisYear ? thisYear : otherYear)(us);
 }
 
 /** Returns the time for today, and otherwise the date too. */

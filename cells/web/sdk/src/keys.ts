@@ -4,5 +4,6 @@ export function newKey(): string {
   const random = Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
   const time = Date.now().toString(16).padStart(12, "0");
   const variant = "89ab"[Number.parseInt(random.charAt(3), 16) % 4];
-  return `${time.slice(0, 8)}-${time.slice(8)}-7${random.slice(0, 3)}-${variant}${random.slice(4, 7)}-${random.slice(8)}`;
+  const middle = `7${random.slice(0, 3)}-${variant}${random.slice(4, 7)}`;
+  return `${time.slice(0, 8)}-${time.slice(8)}-${middle}-${random.slice(8)}`;
 }
