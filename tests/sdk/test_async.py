@@ -12,6 +12,7 @@ from slack_sdk.errors import SlackApiError
 from slack_sdk.http_retry.builtin_async_handlers import AsyncConnectionErrorRetryHandler, AsyncServerErrorRetryHandler
 from slack_sdk.rtm import RTMClient
 from slack_sdk.web.async_client import AsyncWebClient
+from slack_sdk.webhook import WebhookResponse
 from slack_sdk.webhook.async_client import AsyncWebhookClient
 
 from node import STEP_MAX_S, Node
@@ -132,7 +133,14 @@ class Asynchronous(unittest.IsolatedAsyncioTestCase):
         where = ["--workspace", "demo", "--channel", self.channel, "--user", self.bot]
         hook = AsyncWebhookClient(self.node.admin("webhook", "create", *where), retry_handlers=RETRIES)
         texts = {f"disk {n} is full" for n in range(60)}
-        posts = [asyncio.create_task(hook.send(text=text)) for text in texts]
+
+        async def send(text: str) -> WebhookResponse:
+            # A starting node answers 503, and this client consults its retry handlers for no status but 429.
+            while (answer := await hook.send(text=text)).status_code == 503:
+                await asyncio.sleep(int(answer.headers["Retry-After"]))
+            return answer
+
+        posts = [asyncio.create_task(asyncio.wait_for(send(text), STEP_MAX_S)) for text in texts]
         await asyncio.wait(posts, return_when=asyncio.FIRST_COMPLETED)
         await asyncio.to_thread(self.node.kill)
         await asyncio.to_thread(self.node.start)

@@ -39,15 +39,16 @@ impl Database {
         let address = config.check()?;
         let timeout = config.limits().timeout;
         let mut profile = ExecutionProfile::builder().build().into_handle();
-        // Keepalives close the connections to a frozen node before its statements time out.
         let mut builder = SessionBuilder::new()
             .known_nodes(&address.hosts)
             .default_execution_profile_handle(profile.clone())
-            .keepalive_interval(timeout / 4)
-            .keepalive_timeout(timeout / 2)
             .keyspaces_to_fetch([address.keyspace.clone()])
             .schema_agreement_interval(Duration::from_millis(50))
             .tls_context(tls::client_config(config)?);
+        // Keepalives close the connections to a frozen node before its statements time out. The builder's methods would
+        // log a warning about times this short.
+        builder.config.keepalive_interval = Some(timeout / 4);
+        builder.config.keepalive_timeout = Some(timeout / 2);
         if !config.username.is_empty() {
             let password = std::fs::read_to_string(&config.password_file);
             let password = password.map_err(tls::unusable("password_file", &config.password_file))?;
