@@ -5,6 +5,7 @@ mod archive;
 mod backup;
 mod cluster;
 mod list;
+mod store;
 
 use super::table;
 use crate::operator::Request;
@@ -14,6 +15,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use cluster::Cluster;
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
+use store::{DatabaseCommand, StoreCommand};
 
 /// Create workspaces, users, tokens and channels on a running node.
 #[derive(Debug, Args)]
@@ -51,9 +53,9 @@ enum AdminCommand {
     /// Manage a workspace's custom emoji.
     #[command(subcommand)]
     Emoji(Emoji),
-    /// Inspect the stored data.
+    /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
-    Store(Store),
+    Store(StoreCommand),
     /// Import a Slack export. Existing data is left unchanged.
     Import(Import),
     /// Export a workspace in Slack's export format.
@@ -246,16 +248,11 @@ enum Emoji {
     },
 }
 
-#[derive(Debug, Subcommand)]
-enum Store {
-    /// Count the stored data, by workspace.
-    Stat,
-}
-
 impl Admin {
     pub(super) fn run(self) -> ExitCode {
         let request = match self.noun.request() {
             Ok(request) => request,
+            Err(SpecialCommand::Database(command)) => return command.run(self.json),
             Err(SpecialCommand::Cluster(cluster)) => return run_offline(cluster, self.json),
             Err(SpecialCommand::Import(import)) => return import.run(self.node, self.json),
             Err(SpecialCommand::Backup(backup)) => return backup.run(self.node, self.json),
@@ -315,6 +312,7 @@ fn as_list(result: &Value) -> Option<&Vec<Value>> {
 
 /// A command that sends several requests to a node, or none.
 enum SpecialCommand {
+    Database(DatabaseCommand),
     Cluster(Cluster),
     Import(Import),
     Export(Export),
@@ -385,7 +383,8 @@ impl AdminCommand {
             Self::Emoji(Emoji::Remove { name, workspace }) => {
                 ("emoji.remove", json!({ "name": name, "workspace": workspace }))
             }
-            Self::Store(Store::Stat) => ("store.stat", json!({})),
+            Self::Store(StoreCommand::Stat) => ("store.stat", json!({})),
+            Self::Store(StoreCommand::Database(command)) => return Err(SpecialCommand::Database(command)),
             Self::Cluster(cluster) => return Err(SpecialCommand::Cluster(cluster)),
             Self::Backup(backup) => return Err(SpecialCommand::Backup(backup)),
             Self::Restore(restore) => return Err(SpecialCommand::Restore(restore)),
