@@ -1,6 +1,8 @@
 //! Where an installation's data is kept and how it is saved, moved and expired, tested with real processes.
 
 mod backups;
+mod cassandra;
+mod copies;
 mod installation;
 mod retention;
 mod s3;

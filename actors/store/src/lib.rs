@@ -5,6 +5,7 @@
 //! server. One contract suite runs against all implementations.
 
 pub mod batcher;
+pub mod bulk;
 pub mod by_timestamp;
 mod compat;
 pub mod fence;

@@ -84,8 +84,8 @@ pub(crate) struct Destination {
 impl Destination {
     /// Creates and locks the directory. With `is_for_up`, the store goes where `waggle up` expects it.
     pub(crate) fn lock(data: &Path, is_for_up: bool) -> Result<Self> {
-        let directory =
-            DataDirectory::lock(data).map_err(|error| anyhow!("{error}; choose another with --data"))?;
+        let directory = DataDirectory::lock(data)
+            .map_err(|error| anyhow!("{error}; stop that process, or choose another directory"))?;
         let (root, of_up) = (directory.path().to_owned(), directory.path().join(UP_STORE_FOLDER));
         for file in [root.join(STORE_FILE), of_up.join(STORE_FILE)] {
             ensure!(

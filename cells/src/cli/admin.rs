@@ -6,6 +6,7 @@ mod backup;
 mod cluster;
 mod list;
 mod store;
+mod store_copy;
 
 use super::table;
 use crate::operator::Request;

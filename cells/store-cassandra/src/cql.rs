@@ -228,3 +228,6 @@ pub const COMMIT_LOG_CASSANDRA: &str =
     "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'";
 /// The same on ScyllaDB, where the value is a JSON string.
 pub const COMMIT_LOG_SCYLLA: &str = "SELECT value FROM system.config WHERE name = 'commitlog_sync'";
+/// The connections to the node that receives the statement, on Cassandra 4.1 and later, and on ScyllaDB.
+pub const CLIENTS_CASSANDRA: &str = "SELECT client_options FROM system_views.clients";
+pub const CLIENTS_SCYLLA: &str = "SELECT client_options FROM system.clients";

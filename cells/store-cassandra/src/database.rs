@@ -4,8 +4,9 @@ use crate::driver::Driver;
 use crate::error::during;
 use crate::schema::{self, Report};
 use crate::statement::Statements;
-use crate::{Config, OpenError, tls};
+use crate::{Config, OpenError, tls, users};
 use cluster::host::Host;
+use scylla::client::SelfIdentity;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -31,6 +32,8 @@ pub struct Database {
     pub(crate) session: Arc<Session>,
     pub(crate) keyspace: String,
     pub(crate) datacenter: String,
+    /// Tells this process's connections from those of others.
+    pub(crate) client_id: String,
 }
 
 impl Database {
@@ -39,9 +42,12 @@ impl Database {
         let address = config.check()?;
         let timeout = config.limits().timeout;
         let mut profile = ExecutionProfile::builder().build().into_handle();
+        let client_id = format!("{:016x}", host.entropy().next_u64());
+        let identity = SelfIdentity::new().with_application_name(users::application_name(&address.keyspace));
         // Keepalives close the connections to a frozen node before its statements time out.
         let mut builder = SessionBuilder::new()
             .known_nodes(&address.hosts)
+            .custom_identity(identity.with_client_id(client_id.clone()))
             .default_execution_profile_handle(profile.clone())
             .keepalive_interval(timeout / 4)
             .keepalive_timeout(timeout / 2)
@@ -67,6 +73,7 @@ impl Database {
             session,
             keyspace: address.keyspace,
             datacenter,
+            client_id,
         })
     }
 

@@ -5,6 +5,7 @@
 
 mod active;
 mod append;
+mod bulk;
 mod claims;
 mod coalescer;
 mod gate;

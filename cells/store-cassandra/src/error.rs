@@ -50,6 +50,10 @@ pub enum OpenError {
          changed; name a new or empty keyspace"
     )]
     ForeignKeyspace { keyspace: String, table: String },
+    #[error(
+        "keyspace {0} holds an unfinished copy; run the same `waggle admin store copy` again to complete it"
+    )]
+    UnfinishedCopy(String),
     #[error("another process is changing the schema of keyspace {0}; try again when it has finished")]
     Locked(String),
     #[error(

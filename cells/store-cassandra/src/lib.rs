@@ -13,6 +13,7 @@ mod error;
 pub mod schema;
 pub mod statement;
 mod tls;
+mod users;
 
 pub use config::{Address, Config};
 pub use database::Database;
@@ -23,6 +24,10 @@ use cluster::host::Host;
 
 /// Connects to the database, verifies its commit log and schema, and returns the store. Creates a missing keyspace.
 pub async fn connect(host: &Host, config: &Config) -> Result<CassandraStore, OpenError> {
-    let statements = Database::connect(host, config).await?.open().await?;
-    Ok(CassandraStore::new(host.clone(), statements, config.limits()))
+    let database = Database::connect(host, config).await?;
+    let store = CassandraStore::new(host.clone(), database.open().await?, config.limits());
+    match store.unfinished_copy().await.map_err(error::during("read the keyspace"))? {
+        Some(_) => Err(OpenError::UnfinishedCopy(database.keyspace)),
+        None => Ok(store),
+    }
 }

@@ -182,7 +182,11 @@ impl Database {
         Ok(version.map_or(0, |(version,)| version.cast_unsigned() as usize))
     }
 
-    async fn query<R>(&self, statement: Statement, values: impl SerializeRow) -> Result<Vec<R>, String>
+    pub(crate) async fn query<R>(
+        &self,
+        statement: Statement,
+        values: impl SerializeRow,
+    ) -> Result<Vec<R>, String>
     where
         R: for<'frame> DeserializeRow<'frame, 'frame>,
     {
@@ -197,7 +201,7 @@ impl Database {
 }
 
 /// Returns a query of a table that each node keeps for itself.
-fn local(text: &str) -> Statement {
+pub(crate) fn local(text: &str) -> Statement {
     let mut statement = Statement::new(text);
     statement.set_consistency(Consistency::One);
     statement.set_is_idempotent(true);

@@ -8,6 +8,7 @@
 //! Never does: overwrite a file that it cannot read.
 
 mod append;
+mod bulk;
 mod claims;
 mod compat;
 mod disk;
@@ -27,6 +28,7 @@ mod tables;
 mod views;
 mod writer;
 
+pub use bulk::RedbBulk;
 pub use claims::SharedClaims;
 pub use journal::RedbJournal;
 

@@ -7,7 +7,7 @@ use serde_json::json;
 use tests::client::{Client, ClientOptions};
 use tests::harness::{LaunchMode, Node, ServeOptions, http};
 
-const OFTEN: &str = "actors.retention_interval_ms=200";
+pub(super) const OFTEN: &str = "actors.retention_interval_ms=200";
 
 /// Sets a period on a node that runs passes [`OFTEN`], and checks what disappears and what stays.
 pub(super) async fn assert_expires(node: &Node, installation: &Installation) -> Result<()> {

@@ -34,6 +34,8 @@ pub(super) enum DatabaseCommand {
     /// Report the replication, commit log mode and schema version of the Cassandra keyspace. Fails unless they are fit
     /// for this build.
     Check(DatabaseArgs),
+    /// Copy all data from the embedded store to Cassandra, or back. Stop all nodes first.
+    Copy(super::store_copy::StoreCopy),
 }
 
 /// Names the database in the same ways as `waggle serve`.
@@ -78,6 +80,7 @@ impl DatabaseCommand {
             Self::Migrate { dry_run, database } => {
                 database.with_database(async |database| migrate(&database, dry_run, json).await)
             }
+            Self::Copy(copy) => return copy.run(json),
             Self::Check(database) => database.with_database(async |database| check(&database, json).await),
         };
         let Err(error) = result else { return ExitCode::SUCCESS };

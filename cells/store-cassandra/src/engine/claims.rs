@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The key of the cell row.
-const CELL: &str = "cell";
+pub(super) const CELL: &str = "cell";
 /// Maximum number of swaps for one change. A refused swap means that another node's change was applied.
 const SWAPS_MAX: u32 = 16;
 /// Maximum number of those swaps whose outcome is unknown. Contention alone causes such outcomes.
@@ -33,7 +33,7 @@ fn failed(error: StoreError) -> ClaimsError {
 
 impl CassandraStore {
     /// Returns a register's version and record. An absent row has no version and an empty record.
-    async fn register<R: Record>(
+    pub(super) async fn register<R: Record>(
         &self,
         register: Register,
         key: &str,
@@ -47,7 +47,7 @@ impl CassandraStore {
 
     /// Changes a register atomically, and returns the result of the last call of `change`. The second argument of
     /// `change` says whether the record may already contain the effect of an earlier call.
-    async fn update<R: Record + Clone + PartialEq, T>(
+    pub(super) async fn update<R: Record + Clone + PartialEq, T>(
         &self,
         register: Register,
         key: &str,

@@ -132,7 +132,7 @@ impl CassandraStore {
     }
 }
 
-fn parse_reaction(key: &[u8]) -> Option<(Micros, String, UserId)> {
+pub(super) fn parse_reaction(key: &[u8]) -> Option<(Micros, String, UserId)> {
     let (us, text) = keys::parse_number_and_text(key)?;
     let (name, user) = text.rsplit_once(' ')?;
     Some((us, name.to_owned(), UserId::parse(user).ok()?))

@@ -45,7 +45,7 @@ struct Compiler {
 pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
     let (mut compiler, log) = (Compiler::default(), &append.log);
     append.views.iter().for_each(|view| compiler.view(log, view));
-    append.events.iter().for_each(|event| compiler.event(append, event.clone()));
+    append.events.iter().for_each(|event| compiler.event(log, append.bucket, &append.batch.0, event.clone()));
     if previous.is_none_or(|previous| previous.bucket != append.bucket) {
         let Event { seq: first_seq, us: first_us, .. } = append.events[0];
         let previous = previous.map(|previous| previous.head.clone());
@@ -69,6 +69,17 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
     Redo { writes: rows.chain(ranges).collect(), redacted }
 }
 
+/// Returns the rows that hold these events and view rows of a log. A copy writes them without an append.
+pub fn compile_rows(log: &LogId, events: &[LogRow], views: &[ViewWrite]) -> Vec<(Partition, Row)> {
+    let mut compiler = Compiler::default();
+    views.iter().for_each(|view| compiler.view(log, view));
+    for LogRow { event, batch, .. } in events {
+        let event = event.clone().unwrap_or_default();
+        compiler.event(log, bucket_of(event.seq), batch, event);
+    }
+    compiler.rows.into_iter().map(|((partition, key), value)| (partition, Row { key, value })).collect()
+}
+
 impl Compiler {
     fn put<R: Record>(&mut self, partition: Partition, key: Vec<u8>, record: &R) {
         let Row { key, value } = partition.seal(key, record);
@@ -79,18 +90,18 @@ impl Compiler {
         self.rows.insert((partition, key), Vec::new());
     }
 
-    fn event(&mut self, append: &Append, mut event: Event) {
-        let (log, seq) = (&append.log, event.seq);
+    fn event(&mut self, log: &LogId, bucket: u32, batch: &[u8], mut event: Event) {
+        let seq = event.seq;
         if !event.key.is_empty() {
             let key = key_hash(&event.sender, &event.key);
             let (key_high, key_low) = ((key >> 64) as u64, key as u64);
             let row = KeyRow { key_high, key_low, seq, us: event.us, body: body_hash(&event) };
-            self.put(keys::of_log(Table::IdempotencyKey, log, append.bucket), keys::number(seq), &row);
+            self.put(keys::of_log(Table::IdempotencyKey, log, bucket), keys::number(seq), &row);
         }
         if self.redacted.contains(&seq) {
             redact(&mut event);
         }
-        let row = LogRow { event: Some(event), batch: append.batch.0.to_vec(), ..LogRow::default() };
+        let row = LogRow { event: Some(event), batch: batch.to_vec(), ..LogRow::default() };
         self.put(keys::of_log(Table::Log, log, bucket_of(seq)), keys::number(seq), &row);
     }
 

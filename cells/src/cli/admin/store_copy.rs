@@ -1,0 +1,63 @@
+//! `waggle admin store copy`.
+
+use super::super::terminal::escape_lines;
+use crate::config::{self, Sources};
+use crate::store_copy::{self, Copied, CopyRequest};
+use anyhow::{Context, Result};
+use cells_machine::{Machine, Threads};
+use clap::Args;
+use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
+use std::{path::PathBuf, process::ExitCode};
+
+#[derive(Debug, Args)]
+pub(super) struct StoreCopy {
+    /// The source: a data directory, or cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE. No node may be using it.
+    #[arg(long, value_name = "STORE")]
+    from: String,
+    /// The target, in the same form. It must be empty, or hold an interrupted copy of the same source.
+    #[arg(long, value_name = "STORE")]
+    to: String,
+    /// A configuration file with the other settings of the section `cassandra`.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Override any setting, such as cassandra.username. May be repeated.
+    #[arg(long, value_name = "SECTION.KEY=VALUE")]
+    set: Vec<String>,
+    /// Prepare a target directory for `waggle up` instead of `waggle serve`.
+    #[arg(long)]
+    up: bool,
+}
+
+impl StoreCopy {
+    pub(super) fn run(self, json: bool) -> ExitCode {
+        match self.copy().context("the copy is not complete, and the source is unchanged") {
+            Ok(copied) if json => println!("{}", serde_json::json!(copied)),
+            Ok(Copied { logs, rows, .. }) => {
+                println!("copied and verified {logs} logs with {rows} rows");
+                eprintln!(
+                    "waggle: start the nodes on the target only. File contents were not copied: keep the same \
+                     files.store or files.folder, or move the data directory's folder `files`"
+                );
+            }
+            Err(error) => {
+                eprintln!("waggle: {}", escape_lines(&format!("{error:#}")));
+                return ExitCode::FAILURE;
+            }
+        }
+        ExitCode::SUCCESS
+    }
+
+    fn copy(self) -> Result<Copied> {
+        // The command line's own errors would repeat a URL that contains a password.
+        let parse = |text: &str, flag| text.parse().map_err(anyhow::Error::msg::<String>).context(flag);
+        let (from, to) = (parse(&self.from, "--from")?, parse(&self.to, "--to")?);
+        let environment = std::env::vars().collect();
+        let config =
+            config::load(Sources { file: self.config, environment, flags: Vec::new(), sets: self.set })?;
+        let request = CopyRequest { from, to, cassandra: config.cassandra, is_for_up: self.up };
+        let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;
+        let progress = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);
+        let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;
+        machine.block_on(Box::pin(store_copy::copy(&machine.host(), &request, &progress)))
+    }
+}

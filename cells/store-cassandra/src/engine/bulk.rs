@@ -1,0 +1,161 @@
+//! Exports and imports a keyspace that no node uses, as engine-neutral rows.
+//!
+//! Imported rows have the lowest ordinary timestamp, so every later append replaces them.
+
+mod export;
+
+use super::records::{DirectoryEntry, LogHead, Progress, SlotRows};
+use super::redo::{self, Phase, stamp};
+use super::rows::{APPLIED, LOG_DELETED, LOG_FIRST, PAGE_ROWS_MAX, Writes, all};
+use super::{CassandraStore, keys};
+use crate::statement::{Change, ReadMode, Register, Swap, Table, Versioned};
+use actors_store::bulk::{Bucket, BulkStore, ChunkSender, Part, Row};
+use actors_store::{LogId, StoreError, StoreFuture};
+use cluster::ownership::claims;
+use proto::record::{Record, seal_at};
+use proto::v1::{ActiveRow, CellRow, Head};
+use std::collections::BTreeMap;
+
+/// The key of the row in `cell` that exists once a copy into this keyspace has begun. Its record's position is the
+/// source's fingerprint.
+const COPY: &str = "copy";
+/// The versions of that row.
+const BEGUN: u64 = 1;
+const FINISHED: u64 = 2;
+
+impl CassandraStore {
+    /// Returns the fingerprint of the source of a copy that has begun and not finished.
+    pub async fn unfinished_copy(&self) -> Result<Option<u64>, StoreError> {
+        let stored = self.get(Register::Cell, COPY, ReadMode::Quorum).await?;
+        let begun = stored.filter(|stored| stored.version == BEGUN);
+        begun.map(|stored| Ok(Register::Cell.open::<Progress>(COPY, &stored.record)?.position)).transpose()
+    }
+
+    /// Marks the keyspace as the target of a copy, so that no node starts on it. Returns false if it has been one before.
+    pub async fn begin_copy(&self, fingerprint: u64) -> Result<bool, StoreError> {
+        self.swap_in(Register::Cell, COPY, (None, BEGUN), &Progress { position: fingerprint, bucket: 0 })
+            .await
+    }
+
+    /// Lets nodes start on the keyspace. Returns false if no copy was in progress.
+    pub async fn finish_copy(&self) -> Result<bool, StoreError> {
+        self.swap_in(Register::Cell, COPY, (Some(BEGUN), FINISHED), &Progress::default()).await
+    }
+
+    async fn swap_in<R: Record>(
+        &self,
+        register: Register,
+        key: &str,
+        (expected, version): (Option<u64>, u64),
+        record: &R,
+    ) -> Result<bool, StoreError> {
+        let to = Versioned { version, record: seal_at(key.as_bytes(), record), redo: Vec::new() };
+        let swap = Swap { register, key: key.to_owned(), expected, to };
+        Ok(self.0.gate.run("swap", |statements| statements.swap(swap)).await?)
+    }
+
+    async fn import_rows(&self, part: &Part, rows: Vec<Row>) -> Result<(), StoreError> {
+        let (mut events, mut views, mut writes) = (Vec::new(), Vec::new(), Writes::default());
+        let (mut buckets, mut cell, mut slots) = (None, None, BTreeMap::<u16, SlotRows>::new());
+        for row in rows {
+            match row {
+                Row::Event(row) => events.push(row),
+                Row::View(view) => views.push(view),
+                Row::Buckets(all) => buckets = Some(all),
+                Row::Token(hash, row) => {
+                    writes.put(keys::of_token(&hash), keys::text(&hash), stamp(0, Phase::Rows), &row)
+                }
+                Row::Active(slot, minute, log) => {
+                    let key = keys::number_and_text(minute, &keys::log_name(&log));
+                    writes.put(keys::global(Table::Active, slot.number()), key, minute, &ActiveRow {});
+                    let (summary, newest) = (
+                        keys::global(Table::ActiveSlot, claims::partition(slot)),
+                        Progress { position: minute, bucket: 0 },
+                    );
+                    writes.put(summary, keys::number(slot.number().into()), minute, &newest);
+                }
+                Row::Slot(slot, row) => {
+                    slots.entry(claims::partition(slot)).or_default().rows.insert(slot.number().into(), row);
+                }
+                Row::Cell(row) => cell = Some(row),
+                row => unreachable!("no engine exports {row:?}"),
+            }
+        }
+        self.write(writes).await?;
+        if let Part::Log(log) = part {
+            let mut writes = Writes::default();
+            for (partition, row) in redo::compile_rows(log, &events, &views) {
+                writes.add(partition, stamp(0, Phase::Rows), Change::Put(row));
+            }
+            self.write(writes).await?;
+            self.import_buckets(log, &buckets.unwrap_or_default()).await?;
+        }
+        for (partition, claims) in slots {
+            let add = |stored: &mut SlotRows, _| stored.rows.extend(claims.rows.clone());
+            self.update(Register::Slots, &partition.to_string(), add).await?;
+        }
+        match cell {
+            Some(cell) => {
+                self.update(Register::Cell, super::claims::CELL, |row: &mut CellRow, _| row.clone_from(&cell))
+                    .await
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Writes a log's directory, and then the head that makes the log exist.
+    async fn import_buckets(&self, log: &LogId, buckets: &[Bucket]) -> Result<(), StoreError> {
+        let Some(last) = buckets.last() else { return Ok(()) };
+        let (mut writes, mut previous) = (Writes::default(), None);
+        for (bucket, Bucket { first_seq, first_us, head, .. }) in (0..).zip(buckets.iter().cloned()) {
+            let entry = DirectoryEntry { bucket, first_seq, first_us, previous: previous.replace(head) };
+            writes.put(
+                keys::whole_log(Table::Directory, log),
+                keys::number(first_us),
+                stamp(0, Phase::Rows),
+                &entry,
+            );
+        }
+        self.write(writes).await?;
+        if let Some(bucket @ 1..) = buckets.iter().position(|bucket| !bucket.dropped) {
+            let first = Progress { position: buckets[bucket].first_seq, bucket: bucket as u32 };
+            for name in [LOG_FIRST, LOG_DELETED] {
+                self.write(Writes::progress(log, name, first)).await?;
+            }
+        }
+        let head =
+            LogHead { head: last.head.clone(), bucket: buckets.len() as u32 - 1, first_us: last.first_us };
+        // An earlier attempt may have written the head. The comparison after the copy detects any other.
+        self.swap_in(Register::Head, &keys::log_name(log), (None, head.head.tail), &head).await?;
+        self.write(Writes::progress(log, APPLIED, Progress { position: head.head.tail, bucket: head.bucket }))
+            .await
+    }
+
+    async fn read_all_heads(&self) -> Result<Vec<(LogId, Head)>, StoreError> {
+        let (mut heads, mut after) = (Vec::new(), None);
+        loop {
+            let logs = self.logs(after.as_ref(), PAGE_ROWS_MAX).await?;
+            let Some(last) = logs.last() else { return Ok(heads) };
+            after = Some(last.clone());
+            // A serial read also completes an append that its node left undecided.
+            let settled = all(logs.iter().map(|log| self.settle(log, ReadMode::Serial)).collect()).await?;
+            heads.extend(logs.into_iter().zip(settled).filter_map(|(log, head)| Some((log, head?.head))));
+        }
+    }
+}
+
+impl BulkStore for CassandraStore {
+    fn all_heads(&self) -> StoreFuture<Vec<(LogId, Head)>> {
+        let store = self.clone();
+        Box::pin(async move { store.read_all_heads().await })
+    }
+
+    fn export(&self, part: &Part, to: ChunkSender) -> StoreFuture<()> {
+        Box::pin(export::export(self.clone(), part.clone(), to))
+    }
+
+    fn import(&self, part: &Part, rows: Vec<Row>) -> StoreFuture<()> {
+        let (store, part) = (self.clone(), part.clone());
+        Box::pin(async move { store.import_rows(&part, rows).await })
+    }
+}

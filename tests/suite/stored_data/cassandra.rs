@@ -1,0 +1,103 @@
+//! Moving an installation to a real Cassandra and back, and retention there.
+
+use super::copies::{assert_same_tables, copy, copy_partly};
+use super::installation::Installation;
+use super::retention::{OFTEN, assert_expires};
+use super::{assert_refused, eventually, options, scratch, text};
+use actors_store::bulk::{BulkStore, fingerprint};
+use actors_store::{BUCKET_ROWS, Store};
+use anyhow::{Context, Result};
+use cells_machine::{Machine, Threads};
+use cells_store_cassandra::Config;
+use cells_store_redb::RedbBulk;
+use cells_store_redb::dump::OfflineStore;
+use serde_json::json;
+use tests::harness::Node;
+use tests::harness::cassandra::{new_url, shared_contact};
+
+/// A statement timeout that a loaded machine does not reach.
+const PATIENT: &str = "cassandra.timeout_ms=20000";
+
+#[test]
+fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
+    let machine = Machine::start(Threads::default())?;
+    machine.block_on(Box::pin(async {
+        let (first, url) = (scratch()?, new_url(&shared_contact()));
+        let (from, files) =
+            (text(&first.path()), format!("files.folder={}", text(&first.path().join("files"))));
+        let node = Node::serve(options(&first, &[])).await?;
+        let installation = Installation::new(&node).await?;
+        installation.populate(&node).await?;
+        installation.add_files(&node).await?;
+        // Three buckets, of which the first has lost its events, and a thread and a reaction that span them.
+        let old = installation.import(&node, 2 * BUCKET_ROWS + 10).await?;
+        let oldest = "1577836801.000100";
+        installation.post(&node, json!({ "channel": old, "text": "late", "thread_ts": oldest })).await?;
+        installation
+            .call(&node, "reactions.add", json!({ "channel": old, "timestamp": oldest, "name": "eyes" }))
+            .await?;
+        let answers = installation.answers(&node).await?;
+        node.stop().await?;
+
+        let config = Config { url: url.clone(), timeout_ms: 20_000, ..Config::default() };
+        let keyspace = Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
+        let source = RedbBulk::new(machine.host(), OfflineStore::open(&first.path().join("store.redb"))?);
+        let heads = source.all_heads().await?;
+        assert!(keyspace.begin_copy(fingerprint(&heads)).await?);
+        copy_partly(&source, &keyspace).await?;
+        source.into_inner().context("the store is idle")?.close()?;
+        let on_keyspace = |url: &str| {
+            anyhow::Ok(Node::serve(options(&scratch()?, &[&format!("cassandra.url={url}"), &files, PATIENT])))
+        };
+        assert_refused(on_keyspace(&url)?.await, &["unfinished copy", "waggle admin store copy"]);
+        let copied = copy(&from, &url).await?;
+        assert!((1..BUCKET_ROWS).contains(&copied["resumed_rows"].as_u64().context("a count")?), "{copied}");
+        assert_refused(copy(&from, &url).await, &["not empty", "Name a new keyspace"]);
+        let (long, _) = heads.iter().max_by_key(|(_, head)| head.tail).context("a log")?;
+        assert_eq!(keyspace.log(long, 0, 1).await?.first, BUCKET_ROWS + 1);
+
+        let (second, third) = (scratch()?, scratch()?);
+        assert_refused(copy(&url, &text(&second.path())).await, &["in use by 1 other", "Stop all nodes"]);
+        drop(keyspace);
+        copy_when_unused(&url, &text(&second.path())).await?;
+        assert_same_tables(&first.path(), &second.path())?;
+
+        let node = on_keyspace(&url)?.await?;
+        installation.assert_answers(&node, &answers).await?;
+        installation.assert_writable(&node, "on Cassandra").await?;
+        installation
+            .call(&node, "reactions.remove", json!({ "channel": old, "timestamp": oldest, "name": "eyes" }))
+            .await?;
+        let newest = installation.history(&node, &old).await?[1]["ts"].clone();
+        installation.post(&node, json!({ "channel": old, "text": "gone", "thread_ts": newest })).await?;
+        let changed = installation.answers(&node).await?;
+        assert!(
+            changed[&format!("history {old}")].contains("reply_count")
+                && !changed[&format!("history {old}")].contains("eyes")
+        );
+        assert_refused(copy(&url, &text(&third.path())).await, &["in use", "Stop all nodes"]);
+        node.stop().await?;
+
+        copy_when_unused(&url, &text(&third.path())).await?;
+        let node = Node::serve(options(&third, &[&files])).await?;
+        installation.assert_answers(&node, &changed).await?;
+        installation.assert_writable(&node, "embedded again").await
+    }))
+}
+
+/// Copies a keyspace once the database has noticed that its last user's connections are closed.
+async fn copy_when_unused(url: &str, to: &str) -> Result<()> {
+    eventually("the keyspace is unused", async || match copy(url, to).await {
+        Err(error) if error.to_string().contains("is in use by") => Ok(false),
+        copied => copied.map(|_| true),
+    })
+    .await
+}
+
+#[tokio::test]
+async fn retention_works_on_cassandra() -> Result<()> {
+    let (url, data) = (new_url(&shared_contact()), scratch()?);
+    assert_refused(copy(&url, &text(&data.path())).await, &["holds no data"]);
+    let node = Node::serve(options(&data, &[&format!("cassandra.url={url}"), OFTEN, PATIENT])).await?;
+    Box::pin(assert_expires(&node, &Installation::new(&node).await?)).await
+}
