@@ -8,7 +8,7 @@ mod ends;
 
 pub(crate) use ends::Location;
 
-use actors_store::bulk::{BulkStore, Digest, Part, fingerprint};
+use actors_store::bulk::{BulkStore, Digest, Part, Row, fingerprint};
 use anyhow::{Context, Result, anyhow, ensure};
 use cells_store_cassandra::Config;
 use cluster::host::Host;
@@ -60,8 +60,10 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
     let ends = (source.store(), target.store());
     let copies = stream::iter(parts.iter().zip(digests));
     let copies = copies.map(|(part, digest)| Box::pin(copy_part(ends, (part, digest), is_resumed, progress)));
-    let resumed =
-        copies.buffer_unordered(CONCURRENT_PARTS).try_fold(0, async |sum, rows| Ok(sum + rows)).await;
+    let resumed = copies
+        .buffer_unordered(CONCURRENT_PARTS)
+        .try_fold(0, async |sum: u64, rows: u64| Ok(sum + rows))
+        .await;
 
     // A change of the source explains a failed comparison, so it is reported first.
     Box::pin(source.check_unused(request)).await?;
@@ -128,7 +130,7 @@ async fn read(
     part: &Part,
     to: Option<(&dyn BulkStore, &ProgressBar)>,
 ) -> Result<Digest> {
-    let (sender, mut chunks) = mpsc::channel(QUEUED_CHUNKS_MAX);
+    let (sender, mut chunks) = mpsc::channel::<Vec<Row>>(QUEUED_CHUNKS_MAX);
     let receive = async move {
         let mut digest = Digest::default();
         while let Some(rows) = chunks.recv().await {
