@@ -8,6 +8,8 @@
 
 mod clock;
 pub mod clustered;
+mod drain;
+mod gray;
 mod inspect;
 mod takeover;
 pub(crate) mod timers;
@@ -180,7 +182,7 @@ impl Node {
             take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
         }
         if let Some(others) = &others {
-            clustered::spawn_gateway_monitors(&gateway, others.view.clone());
+            clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);
@@ -310,7 +312,8 @@ fn new_context(
         returns: ResumeCache::new(host.clone(), config.sessions_max),
         files: SharedFileStore::default(),
         rates: RateLimiter::new(host.clone(), config.api_rate_factor, config.api_rates_max),
-        placement: Placement::new(config.clone(), charm.map(Charm::view_handle), is_url_for_all),
+        placement: Placement::new(config.clone(), charm.map(Charm::view_handle), is_url_for_all)
+            .with_routes(routes.clone()),
         courier: SharedHttpClient::default(),
         config,
         once: None,
@@ -320,6 +323,7 @@ fn new_context(
 /// Registers the RPC services for node statistics, trace spans, and the Socket Mode connections of apps.
 fn register_services(handles: &ClusterHandles, stats: &NodeStats, gateway: &Gateway) {
     let (rpc, router) = (&handles.board, gateway.context().router.clone());
+    rpc.traffic().classify(&[APP_CONNECTION_SERVICE], "apps");
     rpc.register(NODE_STATS_SERVICE, Roles::ALL, Arc::new(stats.clone()));
     rpc.register(TRACE_SERVICE, Roles::ALL, Arc::new(TraceService { router }));
     if let Some(lines) = AppConnectionService::of(gateway) {
