@@ -80,7 +80,6 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
         let fingerprint = actors_store::bulk::fingerprint(&source.all_heads().await?);
         let (stale, partial) =
             (second.path().join("store.redb.copying-0"), format!("store.redb.copying-{fingerprint:016x}"));
-        fs::create_dir_all(second.path())?;
         let target = open(&stale)?;
         copy_partly(&source, &target).await?;
         for store in [source, target] {
@@ -129,7 +128,7 @@ async fn a_damaged_or_missing_source_creates_no_target() -> Result<()> {
         transaction.commit()?;
         drop(database);
         assert_refused(copy(&from, &to).await, &["damaged", expected]);
-        assert!(!second.path().exists());
+        assert_eq!(fs::read_dir(second.path())?.count(), 0);
     }
     Ok(())
 }
