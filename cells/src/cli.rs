@@ -6,6 +6,7 @@ mod cluster;
 mod completions;
 mod config;
 mod output;
+mod remote;
 mod request;
 mod serve;
 mod settings;
@@ -67,4 +68,6 @@ mod exit {
     pub(super) const NOT_DRAINED: u8 = 5;
     /// An order is stored, but the work had not moved when the command stopped waiting.
     pub(super) const NOT_MOVED: u8 = 6;
+    /// A certificate prevented the connection to a remote node.
+    pub(super) const DENIED: u8 = 7;
 }

@@ -2,6 +2,7 @@
 
 mod cell_tables;
 mod drain;
+mod hot_spots;
 mod progress;
 mod top;
 mod trace;
@@ -18,9 +19,11 @@ use std::{path::PathBuf, process::ExitCode};
 /// Inspect cluster membership, slot ownership and health, and drain cells or nodes.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
-    /// The operator socket of the node to query [default: the one in $WAGGLE_DATA or ./waggle-data].
+    /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "OPERATOR", global = true)]
     node: Option<PathBuf>,
+    #[command(flatten)]
+    remote: super::remote::RemoteOptions,
     /// Print the full response as one line of JSON.
     #[arg(long, global = true)]
     json: bool,
@@ -95,7 +98,10 @@ impl WorkspaceArg {
 }
 
 impl Cluster {
-    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
+        if let Err(code) = self.remote.apply(&mut self.node) {
+            return Ok(code);
+        }
         match self.verb {
             ClusterCommand::Top(top) => top.run(self.node, self.json),
             ClusterCommand::Move(command) => command.run(self.node, self.json),
@@ -133,6 +139,7 @@ impl ClusterQuery {
             Self::Health if issues.is_empty() => "the cluster is healthy".to_owned(),
             Self::Health => lines(&issues),
         };
+        let text = if is_json { text } else { text + &hot_spots::warnings(&result["hot_spots"]) };
         println!("{}", super::terminal::escape_lines(&text));
         if issues.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
     }
