@@ -4,10 +4,12 @@
 //! compares equal beforehand is skipped, so an interrupted copy needs no record of its progress. No node starts on the
 //! target until the last comparison has passed.
 
+pub(crate) mod audit;
 mod ends;
 
 pub(crate) use ends::Location;
 
+use actors_store::audit_log;
 use actors_store::bulk::{BulkStore, Digest, Part, Row, fingerprint};
 use anyhow::{Context, Result, anyhow, ensure};
 use cells_store_cassandra::Config;
@@ -47,6 +49,7 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
     let heads = source.store().all_heads().await?;
     ensure!(!heads.is_empty(), "{} holds no data; check --from", request.from);
     let (before, logs) = (fingerprint(&heads), heads.len());
+    let ordinary_logs = heads.iter().filter(|(log, _)| *log != audit_log::log_id()).count();
     let parts: Vec<Part> = heads.into_iter().map(|(log, _)| Part::Log(log)).chain([Part::Shared]).collect();
 
     start_stage(progress, "reading logs", parts.len() as u64);
@@ -58,7 +61,12 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
     let (target, is_resumed) = Box::pin(Target::open(host, request, before)).await?;
     start_stage(progress, "copying and verifying rows", rows);
     let ends = (source.store(), target.store());
-    let copies = stream::iter(parts.iter().zip(digests));
+    let mut work: Vec<(&Part, Digest)> = parts.iter().zip(digests).collect();
+    if let Some(keyspace) = target.with_audit_log().await? {
+        Box::pin(audit::merge(host, source.store(), keyspace)).await?;
+        work.retain(|(part, _)| **part != Part::Log(audit_log::log_id()));
+    }
+    let copies = stream::iter(work);
     let copies = copies.map(|(part, digest)| Box::pin(copy_part(ends, (part, digest), is_resumed, progress)));
     let resumed = copies
         .buffer_unordered(CONCURRENT_PARTS)
@@ -73,12 +81,13 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
         request.from
     );
     let resumed_rows = resumed?;
+    let copied = target.store().all_heads().await?;
     ensure!(
-        fingerprint(&target.store().all_heads().await?) == before,
+        copied.iter().filter(|(log, _)| *log != audit_log::log_id()).count() == ordinary_logs,
         "{} has logs that the source has not; copy again to an empty target",
         request.to
     );
-    Box::pin(target.finish()).await?;
+    Box::pin(target.finish(host)).await?;
     Ok(Copied { logs, rows, resumed_rows })
 }
 
@@ -108,14 +117,14 @@ async fn copy_part(
     progress: &ProgressBar,
 ) -> Result<u64> {
     let interrupted = "the copy was interrupted; run the same command again to resume it";
-    if is_resumed && read(target, part, None).await.context(interrupted)? == expected {
+    if is_resumed && read(target, part, None).await.context(interrupted)?.matches(&expected) {
         progress.inc(expected.rows);
         return Ok(expected.rows);
     }
     read(source, part, Some((target, progress))).await.context(interrupted)?;
     let found = read(target, part, None).await.context(interrupted)?;
     ensure!(
-        found == expected,
+        found.matches(&expected),
         "verification failed: {part:?} differs between the source ({} rows) and the target ({} rows). Copy again to \
          an empty target",
         expected.rows,

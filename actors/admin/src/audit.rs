@@ -62,7 +62,11 @@ impl AuditLog {
 
     /// Records an action that has already ended.
     pub async fn record(&self, action: Action, outcome: Outcome) -> Result<(), StoreError> {
-        let text = action.entry(self.host.now_us(), &outcome, &Value::Null).to_string();
+        self.record_copied(action.entry(self.host.now_us(), &outcome, &Value::Null).to_string()).await
+    }
+
+    /// Stores a finished entry as it is, such as one from another store's audit log.
+    pub async fn record_copied(&self, text: String) -> Result<(), StoreError> {
         self.appender.write(Write { text, replaces: None }).await.map(drop)
     }
 }

@@ -1,7 +1,7 @@
 //! Whole-store export and import, in a form that no engine owns. It serves to move data between engines while no node
 //! runs.
 
-use crate::{LogId, StoreError, StoreFuture, ViewWrite};
+use crate::{LogId, StoreError, StoreFuture, ViewWrite, audit_log};
 use cluster::ownership::slots::Slot;
 use prost::Message;
 use proto::ts::Micros;
@@ -101,11 +101,11 @@ pub fn receiver_gone<T>(_: mpsc::error::SendError<T>) -> StoreError {
 }
 
 /// A summary of a set of rows that does not depend on their order. It is comparable only within one build.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct Digest {
     /// The number of rows.
     pub rows: u64,
-    /// The number of events, view rows, tokens and activity rows among them.
+    /// The number of events, view rows, tokens and activity rows.
     pub plain_rows: u64,
     /// The number of events among them.
     pub events: u64,
@@ -115,9 +115,17 @@ pub struct Digest {
 }
 
 impl Digest {
+    /// Returns whether both digests are of the same rows.
+    pub fn matches(&self, other: &Self) -> bool {
+        (self.rows, self.sum) == (other.rows, other.sum)
+    }
+
     /// Adds a row.
     pub fn add(&mut self, row: &Row) {
+        self.plain_rows += u64::from(!matches!(row, Row::Buckets(_) | Row::Slot(..) | Row::Cell(_)));
         let (tag, bytes) = match row {
+            // The target of a copy may have an audit log of its own. No owner needs these rows.
+            Row::Active(_, _, log) if log.workspace.as_str() == audit_log::WORKSPACE => return,
             Row::Event(row) => (1, row.encode_to_vec()),
             Row::View(ViewWrite::Message(row)) => (2, row.encode_to_vec()),
             Row::View(ViewWrite::Reply(row)) => (3, row.encode_to_vec()),
@@ -125,7 +133,6 @@ impl Digest {
         };
         self.sum = self.sum.wrapping_add(xxh3_128(&bytes).rotate_left(tag));
         self.rows += 1;
-        self.plain_rows += u64::from(!matches!(row, Row::Buckets(_) | Row::Slot(..) | Row::Cell(_)));
         self.events += u64::from(matches!(row, Row::Event(_)));
         if let Row::Buckets(buckets) = row {
             let kept = buckets.iter().filter(|bucket| !bucket.dropped);

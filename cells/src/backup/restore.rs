@@ -103,13 +103,14 @@ impl Destination {
         self.directory.path().join(name)
     }
 
-    /// Makes a complete, closed file the directory's store.
-    pub(crate) fn install(&self, file: &Path) -> io::Result<()> {
+    /// Makes a complete, closed file the directory's store, and returns its new path.
+    pub(crate) fn install(&self, file: &Path) -> io::Result<PathBuf> {
+        let installed = self.store_folder.join(STORE_FILE);
         fs::create_dir_all(&self.store_folder)?;
-        fs::rename(file, self.store_folder.join(STORE_FILE))?;
-        [&self.store_folder, self.directory.path()]
-            .iter()
-            .try_for_each(|folder| File::open(folder)?.sync_all())
+        fs::rename(file, &installed)?;
+        File::open(&self.store_folder)?.sync_all()?;
+        File::open(self.directory.path())?.sync_all()?;
+        Ok(installed)
     }
 }
 
@@ -147,7 +148,9 @@ pub(crate) async fn restore(
     if written.is_err() {
         let _ = fs::remove_file(&partial); // the next attempt removes it too
     }
-    written.context("cannot write the store; check the free space and run the command again")
+    let file = written.context("cannot write the store; check the free space and run the command again")?;
+    Box::pin(crate::store_copy::audit::record_in_file(host, &file, "store.restore")).await;
+    Ok(())
 }
 
 impl Verified {

@@ -5,6 +5,8 @@
 //! and sends the few files that are new in it. It sends the rows of the first snapshot whose files are complete.
 
 use super::{FILES_PREFIX, FRAME_BYTES_MAX, ROWS_ENTRY, STALL_TIMEOUT, Summary, frame};
+use crate::operator::caller;
+use actors_admin::audit::{Action, AuditLog, Outcome};
 use actors_services::files::blobs::BlobStore;
 use actors_services::files::inventory;
 use actors_store::StoreError;
@@ -47,6 +49,10 @@ impl Source {
                 continue;
             };
             self.host.spawn("backup", async move {
+                // A store that takes no writes needs its backup most.
+                if let Err(error) = Box::pin(sender.audit()).await {
+                    tracing::warn!(%error, "cannot record the backup in the audit log");
+                }
                 let result = Box::pin(sender.send_backup()).await;
                 drop(permit);
                 let (tag, text) = match result {
@@ -96,6 +102,19 @@ impl Sender {
         let bytes = [&[tag][..], &(payload.len() as u32).to_be_bytes(), payload].concat();
         let written = self.source.host.timeout(STALL_TIMEOUT, self.stream.write_all(&bytes)).await;
         written.ok().context("the client stopped reading")?.context("the client disconnected")
+    }
+
+    /// Records who is given a backup.
+    async fn audit(&self) -> Result<()> {
+        let Source { host, store, .. } = &self.source;
+        let action = Action::new(
+            caller::of_socket(host, &self.stream).await?,
+            "",
+            "store.backup",
+            &serde_json::Value::Null,
+        );
+        let log = AuditLog::new(host.clone(), Arc::new(store.clone()));
+        Ok(Box::pin(log.record(action, Outcome::Done)).await?)
     }
 
     async fn send_data(&mut self, bytes: &[u8]) -> Result<()> {

@@ -6,7 +6,7 @@ use std::{fs, io, os::unix::fs::MetadataExt};
 use tokio::net::UnixStream;
 
 /// Returns the process at the other end of an operator connection.
-pub(super) async fn of_socket(host: &Host, stream: &UnixStream) -> io::Result<Caller> {
+pub(crate) async fn of_socket(host: &Host, stream: &UnixStream) -> io::Result<Caller> {
     let peer = stream.peer_cred()?;
     let pid = peer.pid().map_or(0, i32::unsigned_abs);
     host.blocking(move || process("socket", peer.uid(), pid)).await.ok_or(io::ErrorKind::Interrupted.into())

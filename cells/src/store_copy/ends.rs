@@ -1,15 +1,16 @@
 //! Opens the source and the target of a copy, and keeps nodes away from both.
 
-use super::CopyRequest;
+use super::{CopyRequest, audit};
 use crate::backup::{Destination, UP_STORE_FOLDER};
 use crate::boot::{DataDirectory, STORE_FILE};
 use actors_store::bulk::{BulkStore, Digest, Part};
+use actors_store::{Store, audit_log};
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use cells_store_redb::RedbBulk;
 use cells_store_redb::dump::OfflineStore;
 use cluster::host::Host;
-use std::{fmt, fs, path::PathBuf, str::FromStr};
+use std::{fmt, fs, path::PathBuf, str::FromStr, sync::Arc};
 
 /// The start of the name of an unfinished store file. The source's fingerprint follows.
 const PARTIAL_PREFIX: &str = "store.redb.copying-";
@@ -176,7 +177,7 @@ impl Target {
             ensure!(begun == fingerprint, unfinished(to, "Drop that keyspace or name a new one"));
             return Ok((Self::Keyspace(store), true));
         }
-        let is_empty = store.logs(None, 1).await?.is_empty()
+        let is_empty = store.logs(None, 2).await?.iter().all(|log| *log == audit_log::log_id())
             && super::read(&store, &Part::Shared, None).await?.rows == 0;
         ensure!(
             is_empty && store.begin_copy(fingerprint).await?,
@@ -192,19 +193,30 @@ impl Target {
         }
     }
 
-    /// Lets nodes start on the target.
-    pub(super) async fn finish(self) -> Result<()> {
+    /// Returns the keyspace, if it has an audit log already.
+    pub(super) async fn with_audit_log(&self) -> Result<Option<&CassandraStore>> {
+        let Self::Keyspace(store) = self else { return Ok(None) };
+        Ok(store.head(&audit_log::log_id()).await?.map(|_| store))
+    }
+
+    /// Lets nodes start on the target, and records the copy in it.
+    pub(super) async fn finish(self, host: &Host) -> Result<()> {
         match self {
             Self::File { store, partial, destination } => {
                 store
                     .into_inner()
                     .context("the file is still being written; run the command again")?
                     .close()?;
-                Ok(destination.install(&partial)?)
+                let file = destination.install(&partial)?;
+                audit::record_in_file(host, &file, "store.copy").await;
             }
-            // A refusal means that a concurrent copy of the same source has finished.
-            Self::Keyspace(store) => Ok(store.finish_copy().await.map(drop)?),
+            Self::Keyspace(store) => {
+                // A refusal means that a concurrent copy of the same source has finished.
+                store.finish_copy().await?;
+                audit::record(host, Arc::new(store), "store.copy").await;
+            }
         }
+        Ok(())
     }
 }
 

@@ -33,6 +33,7 @@ async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Res
         restore(&file, &second.path(), flags).await?;
         let node = Node::serve(ServeOptions { launch, ..options(&second, &[]) }).await?;
         installation.assert_answers(&node, &answers).await?;
+        installation.assert_audited(&node, &["store.backup", "store.restore"]).await?;
         installation.assert_writable(&node, "after the restore").await?;
         node.stop().await?;
     }

@@ -3,7 +3,7 @@
 use super::copies::{assert_same_tables, copy, copy_partly};
 use super::installation::Installation;
 use super::retention::{OFTEN, assert_expires};
-use super::{assert_refused, eventually, options, scratch, text};
+use super::{assert_refused, eventually, options, scratch, text, waggle};
 use actors_store::bulk::{BulkStore, fingerprint};
 use actors_store::{BUCKET_ROWS, Store};
 use anyhow::{Context, Result};
@@ -39,6 +39,7 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         let answers = installation.answers(&node).await?;
         node.stop().await?;
 
+        waggle(&["admin", "store", "migrate", "--store", &url, "--set", PATIENT], &[]).await?;
         let config = Config { url: url.clone(), timeout_ms: 20_000, ..Config::default() };
         let keyspace = Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
         let source = RedbBulk::new(machine.host(), OfflineStore::open(&first.path().join("store.redb"))?);
@@ -57,7 +58,7 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         assert_eq!(keyspace.log(long, 0, 1).await?.first, BUCKET_ROWS + 1);
 
         let (second, third) = (scratch()?, scratch()?);
-        assert_refused(copy(&url, &text(&second.path())).await, &["in use by 1 other", "Stop all nodes"]);
+        assert_refused(copy(&url, &text(&second.path())).await, &["in use by", "Stop all nodes"]);
         drop(keyspace);
         copy_when_unused(&url, &text(&second.path())).await?;
         assert_same_tables(&first.path(), &second.path())?;
@@ -81,6 +82,7 @@ fn an_installation_moves_to_cassandra_and_back() -> Result<()> {
         copy_when_unused(&url, &text(&third.path())).await?;
         let node = Node::serve(options(&third, &[&files])).await?;
         installation.assert_answers(&node, &changed).await?;
+        installation.assert_audited(&node, &["store.migrate", "store.copy"]).await?;
         installation.assert_writable(&node, "embedded again").await
     }))
 }

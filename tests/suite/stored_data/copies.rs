@@ -25,7 +25,7 @@ fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
     TableDefinition::new(name)
 }
 
-/// Reads every table of a directory's store with redb itself.
+/// Reads every table of a directory's store with redb itself. Leaves out the audit log, to which a copy adds.
 pub(super) fn tables(data: &Path) -> Result<BTreeMap<String, Rows>> {
     let database = redb::Database::open(data.join("store.redb"))?;
     let (snapshot, mut all) = (database.begin_read()?, BTreeMap::new());
@@ -33,7 +33,9 @@ pub(super) fn tables(data: &Path) -> Result<BTreeMap<String, Rows>> {
         let opened = snapshot.open_table(table(&name))?;
         let rows =
             opened.iter()?.map(|row| row.map(|(key, value)| (key.value().to_vec(), value.value().to_vec())));
-        all.insert(name.clone(), rows.collect::<Result<_, _>>()?);
+        let mut rows: Rows = rows.collect::<Result<_, _>>()?;
+        rows.retain(|(key, _)| !key.windows(6).any(|part| part == b"TAUDIT"));
+        all.insert(name.clone(), rows);
     }
     Ok(all)
 }
@@ -53,7 +55,9 @@ pub(super) fn assert_same_tables(first: &Path, second: &Path) -> Result<()> {
 
 /// Does what an interrupted copy has done: writes all small logs completely, and only the first rows of a large one.
 pub(super) async fn copy_partly(source: &dyn BulkStore, target: &dyn BulkStore) -> Result<()> {
-    for (log, _) in source.all_heads().await? {
+    for (log, _) in
+        source.all_heads().await?.into_iter().filter(|(log, _)| *log != actors_store::audit_log::log_id())
+    {
         let (part, (sender, mut chunks)) = (Part::Log(log), tokio::sync::mpsc::channel::<Vec<Row>>(100));
         source.export(&part, sender).await?;
         target.import(&part, chunks.recv().await.context("a log has rows")?).await?;
@@ -97,6 +101,7 @@ fn an_interrupted_copy_resumes_and_yields_the_same_tables() -> Result<()> {
 
         let node = Node::serve(options(&second, &[])).await?;
         installation.assert_answers(&node, &answers).await?;
+        installation.assert_audited(&node, &["store.copy"]).await?;
         installation.assert_writable(&node, "after the copy").await
     }))
 }

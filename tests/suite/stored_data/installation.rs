@@ -232,6 +232,14 @@ impl Installation {
         Ok(())
     }
 
+    /// Asserts that the audit log has the entries of [`Installation::populate`] once, and these further ones.
+    pub(super) async fn assert_audited(&self, node: &Node, verbs: &[&str]) -> Result<()> {
+        let entries = node.admin(&["audit", "--all", "--json"]).await?;
+        assert_eq!(entries.matches("emoji.add").count(), 1, "{entries}");
+        assert!(verbs.iter().all(|verb| entries.contains(verb)), "{verbs:?} are not in {entries}");
+        Ok(())
+    }
+
     /// Asserts that the node takes a new post, and changes to an old thread.
     pub(super) async fn assert_writable(&self, node: &Node, text: &str) -> Result<()> {
         let ts = self.post(node, json!({ "text": text })).await?;
