@@ -13,10 +13,10 @@ SCRIPT = os.path.join(machine.ROOT, "tests", "servers", "cassandra", "cassandra.
 def engine(repeats: int, scale: float) -> Samples:
     """Runs the Rust benchmark on a server of its own. $CASSANDRA_BENCH names a build of it to use."""
     built = os.environ.get("CASSANDRA_BENCH")
-    cargo = ["cargo", "bench", "-q", "--profile", "dist", "-p", "cells", "--bench", "cassandra"]
-    bench = [built] if built else [*cargo, "--"]
+    target = ["-q", "--profile", "dist", "-p", "cells", "--example", "cassandra"]
+    bench = [built] if built else ["cargo", "run", *target, "--"]
     if not built:
-        subprocess.run([*cargo, "--no-run"], check=True, cwd=machine.ROOT)
+        subprocess.run(["cargo", "build", *target], check=True, cwd=machine.ROOT)
     with_url = ["sh", "-c", f'"$@" "cassandra://$CASSANDRA_CONTACT/bench" {repeats} {scale}', "sh"]
     env = {"CASSANDRA_HEAP": "1G", **os.environ, "CASSANDRA_PORT": "auto", "CASSANDRA_CLUSTER": f"bench-{os.getpid()}"}
     command = [SCRIPT, "run", *with_url, *bench]
