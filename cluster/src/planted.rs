@@ -242,6 +242,23 @@ bugs! {
     /// A node gives up its slots because of a slow link to another cell.
     YieldsToOtherCell: "yields-to-other-cell" breaks "cells",
 
+    /// The Cassandra engine reports a tail without completing the append that wrote it.
+    RepairSkipped: "repair-skipped" breaks "cassandra",
+    /// The Cassandra engine marks an append as complete before its plain writes are done.
+    MarkerBeforeWrites: "marker-before-writes" breaks "cassandra",
+    /// The Cassandra engine gives the writes of all appends the same timestamp.
+    StampIgnoresTail: "stamp-ignores-tail" breaks "cassandra",
+    /// The Cassandra engine reports a conditional write that timed out as not applied.
+    SwapTimeoutIsRefused: "swap-timeout-is-refused" breaks "cassandra",
+    /// The Cassandra engine returns a snapshot without checking that the head has not moved.
+    SnapshotNotRechecked: "snapshot-not-rechecked" breaks "cassandra",
+    /// The Cassandra engine takes the redo record of another tail as proof that an append is complete.
+    StaleRedoTrusted: "stale-redo-trusted" breaks "cassandra",
+    /// The Cassandra engine omits the redactions when it completes an interrupted append.
+    RepairKeepsText: "repair-keeps-text" breaks "cassandra",
+    /// A read in the Cassandra engine shares a query that was sent before the read began.
+    ReadJoinsSentQuery: "read-joins-sent-query" breaks "cassandra",
+
     /// A live session stays open after its token was revoked.
     RevokedStaysOpen: "revoked-stays-open" breaks "tokens",
     /// A revoked token still logs in.
@@ -261,6 +278,11 @@ impl Bug {
     /// meanwhile.
     pub fn is_of_cut_links(self) -> bool {
         matches!(self, Bug::OneObserver | Bug::MinorityTakes)
+    }
+
+    /// Returns whether the bug is in the Cassandra engine.
+    pub fn needs_cassandra(self) -> bool {
+        self.breaks() == "cassandra"
     }
 
     /// Returns whether the bug shows only in a cluster of several cells.

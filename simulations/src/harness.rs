@@ -9,6 +9,7 @@ pub mod gossip;
 pub mod node_slot;
 pub mod operator;
 pub mod scheduled;
+pub mod sim_database;
 pub mod sim_store;
 pub mod slot_stability;
 pub mod store_faults;

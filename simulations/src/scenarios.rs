@@ -95,6 +95,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
     },
     Scenario {
+        name: "cassandra",
+        about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
+        run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),
+    },
+    Scenario {
         name: "cells",
         about: "several cells under the chaos workload, with drains, cell loss, gray cells and cuts between cells",
         run: |world, settings| Box::pin(cells::run(world, settings)),

@@ -44,6 +44,24 @@ fn write_behind_loses_no_accepted_post() {
     assert!(total("write_behind.accepted") >= 50 && total("write_behind.crashes") >= 2, "{runs:?}");
 }
 
+#[test]
+fn the_engine_on_a_simulated_database_replays_to_the_byte() {
+    let runs = run_twice("cassandra", "", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    for statement in ["write", "swap"] {
+        for outcome in ["applied_at_once", "applied_later", "applied_in_part", "dropped"] {
+            assert!(
+                total(&format!("cassandra.{statement}.{outcome}")) > 0,
+                "{statement} {outcome}: {runs:?}"
+            );
+        }
+    }
+    for name in ["deleted", "tails_checked", "snapshots_checked", "rivals.unknown", "rivals.not_applied"] {
+        assert!(total(&format!("cassandra.{name}")) > 0, "no {name} in {runs:?}");
+    }
+    assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
+}
+
 /// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.
 #[test]
 fn normal_builds_contain_no_injected_bugs() {

@@ -1,5 +1,6 @@
 //! Connects the nodes of a simulated cell: links, gossip and the member list.
 
+use crate::harness::sim_database::SimDatabase;
 use crate::world::datagrams::address;
 use crate::world::machine::{Crash, MachineId, MachineIncarnation};
 use crate::world::{World, links};
@@ -77,6 +78,8 @@ pub struct CellNetwork {
     machines: BTreeMap<NodeId, MachineId>,
     members: BTreeSet<NodeId>,
     store: NodeId,
+    /// The database that replaces the store node, if any.
+    database: Option<SimDatabase>,
     proofs: links::PeerIdentities,
 }
 
@@ -109,7 +112,23 @@ impl CellNetwork {
             }
         }
         let (world, cell) = (world.clone(), CellId::parse(cell).expect("a valid name"));
-        Self { world, cell, cells: BTreeMap::new(), machines, members: names, store: name, proofs }
+        Self {
+            world,
+            cell,
+            cells: BTreeMap::new(),
+            machines,
+            members: names,
+            store: name,
+            database: None,
+            proofs,
+        }
+    }
+
+    /// Removes the store node. Each node then runs its own Cassandra engine on this database.
+    pub fn on_database(mut self, database: SimDatabase) -> Self {
+        self.machines.remove(&self.store);
+        self.database = Some(database);
+        self
     }
 
     /// Deals the members out to this many cells in turn, so that names alone do not sort them by cell. With several
@@ -179,12 +198,12 @@ impl CellNetwork {
     pub async fn start(&self, host: &Host, id: &NodeId, config: &Config) -> Node {
         let me = self.new_incarnation(id, host);
         let handles = self.cluster_handles(host, &me);
-        let store = self.store(&handles);
+        let (store, claims) = self.store(host, id, &handles);
         let takes_users = self.proofs[&self.machine(id)].roles.has(Role::Gateway);
         let gateway_url = if takes_users { format!("http://{id}/") } else { String::new() };
         let config = Config { gateway_url, ..config.clone() };
         loop {
-            let (shared_store, claims, others) = (store.clone(), store.clone(), Some(handles.clone()));
+            let (shared_store, claims, others) = (store.clone(), claims.clone(), Some(handles.clone()));
             match Node::start_clustered(
                 host.clone(),
                 shared_store,
@@ -211,10 +230,15 @@ impl CellNetwork {
         ClusterHandles { board: rpc, gossip, members: self.members.clone(), shares_url: true }
     }
 
-    /// Creates a node's client for the remote store.
-    fn store(&self, handles: &ClusterHandles) -> Arc<RemoteStore> {
+    /// Creates a node's engine for the database, or its client for the remote store.
+    fn store(&self, host: &Host, id: &NodeId, handles: &ClusterHandles) -> (Arc<dyn Store>, Arc<dyn Claims>) {
+        if let Some(database) = &self.database {
+            let engine = Arc::new(database.engine(host, self.machine(id)));
+            return (engine.clone(), engine);
+        }
         let link = StoreLink::new(handles.board.clone(), self.store.clone());
-        Arc::new(RemoteStore::new(Arc::new(link)))
+        let remote = Arc::new(RemoteStore::new(Arc::new(link)));
+        (remote.clone(), remote)
     }
 
     fn gossip(&self, host: &Host, me: &Me) -> Gossip {

@@ -9,6 +9,7 @@
 //! - a degraded node eventually owns no slots and is no user's preferred gateway;
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
+pub mod cassandra;
 pub mod cell_traffic;
 mod crashes;
 mod degraded_links;
@@ -178,7 +179,18 @@ async fn post(fixture: &FailoverCluster, log: &LogId, person: usize, text: &str,
     let content = Content { text: text.to_owned(), ..Content::default() };
     let verb =
         Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
-    let mut command = Command::by(&fixture::user(person), verb).keyed(format!("key-{text}"));
+    let command = Command::by(&fixture::user(person), verb).keyed(format!("key-{text}"));
+    retry_until_acked(fixture, log, command, text, rng).await
+}
+
+/// Sends a command to random nodes until it is acknowledged. `text` names it in the event trace.
+async fn retry_until_acked(
+    fixture: &FailoverCluster,
+    log: &LogId,
+    mut command: Command,
+    text: &str,
+    rng: &Entropy,
+) -> AckedPost {
     let (mut is_unaffected, mut began) = (true, None);
     loop {
         let (number, incarnation, context) = fixture.any_node(rng).await;

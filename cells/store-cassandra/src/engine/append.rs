@@ -8,6 +8,7 @@ use crate::statement::{Register, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
 use actors_store::{Append, Appended, StoreError};
 use cluster::host::FaultPoint;
+use cluster::planted;
 use proto::record::seal_at;
 use std::convert::Infallible;
 
@@ -52,12 +53,14 @@ impl CassandraStore {
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
             Err(Failure::NotSent(error)) => return Err(error),
+            Err(failure) if planted!(SwapTimeoutIsRefused) => return Err(failure.into()),
             Err(Failure::Sent(error)) => return Err(StoreError::Unknown(error.to_string())),
         };
         if !is_applied {
             return self.after_refused_swap(&append).await.map_err(unknown);
         }
         self.0.host.fault(FaultPoint::StoreCommitted);
+        planted!(MarkerBeforeWrites).then(|| self.mark_settled(log, &head));
         let writes: Writes = std::mem::take(&mut activity.writes);
         self.apply(log, head.head.tail, redo, writes).await.map_err(unknown)?;
         self.note_active(&append, &activity);

@@ -5,6 +5,7 @@
 
 use actors_store::{StoreError, StoreFuture};
 use cluster::host::Host;
+use cluster::planted;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use tokio::sync::oneshot;
@@ -56,15 +57,21 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Clone + Send + 'static> Coalesce
         let abandon = Abandon(Some((waiting.clone(), query.clone())));
         self.host.spawn("database read", async move {
             let mut abandon = abandon;
-            while let Some(waiters) = take_waiters(&waiting, &query) {
+            while let Some(mut waiters) = take_waiters(&waiting, &query) {
                 metrics::counter!("waggle_cassandra_coalesced_reads_total")
                     .increment(waiters.len() as u64 - 1);
                 let result = send(query.clone()).await;
+                planted!(ReadJoinsSentQuery).then(|| waiters.extend(take_late(&waiting, &query)));
                 waiters.into_iter().for_each(|waiter| drop(waiter.send(result.clone())));
             }
             abandon.0.take();
         });
     }
+}
+
+/// Takes the reads that arrived while a query was running. Only an injected bug does this.
+fn take_late<K: Ord, V>(waiting: &Waiting<K, V>, query: &K) -> Vec<Waiter<V>> {
+    super::lock(waiting).get_mut(query).map(std::mem::take).unwrap_or_default()
 }
 
 /// Takes the reads that wait for a query. Removes the query if there are none.

@@ -8,6 +8,7 @@ use super::rows::{APPLIED, Writes};
 use super::{CassandraStore, keys, lock};
 use crate::statement::{Get, ReadMode, Register, Versioned};
 use actors_store::{LogId, StoreError, StoreFuture};
+use cluster::planted;
 use futures::future::try_join;
 use proto::record::{RecordError, open_at};
 use std::collections::BTreeMap;
@@ -58,7 +59,7 @@ impl CassandraStore {
         let (store, log) = (self.clone(), log.clone());
         Box::pin(async move {
             let Some(head) = store.read_head(&log, mode).await? else { return Ok(None) };
-            if !lock(&store.0.heads).covers(&log, &head) {
+            if !lock(&store.0.heads).covers(&log, &head) && !planted!(RepairSkipped) {
                 // If this process is appending or repairing, its result makes the repair unnecessary.
                 let _turn = store.0.locks.turn(Register::Head, &keys::log_name(&log)).await;
                 store.repair(&log, &head).await?;
@@ -107,7 +108,9 @@ impl CassandraStore {
         }
         let (name, tail) = (keys::log_name(log), head.head.tail);
         let redo = match self.read_redo(&name, tail).await? {
+            Some(Ok(redo)) if planted!(RepairKeepsText) => Some(Redo { redacted: Vec::new(), ..redo }),
             Some(Ok(redo)) => Some(redo),
+            Some(Err(_)) if planted!(StaleRedoTrusted) => None,
             None => None,
             // Read repair copies only the columns that were selected, so a quorum can hold a new version beside the
             // previous record. A serial read commits the whole swap to a quorum.

@@ -9,6 +9,7 @@ use super::{CassandraStore, keys};
 use crate::statement::{Change, Partition, Register, Row, Table};
 use actors_store::row_keys::{bucket_of, kind_of};
 use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash, redact};
+use cluster::planted;
 use proto::id::ChannelId;
 use proto::record::Record;
 use proto::v1::{Event, ItemKind, LogRow, ReactionRow, ReplyOfRow};
@@ -29,6 +30,7 @@ pub enum Phase {
 
 /// Returns the timestamp of a write at a log's tail.
 pub fn stamp(tail: u64, phase: Phase) -> u64 {
+    let tail = if planted!(StampIgnoresTail) { 1 } else { tail };
     STAMP_BASE + tail * 4 + phase as u64
 }
 

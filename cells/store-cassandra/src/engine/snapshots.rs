@@ -8,6 +8,7 @@ use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
     Store, StoreError, StoreFuture,
 };
+use cluster::planted;
 use futures::future::{try_join, try_join3, try_join5};
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::v1::{MemberRow, WorkspaceRow};
@@ -24,7 +25,8 @@ impl CassandraStore {
                 try_join(self.settle(log, ReadMode::Serial), self.progress(log, LOG_FIRST)).await?;
             let snapshot = Box::pin(self.rows_at(log, head.as_ref(), first.position)).await?;
             let now = self.get(Register::Head, &keys::log_name(log), ReadMode::Quorum).await?;
-            if now.map(|now| now.version) == head.map(|head| head.head.tail) {
+            if now.map(|now| now.version) == head.map(|head| head.head.tail) || planted!(SnapshotNotRechecked)
+            {
                 return Ok(snapshot);
             }
         }

@@ -4,6 +4,7 @@
 use super::{POLL_INTERVAL, is_owned};
 use crate::harness::cell_network;
 use crate::harness::cell_network::{CellNetwork, Topology};
+use crate::harness::sim_database::SimDatabase;
 use crate::world::World;
 use crate::world::hooked_store::{HookedStore, StoreHook};
 use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
@@ -111,6 +112,13 @@ impl FailoverCluster {
         cluster.network = cluster.network.in_cells(cells);
         let store = HookedStore::new(MemoryStore::clone(&cluster.store), hook);
         cluster.network.serve_store(&world.boot(cluster.store_machine), Arc::new(store));
+        cluster
+    }
+
+    /// Like [`Self::new`], but each node runs the Cassandra engine on this database, and `store` stays empty.
+    pub(super) fn on_database(world: &World, nodes: usize, database: SimDatabase) -> Self {
+        let mut cluster = Self::without_store(world, nodes, true, Config::default());
+        cluster.network = cluster.network.on_database(database);
         cluster
     }
 

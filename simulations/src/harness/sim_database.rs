@@ -1,0 +1,212 @@
+//! A simulated Cassandra, on which the real engine runs.
+//!
+//! Each statement takes effect at one instant, after a random delay. It does so even if its client has crashed or given
+//! up by then. While faults are enabled, statements are also slow or time out. A write that times out is applied at
+//! once, later, in part or never.
+
+mod registers;
+mod tables;
+
+use crate::harness::deployment::lock;
+use crate::world::World;
+use crate::world::machine::{MachineId, MachineIncarnation};
+use cells_store_cassandra::statement::{
+    Batch, Get, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
+};
+use cells_store_cassandra::{CassandraStore, Limits};
+use cluster::host::{Entropy, Host};
+use registers::Registers;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tables::Tables;
+use tokio::sync::oneshot;
+
+/// Maximum delay of a write that is applied after it has timed out.
+pub const LATE_MAX: Duration = Duration::from_secs(3);
+/// Maximum delay of a request or a response.
+const DELAY_MAX: Duration = Duration::from_millis(2);
+/// Maximum delay of a slow request or response.
+const SLOW_DELAY_MAX: Duration = Duration::from_millis(120);
+/// The percentage of requests and responses that are slow while faults are enabled.
+const SLOW_PERCENT: u64 = 4;
+/// The percentages of reads and of writes that time out while faults are enabled.
+const READ_TIMEOUT_PERCENT: u64 = 1;
+const WRITE_TIMEOUT_PERCENT: u64 = 8;
+const LIMITS: Limits = Limits { timeout: Duration::from_millis(300), statements_max: 64 };
+
+/// How well the database works.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Condition {
+    /// Every statement succeeds quickly.
+    #[default]
+    Healthy,
+    /// Some statements are slow or time out.
+    Faulty,
+    /// Every statement times out.
+    Down,
+}
+
+/// What happens to a statement.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Confirmed,
+    /// It times out, but is applied.
+    AppliedAtOnce,
+    /// It times out, and is applied up to [`LATE_MAX`] later.
+    AppliedLater,
+    /// It times out. A batch is applied to only some of its tables, and a swap is accepted but not committed.
+    AppliedInPart,
+    /// It times out, and has no effect.
+    Dropped,
+}
+
+const WRITE_TIMEOUTS: [(Outcome, &str); 4] = [
+    (Outcome::AppliedAtOnce, "applied_at_once"),
+    (Outcome::AppliedLater, "applied_later"),
+    (Outcome::AppliedInPart, "applied_in_part"),
+    (Outcome::Dropped, "dropped"),
+];
+
+#[derive(Default)]
+struct State {
+    tables: Tables,
+    registers: Registers,
+    condition: Condition,
+}
+
+/// One keyspace. Clones share their state.
+#[derive(Clone)]
+pub struct SimDatabase {
+    world: World,
+    rng: Entropy,
+    state: Arc<Mutex<State>>,
+}
+
+impl SimDatabase {
+    /// Creates an empty, healthy database. `label` selects its random stream.
+    pub fn new(world: &World, label: &str) -> Self {
+        Self { world: world.clone(), rng: world.entropy(label), state: Arc::default() }
+    }
+
+    /// Starts an engine with an empty cache on a running machine.
+    pub fn engine(&self, host: &Host, machine: MachineId) -> CassandraStore {
+        let client = self.world.incarnation(machine).expect("the machine is running");
+        CassandraStore::new(host.clone(), Arc::new(Connection { database: self.clone(), client }), LIMITS)
+    }
+
+    /// Sets the condition for the statements that are sent from now on.
+    pub fn set_condition(&self, condition: Condition) {
+        self.world.narrate(|| format!("the database is {condition:?}"));
+        lock(&self.state).condition = condition;
+    }
+
+    /// Returns the bytes of all rows and redo records, as lossy text.
+    pub fn dump(&self) -> String {
+        let state = lock(&self.state);
+        state.tables.values().chain(state.registers.redo_records()).map(String::from_utf8_lossy).collect()
+    }
+
+    fn up_to(&self, longest: Duration) -> Duration {
+        Duration::from_micros(1 + self.rng.below(longest.as_micros() as u64))
+    }
+
+    fn delay(&self, condition: Condition) -> Duration {
+        let is_slow = condition != Condition::Healthy && self.rng.chance(SLOW_PERCENT, 100);
+        self.up_to(if is_slow { SLOW_DELAY_MAX } else { DELAY_MAX })
+    }
+
+    fn outcome(&self, condition: Condition, kind: &str) -> Outcome {
+        let is_write = matches!(kind, "write" | "swap");
+        let percent = match condition {
+            Condition::Healthy => 0,
+            Condition::Faulty if is_write => WRITE_TIMEOUT_PERCENT,
+            Condition::Faulty => READ_TIMEOUT_PERCENT,
+            Condition::Down => 100,
+        };
+        if !self.rng.chance(percent, 100) {
+            return Outcome::Confirmed;
+        }
+        if !is_write {
+            return Outcome::Dropped;
+        }
+        let (outcome, name) = WRITE_TIMEOUTS[self.rng.below(WRITE_TIMEOUTS.len() as u64) as usize];
+        self.world.count(&format!("cassandra.{kind}.{name}"), 1);
+        outcome
+    }
+}
+
+/// The connection of one process.
+struct Connection {
+    database: SimDatabase,
+    client: MachineIncarnation,
+}
+
+impl Connection {
+    /// Schedules a statement's effect and its response.
+    fn send<T: Send + 'static>(
+        &self,
+        kind: &'static str,
+        run: impl FnOnce(&mut State, Outcome, &Entropy) -> T + Send + 'static,
+    ) -> StatementFuture<T> {
+        let (database, client) = (&self.database, self.client);
+        // A task whose machine crashes at a fault point runs on until it waits.
+        if !database.world.is_running(client) {
+            return Box::pin(std::future::pending());
+        }
+        let condition = lock(&database.state).condition;
+        let outcome = database.outcome(condition, kind);
+        let arrival = match outcome {
+            Outcome::AppliedLater => database.up_to(LATE_MAX),
+            _ => database.delay(condition),
+        };
+        let (ids, back) = ([u64::from(client.machine.0), outcome as u64], database.delay(condition));
+        let (respond, response) = oneshot::channel();
+        if outcome != Outcome::Dropped {
+            let SimDatabase { world, rng, state } = database.clone();
+            database.world.schedule(arrival, None, kind, ids, move || {
+                let result = run(&mut lock(&state), outcome, &rng);
+                world.schedule(back, Some(client), "response", ids, move || drop(respond.send(result)));
+            });
+        }
+        let timed_out = || StatementError::Unreachable("too few replicas responded".into());
+        if outcome == Outcome::Confirmed {
+            return Box::pin(async move { response.await.map_err(|_| timed_out()) });
+        }
+        // In half of the cases the database reports the timeout before the engine's own expires.
+        let reported = database.world.sleep(database.up_to(2 * LIMITS.timeout));
+        Box::pin(async move {
+            reported.await;
+            Err(timed_out())
+        })
+    }
+}
+
+impl Statements for Connection {
+    fn select(&self, select: Select) -> StatementFuture<Vec<Row>> {
+        self.send("select", move |state, _, _| state.tables.select(&select))
+    }
+
+    fn write(&self, mut batch: Batch) -> StatementFuture<()> {
+        self.send("write", move |state, outcome, rng| {
+            if outcome == Outcome::AppliedInPart {
+                let tables = rng.next_u64();
+                batch.writes.retain(|write| (tables >> write.table as u32) & 1 == 1);
+            }
+            state.tables.write(batch);
+        })
+    }
+
+    fn get(&self, get: Get) -> StatementFuture<Option<Versioned>> {
+        self.send("get", move |state, _, rng| state.registers.get(get, rng))
+    }
+
+    fn swap(&self, swap: Swap) -> StatementFuture<bool> {
+        self.send("swap", move |state, outcome, rng| {
+            state.registers.swap(swap, outcome != Outcome::AppliedInPart, rng)
+        })
+    }
+
+    fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>> {
+        self.send("list", move |state, _, _| state.registers.list(register, after.as_deref(), limit))
+    }
+}

@@ -1,0 +1,256 @@
+//! The Cassandra scenario. Each node of a cell runs the real engine on a simulated database, whose statements are slow
+//! or time out. Users post, reply, edit, react and delete. Meanwhile an owner crashes between its conditional write and
+//! its plain writes, an owner is paused until it is replaced, and the database is down for a while.
+//!
+//! The scenario checks that:
+//! - every acknowledged command is in its log once, at its acknowledged seq, and in its sender's order;
+//! - every tail that an engine reports has all its log rows, views and redactions;
+//! - the views finally equal the log, and no row holds deleted text;
+//! - engines that compete for one log keep the store's contract.
+
+mod reader;
+mod rivals;
+
+use super::fixture::{FailoverCluster, NODES_MIN, user};
+use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, retry_until_acked, subscriber};
+use crate::fold::ConversationFold;
+use crate::fold::compare::{self, Effort};
+use crate::harness::deployment::lock;
+use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
+use crate::invariants::{availability, deletion, durability, idempotency, liveness, log_integrity};
+use crate::invariants::{send_order, views};
+use crate::oracle::Logs;
+use crate::scenarios::Settings;
+use crate::world::World;
+use crate::world::machine::{Crash, Hardware};
+use crate::world::report::Violation;
+use actors_channel::router::Router;
+use actors_model::command::{Command, Operation};
+use actors_store::{LogId, Store, StoreError};
+use cluster::host::{Entropy, FaultPoint};
+use proto::v1::{Content, Event};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// Default duration, in virtual hours.
+const HOURS: f64 = 0.005;
+/// Number of users. Each has one writer.
+const USERS: usize = 3;
+/// Number of channels that are written to.
+const CHANNELS: usize = 2;
+/// Maximum delay between a user's commands.
+const COMMAND_GAP_MS_MAX: u64 = 200;
+/// The time before each fault of a node or of the whole database.
+const FAULT_GAP: Duration = Duration::from_secs(3);
+/// The duration of an owner's pause, which is long enough for a takeover.
+const PAUSE: Duration = Duration::from_secs(6);
+/// The duration of an outage of the database, which is long enough to open circuit breakers.
+const OUTAGE: Duration = Duration::from_millis(1500);
+
+/// An acknowledged command.
+struct Ack {
+    person: usize,
+    key: String,
+    seq: u64,
+    us: u64,
+}
+
+#[derive(Default)]
+struct History {
+    /// The acknowledgements of each log, in the order in which they were received.
+    acks: BTreeMap<LogId, Vec<Ack>>,
+    /// Whether each top-level message was deleted, by the text with which all its versions begin.
+    texts: BTreeMap<String, bool>,
+    writers_done: usize,
+    is_over: bool,
+}
+
+/// Runs the scenario for the configured time.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    Box::pin(rivals::run(&world)).await?;
+    let database = SimDatabase::new(&world, "database");
+    let fixture = Arc::new(FailoverCluster::on_database(&world, NODES_MIN, database.clone()));
+    let machine = world.machine("people", Hardware::default());
+    let clients = world.boot(machine);
+    fixture.boot_at_once(0..fixture.node_count());
+    for number in 0..fixture.node_count() {
+        let fixture = fixture.clone();
+        clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    let logs = fixture.populate(USERS).await[..CHANNELS].to_vec();
+    database.set_condition(Condition::Faulty);
+    let (history, delivered) = (Arc::new(Mutex::new(History::default())), SharedHistory::default());
+    for person in 0..USERS {
+        let (fixture, history, log) = (fixture.clone(), history.clone(), logs[person % CHANNELS].clone());
+        clients.spawn("writes", async move { write(&fixture, &history, &log, person).await });
+    }
+    for log in &logs {
+        let (store, history) = (database.engine(&clients, machine), history.clone());
+        clients.spawn("reads", reader::run(world.clone(), store, history, log.clone()));
+    }
+    let (cluster, received) = (fixture.clone(), delivered.clone());
+    clients.spawn("listens", async move { subscriber::run(&cluster, &received, 0).await });
+    inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS)).await;
+    database.set_condition(Condition::Healthy);
+    lock(&history).is_over = true;
+    wait_until(&world, "every command is acknowledged", || lock(&history).writers_done == USERS).await?;
+    world.sleep(LATE_MAX).await;
+    let store = database.engine(&clients, machine);
+    for log in &logs {
+        let tail = Box::pin(check_log(&world, &store, &history, log)).await?;
+        wait_until(&world, "every event is delivered", || delivered.lock().last_delivered(0, log) == tail)
+            .await?;
+    }
+    check_stored_texts(&database, &history)
+}
+
+async fn wait_until(world: &World, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
+    let until = world.now() + CAUGHT_UP_WITHIN;
+    while !holds() {
+        liveness::INVARIANT.check(world.now() < until, || format!("timed out waiting until {what}"))?;
+        world.sleep(POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+/// Injects the three kinds of faults in turn, beginning with one that the seed selects.
+async fn inject_faults(fixture: &FailoverCluster, database: &SimDatabase, log: &LogId, span: Duration) {
+    let (world, mut turn) = (&fixture.world, fixture.world.seed() % 3);
+    let until = world.now() + span;
+    while world.now() < until {
+        world.sleep(FAULT_GAP).await;
+        let owns = |number: &usize| {
+            fixture.node(*number).is_some_and(|(_, node)| {
+                let table = node.context.router.table().now();
+                table.owner(Router::slot(log)).is_some_and(|owner| *owner.node == *node.me)
+            })
+        };
+        let Some(owner) = (0..fixture.nodes).find(owns) else { continue };
+        match turn % 3 {
+            0 => world.crash_at(fixture.machine(owner), FaultPoint::StoreCommitted, 1, Crash::Process),
+            1 => {
+                world.pause(fixture.machine(owner), PAUSE);
+                world.sleep(PAUSE).await;
+            }
+            _ => {
+                world.count("world.outage", 1);
+                database.set_condition(Condition::Down);
+                world.sleep(OUTAGE).await;
+                database.set_condition(Condition::Faulty);
+            }
+        }
+        turn += 1;
+    }
+}
+
+/// Sends one command at a time, and retries each until it is acknowledged.
+async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId, person: usize) {
+    let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
+    // The user's top-level messages that are not deleted.
+    let mut messages: Vec<(u64, String)> = Vec::new();
+    let mut number = 0;
+    while !lock(history).is_over {
+        world.sleep(Duration::from_millis(rng.below(COMMAND_GAP_MS_MAX))).await;
+        number += 1;
+        let (key, text) = (format!("key-{person}-{number}"), format!("text-{person}-{number}."));
+        let operation = next_operation(messages.last(), &text, number, &rng);
+        let command = Command::by(&user(person), operation.clone()).keyed(key.clone());
+        let AckedPost { seq, us, .. } = retry_until_acked(fixture, log, command, &key, &rng).await;
+        world.count("messages", 1);
+        let mut history = lock(history);
+        history.acks.entry(log.clone()).or_default().push(Ack { person, key, seq, us });
+        match operation {
+            Operation::Post { thread_us: 0, .. } => {
+                history.texts.insert(text.clone(), false);
+                messages.push((us, text));
+            }
+            Operation::Delete { .. } => {
+                history.texts.extend(messages.pop().map(|(_, text)| (text, true)));
+                world.count("cassandra.deleted", 1);
+            }
+            _ => {}
+        }
+    }
+    lock(history).writers_done += 1;
+}
+
+/// Chooses a post, or a change to the user's newest message. Delayed writes of that message may still be under way.
+fn next_operation(newest: Option<&(u64, String)>, text: &str, number: u64, rng: &Entropy) -> Operation {
+    let content = |text: String| Content { text, ..Content::default() };
+    let post = |thread_us| Operation::Post {
+        content: content(text.to_owned()),
+        thread_us,
+        reply_broadcast: false,
+        client_msg_id: String::new(),
+    };
+    let Some(&(target_us, ref original)) = newest else { return post(0) };
+    match rng.below(8) {
+        0 | 1 => Operation::Delete { target_us },
+        2 => Operation::Edit { target_us, content: content(format!("{original} edit {number}")) },
+        3 => Operation::React { target_us, name: format!("emoji{number}") },
+        4 => post(target_us),
+        _ => post(0),
+    }
+}
+
+/// Reads a log's events up to a tail that the store reports during the call.
+async fn read_log(store: &dyn Store, log: &LogId) -> Result<Vec<Event>, StoreError> {
+    let mut events = Vec::new();
+    loop {
+        let page = store.log(log, events.len() as u64, usize::MAX).await?;
+        events.extend(page.events);
+        if events.len() as u64 >= page.tail {
+            return Ok(events);
+        }
+    }
+}
+
+/// Compares an idle log with its acknowledgements and its views. Returns its tail.
+async fn check_log(
+    world: &World,
+    store: &dyn Store,
+    history: &Mutex<History>,
+    log: &LogId,
+) -> Result<u64, Violation> {
+    let events =
+        read_log(store, log).await.map_err(|error| availability::failed("cannot read a log", error))?;
+    let mut logs = Logs::default();
+    logs.add(format!("{log:?}"), events.clone());
+    log_integrity::check(&logs)?;
+    deletion::check(&logs)?;
+    check_acks(log, &events, lock(history).acks.get(log).map_or(&[][..], Vec::as_slice))?;
+    let differs = |difference: String| views::INVARIANT.violation(format!("{log:?}: {difference}"));
+    let (fold, rng) = (ConversationFold::of(&events).map_err(differs)?, world.entropy("views"));
+    compare::conversation(store, log, &fold, &rng, Effort::Pass).await.map_err(differs)?;
+    Ok(fold.tail())
+}
+
+fn check_acks(log: &LogId, events: &[Event], acks: &[Ack]) -> Result<(), Violation> {
+    let mut keys = BTreeSet::new();
+    for Event { key, .. } in events.iter().filter(|event| !event.key.is_empty()) {
+        idempotency::INVARIANT.check(keys.insert(key), || format!("{key} appears twice in {log:?}"))?;
+    }
+    let mut last_seqs = BTreeMap::new();
+    for Ack { person, key, seq, us } in acks {
+        let is_stored = events.iter().any(|event| (event.seq, event.us, &event.key) == (*seq, *us, key));
+        durability::INVARIANT.check(is_stored, || format!("{key} is not at seq {seq} of {log:?}"))?;
+        let last = last_seqs.insert(person, seq);
+        send_order::INVARIANT
+            .check(last < Some(seq), || format!("{key} precedes seq {last:?} in {log:?}"))?;
+    }
+    Ok(())
+}
+
+/// Checks that the database holds the texts of exactly those messages that were not deleted.
+fn check_stored_texts(database: &SimDatabase, history: &Mutex<History>) -> Result<(), Violation> {
+    let dump = database.dump();
+    for (text, is_deleted) in &lock(history).texts {
+        match (*is_deleted, dump.contains(text.as_str())) {
+            (true, true) => return Err(deletion::INVARIANT.violation(format!("a row still holds {text:?}"))),
+            (false, false) => return Err(durability::INVARIANT.violation(format!("no row holds {text:?}"))),
+            _ => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,155 @@
+//! Two engines append to one log at the same time, and readers share each engine. Channels hide many wrong results of
+//! the store by retrying, so this part calls the store directly.
+
+use super::super::fixture::workspace;
+use super::read_log;
+use super::reader::undamaged;
+use crate::harness::deployment::lock;
+use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
+use crate::invariants::{availability, durability, read_your_writes, refusal_not_applied, views};
+use crate::world::World;
+use crate::world::machine::Hardware;
+use crate::world::report::Violation;
+use actors_channel::router::Router;
+use actors_store::{Append, Appended, BatchId, LogId, Store, StoreError};
+use cluster::host::Entropy;
+use futures::future::try_join4;
+use proto::id::ConversationId;
+use proto::v1::{Event, Posted, event::Body};
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+/// Number of times that each engine tries to append.
+const ATTEMPTS: u64 = 40;
+/// Maximum delay between reading the head and appending, in which the other engine may append.
+const APPEND_DELAY_MS_MAX: u64 = 60;
+/// Maximum delay between a reader's calls.
+const READ_GAP_MS_MAX: u64 = 30;
+
+#[derive(Default)]
+struct Outcomes {
+    /// The key of each acknowledged append, by seq.
+    applied: BTreeMap<u64, String>,
+    /// The keys of the appends that were reported as not written.
+    not_applied: Vec<String>,
+    appenders_done: usize,
+}
+
+struct Rivals {
+    world: World,
+    rng: Entropy,
+    log: LogId,
+    outcomes: Mutex<Outcomes>,
+}
+
+pub(super) async fn run(world: &World) -> Result<(), Violation> {
+    let database = SimDatabase::new(world, "database of rivals");
+    let machine = world.machine("rivals", Hardware::default());
+    let host = world.boot(machine);
+    let log = LogId::new(workspace(), ConversationId::parse("C0000000001").expect("a valid ID"));
+    let rivals =
+        Rivals { world: world.clone(), rng: world.entropy("rivals"), log, outcomes: Mutex::default() };
+    let (one, other) = (database.engine(&host, machine), database.engine(&host, machine));
+    database.set_condition(Condition::Faulty);
+    let appends = (rivals.append(&one, &other), rivals.append(&other, &one));
+    try_join4(appends.0, appends.1, rivals.read(&one), rivals.read(&other)).await?;
+    database.set_condition(Condition::Healthy);
+    world.sleep(LATE_MAX).await;
+    rivals.check_outcomes(&database.engine(&host, machine)).await
+}
+
+impl Rivals {
+    async fn sleep(&self, ms_max: u64) {
+        self.world.sleep(Duration::from_millis(self.rng.below(ms_max))).await;
+    }
+
+    fn acked_tail(&self) -> u64 {
+        lock(&self.outcomes).applied.keys().next_back().copied().unwrap_or(0)
+    }
+
+    /// Returns the log's tail, which must cover every append that was acknowledged before the call.
+    async fn tail(&self, store: &dyn Store) -> Result<Option<u64>, Violation> {
+        let acked = self.acked_tail();
+        let Some(head) = undamaged(store.head(&self.log).await)? else { return Ok(None) };
+        let tail = head.map_or(0, |(_, head)| head.tail);
+        read_your_writes::INVARIANT
+            .check(tail >= acked, || format!("the tail is {tail}, although seq {acked} was acknowledged"))?;
+        Ok(Some(tail))
+    }
+
+    /// Appends through one engine, and reads the tail through the other, right after the previous result.
+    async fn append(&self, store: &dyn Store, other: &dyn Store) -> Result<(), Violation> {
+        for _ in 0..ATTEMPTS {
+            let tail = self.tail(other).await?;
+            self.sleep(APPEND_DELAY_MS_MAX).await;
+            let Some(tail) = tail else { continue };
+            let append = self.append_after(tail);
+            let key = append.events[0].key.clone();
+            let result = store.append(append).await;
+            let mut outcomes = lock(&self.outcomes);
+            let counter = match result {
+                Ok(Appended::Applied | Appended::Already) => {
+                    let earlier = outcomes.applied.insert(tail + 1, key);
+                    durability::INVARIANT
+                        .check(earlier.is_none(), || format!("seq {} was acknowledged twice", tail + 1))?;
+                    "cassandra.rivals.applied"
+                }
+                Err(StoreError::Unknown(_)) => "cassandra.rivals.unknown",
+                result => {
+                    undamaged(result)?;
+                    outcomes.not_applied.push(key);
+                    "cassandra.rivals.not_applied"
+                }
+            };
+            self.world.count(counter, 1);
+        }
+        lock(&self.outcomes).appenders_done += 1;
+        Ok(())
+    }
+
+    fn append_after(&self, tail: u64) -> Append {
+        let mut batch = BatchId([0; 16]);
+        self.rng.fill(&mut batch.0);
+        let (seq, key) = (tail + 1, format!("key-{}", self.rng.next_u64()));
+        let body = Some(Body::Posted(Posted::default()));
+        let events = vec![Event { seq, us: seq, epoch: 1, key, body, ..Event::default() }];
+        let (log, slot) = (self.log.clone(), Router::slot(&self.log));
+        Append { log, slot, bucket: 0, tail, epoch: 1, batch, followed: tail, events, views: Vec::new() }
+    }
+
+    /// Reads until both engines have stopped appending. The engine reports a missing row below a tail as damage.
+    async fn read(&self, store: &dyn Store) -> Result<(), Violation> {
+        while lock(&self.outcomes).appenders_done < 2 {
+            self.sleep(READ_GAP_MS_MAX).await;
+            if self.rng.chance(3, 4) {
+                undamaged(store.log(&self.log, self.acked_tail().saturating_sub(2), usize::MAX).await)?;
+            } else if let Some(snapshot) = undamaged(store.waking(&self.log).await)? {
+                let tail = snapshot.head.map_or(0, |(_, head)| head.tail);
+                let seqs: Vec<u64> = snapshot.keys.iter().map(|key| key.seq).collect();
+                views::INVARIANT.check(seqs.iter().copied().eq(1..=tail), || {
+                    format!("a snapshot at tail {tail} has the keys of the seqs {seqs:?}")
+                })?;
+                self.world.count("cassandra.snapshots_checked", 1);
+            }
+        }
+        Ok(())
+    }
+
+    async fn check_outcomes(&self, store: &dyn Store) -> Result<(), Violation> {
+        let events = undamaged(read_log(store, &self.log).await)?;
+        let events =
+            events.ok_or_else(|| availability::INVARIANT.violation("cannot read the log of the rivals"))?;
+        let outcomes = lock(&self.outcomes);
+        for (seq, key) in &outcomes.applied {
+            let is_stored = events.iter().any(|event| event.seq == *seq && event.key == *key);
+            durability::INVARIANT.check(is_stored, || format!("{key} is not at seq {seq}"))?;
+        }
+        for Event { seq, key, .. } in &events {
+            refusal_not_applied::INVARIANT.check(!outcomes.not_applied.contains(key), || {
+                format!("{key} is at seq {seq}, although its append was reported as not written")
+            })?;
+        }
+        Ok(())
+    }
+}
