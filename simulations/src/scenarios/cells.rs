@@ -39,7 +39,7 @@ struct Episode {
 const RANDOM: &str = "random-faults";
 
 /// Consecutive seeds take these in turn.
-const EPISODES: &[Episode] = &[
+static EPISODES: &[Episode] = &[
     Episode { name: "stepwise-drain", cells: 3, run: |cells| Box::pin(drains::stepwise(cells)) },
     Episode { name: "unreachable-drain", cells: 2, run: |cells| Box::pin(drains::unreachable(cells)) },
     Episode { name: "crash-during-drain", cells: 3, run: |cells| Box::pin(drains::with_crash(cells)) },
