@@ -7,20 +7,20 @@ mod from_release;
 
 use super::large_channel::LargeChannel;
 use super::load::{LANES, Load, SENDERS};
+use super::operation::LoadOp;
 use super::recorder::Recorder;
 use super::{env_number, verify};
 use crate::native::fixture::{NodeFixture, TestUser};
 use crate::up::multi_cell::fixture::{CellsFixture, total};
 use anyhow::{Context, Result, ensure};
 use cluster::host::Entropy;
-use serde_json::{Value, json};
+use serde_json::json;
+use simulations::oracle::history::AckPosition;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use tests::client::KeyGenerator;
 use tests::harness::{http, step};
-
-/// The maximum number of Web API posts during one event. They are read back in one page.
-const API_POSTS_MAX: usize = 900;
 
 /// Native senders and subscribers, and one caller of the Web API.
 struct Traffic {
@@ -63,7 +63,7 @@ impl Traffic {
             is_over.store(true, Relaxed);
             anyhow::Ok(())
         });
-        tokio::try_join!(event, Box::pin(self.post_until(name, &is_over))).context(name.to_owned())?;
+        tokio::try_join!(event, Box::pin(self.post_until(&is_over))).context(name.to_owned())?;
         println!("{name}: the longest wait was {:?}", self.recorder.longest_wait());
         ensure!(
             self.load.refused() == refused,
@@ -73,24 +73,21 @@ impl Traffic {
         Ok(())
     }
 
-    /// Posts one message after another, and then checks that the history ends with exactly these.
-    async fn post_until(&self, name: &str, is_over: &AtomicBool) -> Result<()> {
-        let call = async |method: &str, args: Value| {
-            let answer = http::api(&self.api_url, method, &self.caller.token, &args).await?;
-            ensure!(answer["ok"] == true, "{method} returned {answer}");
-            Ok(answer)
-        };
-        let mut posted = Vec::new();
-        while !is_over.load(Relaxed) && posted.len() < API_POSTS_MAX {
-            posted.push(format!("{name}: {}", posted.len()));
-            call("chat.postMessage", json!({ "channel": self.api_channel, "text": posted.last() })).await?;
+    /// Posts one message after another through the Web API, without retries, and records them like native posts.
+    async fn post_until(&self, is_over: &AtomicBool) -> Result<()> {
+        let (recorder, mut keys) = (&self.recorder, KeyGenerator::default());
+        while !is_over.load(Relaxed) {
+            let (key, channel) = (keys.make(), recorder.name_of(&self.api_channel));
+            let text = format!("call {key}");
+            let record =
+                LoadOp::post(text.as_str()).to_record(channel, self.caller.id.clone(), recorder.now());
+            recorder.oracle.sent(&key, record);
+            let args = json!({ "channel": self.api_channel, "text": text, "client_msg_id": key });
+            let answer = http::api(&self.api_url, "chat.postMessage", &self.caller.token, &args).await?;
+            let ts = answer["ts"].as_str().with_context(|| format!("chat.postMessage returned {answer}"))?;
+            let us = proto::ts::parse(ts).context("a timestamp")?;
+            recorder.oracle.acked(&key, AckPosition { us, seq: None }, recorder.now())?;
         }
-        let page =
-            call("conversations.history", json!({ "channel": self.api_channel, "limit": 999 })).await?;
-        let texts =
-            page["messages"].as_array().context("messages")?.iter().rev().filter_map(|m| m["text"].as_str());
-        let stored: Vec<&str> = texts.filter(|text| text.starts_with(&format!("{name}: "))).collect();
-        ensure!(stored == posted, "{} posts were acknowledged, but the history has {stored:?}", posted.len());
         Ok(())
     }
 
@@ -117,7 +114,7 @@ async fn undrain(cells: &CellsFixture, cell: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn draining_freezing_and_killing_the_home_cell_is_invisible_to_clients() -> Result<()> {
+async fn draining_freezing_killing_and_upgrading_cells_is_invisible_to_clients() -> Result<()> {
     let mut cells = Box::pin(CellsFixture::start(3, 2)).await?;
     let traffic = Box::pin(Traffic::start(&cells.fixture)).await?;
     let home = cells.home_of("calls").await?;
@@ -136,14 +133,13 @@ async fn draining_freezing_and_killing_the_home_cell_is_invisible_to_clients() -
         cells.until_empty(&home).await
     };
     traffic.during("kill of a cell", Box::pin(killed)).await?;
-    Box::pin(traffic.verify(cells)).await
-}
-
-/// Follows the documented procedure. The new binary is the same one; `from_release` starts from the released one.
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn upgrading_cell_by_cell_is_invisible_to_clients() -> Result<()> {
-    let mut cells = Box::pin(CellsFixture::start(3, 2)).await?;
-    let traffic = Box::pin(Traffic::start(&cells.fixture)).await?;
+    let returned = async {
+        cells.restart(&home).await?;
+        cells.until_up().await?;
+        cells.json(&["rebalance"]).await.map(drop)
+    };
+    traffic.during("return of a cell", Box::pin(returned)).await?;
+    // This follows the documented upgrade, with the same binary. `from_release` starts from the released one.
     for cell in ["cell-1", "cell-2", "cell-3"] {
         let upgrade = async {
             drain(&cells, cell).await?;

@@ -86,6 +86,11 @@ impl LargeChannel {
         move_to(&self.listeners, urls);
     }
 
+    /// Makes the subscribers use `url` for their next connection, as if it were their load balancer.
+    pub(super) fn fall_back_to(&self, url: &str) {
+        self.listeners.iter().for_each(|client| client.move_to(url));
+    }
+
     /// Posts a message, and waits until every subscriber has received it and all earlier events.
     pub(super) async fn post_and_wait(&self) -> Result<()> {
         let word = step("a post in the large channel", self.speaker.post()).await??;

@@ -110,6 +110,11 @@ impl Load {
         move_to(rest, &[other.to_owned()]);
     }
 
+    /// Makes all clients use `url` for their next connection, as if it were their load balancer.
+    pub(super) fn fall_back_to(&self, url: &str) {
+        self.senders.iter().chain(&self.readers).for_each(|client| client.move_to(url));
+    }
+
     /// Returns the number of commands that were sent and await a response.
     pub(super) fn in_flight(&self) -> usize {
         self.senders.iter().map(Client::in_flight).sum()

@@ -58,6 +58,9 @@ async fn cut_off_cell_is_drained_and_sends_its_clients_away() -> Result<()> {
     load.move_to(&(1..=NODES).map(socket_url).collect::<Vec<_>>(), &socket_url(CUT_OFF[0]));
     wait_for_fresh_acks(&recorder, "an ack for every sender at its new node").await?;
     large_channel.post_and_wait().await?;
+    load.fall_back_to(&socket_url(1));
+    large_channel.fall_back_to(&socket_url(NODES));
+    ensure!(total(&json(first, &["status"]).await?, "cell-2", "sessions") > 0, "no client is in the cell");
 
     for (inside, outside) in
         CUT_OFF.into_iter().flat_map(|inside| (1..=STORE).map(move |other| (inside, other)))

@@ -1,6 +1,7 @@
 //! What native, RTM and Socket Mode clients and load balancers see of a drain.
 
 use super::fixture::{CellsFixture, serve_options, total};
+use crate::kill::within;
 use crate::native::fixture::{WORKSPACE, connected};
 use anyhow::{Context, Result, ensure};
 use futures::StreamExt;
@@ -8,9 +9,11 @@ use futures::future::try_join_all;
 use proto::v1::server_frame::Frame;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
+use std::time::Duration;
 use tests::client::{Client, ClientOptions, KeyGenerator};
 use tests::harness::{http, step};
 use tokio::net::TcpStream;
+use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 /// An RTM or Socket Mode connection.
@@ -53,6 +56,13 @@ async fn url_in(cells: &CellsFixture, cell: &str, method: &str, token: &str) -> 
         }
     };
     Box::pin(step(&format!("{method} to name a gateway in {cell}"), asking)).await?
+}
+
+/// Waits until a gateway answers a WebSocket handshake with status 503.
+async fn until_refused(url: &str) {
+    while !matches!(connect_async(url).await, Err(Error::Http(response)) if response.status() == 503) {
+        within(Duration::from_millis(100), std::future::pending::<()>()).await;
+    }
 }
 
 /// Waits for a client's next go-away and for its reconnection. Returns the cell that it was sent to, and its delay.
@@ -106,6 +116,7 @@ async fn clients_of_every_kind_follow_their_workspace_and_readiness_follows_the_
     step("a delivery", natives[1].applied(&channel, ack.seq)).await??;
     assert_eq!(rtm.until("message").await?["text"], "still here");
 
+    Box::pin(step("the drained gateway to refuse sockets", until_refused(&old_gateway))).await?;
     cells.json(&["undrain", &home]).await?;
     for client in &natives {
         assert_eq!(follow(&cells, client, 2).await?.0.as_ref(), Some(&home));
