@@ -4,8 +4,9 @@ use crate::driver::Driver;
 use crate::error::during;
 use crate::schema::{self, Report};
 use crate::statement::Statements;
-use crate::{Config, OpenError, tls};
+use crate::{Config, OpenError, tls, users};
 use cluster::host::Host;
+use scylla::client::SelfIdentity;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -31,6 +32,8 @@ pub struct Database {
     pub(crate) session: Arc<Session>,
     pub(crate) keyspace: String,
     pub(crate) datacenter: String,
+    /// Tells this process's connections from those of others.
+    pub(crate) client_id: String,
 }
 
 impl Database {
@@ -39,15 +42,19 @@ impl Database {
         let address = config.check()?;
         let timeout = config.limits().timeout;
         let mut profile = ExecutionProfile::builder().build().into_handle();
-        // Keepalives close the connections to a frozen node before its statements time out.
+        let client_id = format!("{:016x}", host.entropy().next_u64());
+        let identity = SelfIdentity::new().with_application_name(users::application_name(&address.keyspace));
         let mut builder = SessionBuilder::new()
             .known_nodes(&address.hosts)
+            .custom_identity(identity.with_client_id(client_id.clone()))
             .default_execution_profile_handle(profile.clone())
-            .keepalive_interval(timeout / 4)
-            .keepalive_timeout(timeout / 2)
             .keyspaces_to_fetch([address.keyspace.clone()])
             .schema_agreement_interval(Duration::from_millis(50))
             .tls_context(tls::client_config(config)?);
+        // Keepalives close the connections to a frozen node before its statements time out. The builder's methods would
+        // log a warning about times this short.
+        builder.config.keepalive_interval = Some(timeout / 4);
+        builder.config.keepalive_timeout = Some(timeout / 2);
         if !config.username.is_empty() {
             let password = std::fs::read_to_string(&config.password_file);
             let password = password.map_err(tls::unusable("password_file", &config.password_file))?;
@@ -67,6 +74,7 @@ impl Database {
             session,
             keyspace: address.keyspace,
             datacenter,
+            client_id,
         })
     }
 
