@@ -9,11 +9,13 @@
 //! - a degraded node eventually owns no slots and is no user's preferred gateway;
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
+mod bridge;
 pub mod cell_traffic;
 mod crashes;
 mod degraded_links;
 mod fan_out;
 mod fixture;
+mod gray_cells;
 mod nemesis;
 mod owners;
 mod partitions;

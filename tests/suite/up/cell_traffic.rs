@@ -47,7 +47,7 @@ async fn subscribe(members: &[Member], user: &TestUser) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     for member in members {
         let options = ClientOptions::new(http::socket_url(&member.base_url, "connect"), user.token.clone());
-        let client = connected(ClientOptions { keep_events: true, ..options }).await?;
+        let client = connected(options).await?;
         step("a client to subscribe to the channel", client.following(1)).await??;
         clients.push(client);
     }

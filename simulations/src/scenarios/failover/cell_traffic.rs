@@ -2,10 +2,9 @@
 //!
 //! Consecutive seeds check the bridge, each kind of gray cell with the automatic drain, and a cell under load.
 
-mod bridge;
-mod gray;
-
 use super::fixture::{FailoverCluster, workspace};
+use super::gray_cells::Trouble;
+use super::{bridge, gray_cells};
 use crate::scenarios::Settings;
 use crate::world::{World, machine::Hardware, report::Violation};
 use actors::node::Node;
@@ -16,12 +15,11 @@ use actors_store::LogId;
 use cluster::host::{Entropy, Host};
 use cluster::node::CellId;
 use cluster::ownership::cluster_view::ClusterView;
-use gray::Trouble;
 use proto::id::WorkspaceId;
 use std::sync::Arc;
 use std::time::Duration;
 
-const CELLS: usize = 3;
+pub(super) const CELLS: usize = 3;
 /// The episodes. `None` is that of the bridge.
 const EPISODES: [Option<Trouble>; 6] = [
     None,
@@ -36,14 +34,14 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(3);
 
 /// The running cluster.
 #[derive(Clone)]
-struct Cluster {
-    fixture: Arc<FailoverCluster>,
-    world: World,
+pub(super) struct Cluster {
+    pub(super) fixture: Arc<FailoverCluster>,
+    pub(super) world: World,
     /// The machine on which clients run.
-    clients: Host,
-    rng: Entropy,
+    pub(super) clients: Host,
+    pub(super) rng: Entropy,
     /// The channels of the fixture's workspace.
-    logs: Vec<LogId>,
+    pub(super) logs: Vec<LogId>,
 }
 
 /// Runs the scenario.
@@ -52,11 +50,11 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let nodes = settings.nodes.unwrap_or(CELLS * (2 + rng.below(2) as usize)).max(2 * CELLS);
     let config = Config {
         auto_drain: trouble.is_some(),
-        auto_drain_after_ms: gray::DRAIN_AFTER.as_millis() as u64,
-        auto_undrain_after_ms: gray::UNDRAIN_AFTER.as_millis() as u64,
+        auto_drain_after_ms: gray_cells::DRAIN_AFTER.as_millis() as u64,
+        auto_undrain_after_ms: gray_cells::UNDRAIN_AFTER.as_millis() as u64,
         ..Config::default()
     };
-    let faults = gray::AppendFaults::new(&world);
+    let faults = gray_cells::AppendFaults::new(&world);
     let fixture = Arc::new(FailoverCluster::in_cells(&world, (nodes, CELLS), config, faults.clone()));
     let clients = world.boot(world.machine("people", Hardware::default()));
     for number in 0..fixture.node_count() {
@@ -69,33 +67,33 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     cluster.world.count_of("episode", &trouble.map_or("Bridge".to_owned(), |trouble| format!("{trouble:?}")));
     match trouble {
         None => Box::pin(bridge::run(&cluster)).await,
-        Some(trouble) => Box::pin(gray::run(&cluster, trouble, &faults)).await,
+        Some(trouble) => Box::pin(gray_cells::run(&cluster, trouble, &faults)).await,
     }
 }
 
 impl Cluster {
-    fn node(&self, number: usize) -> Node {
+    pub(super) fn node(&self, number: usize) -> Node {
         self.fixture.node(number).expect("no fault has ended this node").1
     }
 
-    fn view(&self, number: usize) -> Arc<ClusterView> {
+    pub(super) fn view(&self, number: usize) -> Arc<ClusterView> {
         self.node(number).cell_view().expect("the node is clustered").cluster()
     }
 
-    fn cell_of(&self, number: usize) -> CellId {
+    pub(super) fn cell_of(&self, number: usize) -> CellId {
         self.node(number).me.cell.clone()
     }
 
-    fn nodes_of(&self, cell: &CellId) -> Vec<usize> {
+    pub(super) fn nodes_of(&self, cell: &CellId) -> Vec<usize> {
         (0..self.fixture.node_count()).filter(|number| self.cell_of(*number) == *cell).collect()
     }
 
-    fn home_of(&self, workspace: &WorkspaceId) -> CellId {
+    pub(super) fn home_of(&self, workspace: &WorkspaceId) -> CellId {
         self.view(0).home_of(Router::slot(&Context::workspace(workspace))).expect("a cell is known").clone()
     }
 
     /// Returns the home cell of the fixture's workspace.
-    fn home(&self) -> CellId {
+    pub(super) fn home(&self) -> CellId {
         self.home_of(&workspace())
     }
 }

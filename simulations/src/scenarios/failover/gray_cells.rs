@@ -1,7 +1,7 @@
 //! Makes one cell gray while every cell serves a workspace. Health must name that cell and no other, and the automatic
 //! drain must empty it, end after its recovery, and give way to an operator.
 
-use super::{CELLS, Cluster};
+use super::cell_traffic::{CELLS, Cluster};
 use crate::world::hooked_store::StoreHook;
 use crate::world::machine::MachineId;
 use crate::world::{World, report::Violation};

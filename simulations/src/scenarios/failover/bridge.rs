@@ -1,9 +1,9 @@
 //! Checks isolation and the bridge (I9). Each node has one subscriber, which checks the order of what it receives.
 
-use super::Cluster;
+use super::cell_traffic::Cluster;
+use super::fixture::user;
+use super::{SharedHistory, subscriber};
 use crate::invariants::{cell_isolation, convergence, fan_out};
-use crate::scenarios::failover::fixture::user;
-use crate::scenarios::failover::{SharedHistory, subscriber};
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_model::command::{Command, Operation};
@@ -108,7 +108,9 @@ impl Episode<'_> {
             let late =
                 readers.iter().find(|reader| self.history.lock().last_delivered(**reader, log) != ack.seq);
             convergence::INVARIANT.check(late.is_none(), || {
-                format!("the subscriber at node {late:?} lacks seq {} of {log:?} after {limit:?}, when {although}", ack.seq)
+                format!(
+                    "node {late:?} has not delivered the post in {log:?} after {limit:?}, when {although}"
+                )
             })?;
         }
         Ok(())
