@@ -6,7 +6,7 @@ use actors_channel::channel::load;
 use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX};
 use futures::future::try_join;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::{ConversationId, UserId};
@@ -116,7 +116,26 @@ async fn entry(
         Some(mark) => mark,
         None => mark_at_join(call, &log, joined_seq).await?,
     };
+    let read = skip_if_nothing_to_read(call, &log, &head, read).await?;
     Ok(Some(Entry { id, fields, members, head, read }))
+}
+
+/// Moves a mark to the head if the messages after it were deleted, or if the newest one is the caller's own.
+async fn skip_if_nothing_to_read(
+    call: &Call,
+    log: &LogId,
+    head: &Head,
+    mark: MarkRow,
+) -> Result<MarkRow, Failure> {
+    if head.countable <= mark.countable {
+        return Ok(mark);
+    }
+    let range = MessageRange { from_us: mark.us + 1, to_us: head.last_us, newest_first: true, limit: 1 };
+    let us = match call.context.store.messages(log, range).await?.pop() {
+        Some(newest) if newest.sender != call.user().as_str() => return Ok(mark),
+        newest => newest.map_or(mark.us, |own| own.us),
+    };
+    Ok(MarkRow { us, seq: head.tail, countable: head.countable, broadcast: head.broadcast })
 }
 
 /// Returns a mark at the user's join, because earlier messages do not count as unread.

@@ -5,21 +5,10 @@
 //! resends pending commands under the same keys. It drops duplicate events and fetches missing ones. [`Client`] is a
 //! cheap handle to that task, which ends on [`Client::close`] or when the last handle is dropped.
 //!
-//! ```no_run
-//! use cells_client::{ClientBuilder, ClientOptions, KeyGenerator};
+//! Programs start with [`ClientBuilder`], as this example does. [`Client::connect`] starts a client that records all
+//! events instead, which suits tests.
 //!
-//! # async fn run(token: &str, channel: &str) -> Result<(), Box<dyn std::error::Error>> {
-//! let options = ClientOptions::new("ws://127.0.0.1:8065/connect", token);
-//! let (client, mut events) = ClientBuilder::new(options).connect().await?;
-//! client.post(channel, "Good morning", &KeyGenerator::default().make()).await?;
-//! while let Ok((channel, event)) = events.next().await {
-//!     println!("{channel} {}: {:?}", event.seq, event.body);
-//! }
-//! # Ok(())
-//! # }
-//! ```
-//!
-//! [`Client::connect`] starts a client that records all events instead, which suits tests and short programs.
+#![doc = concat!("```no_run\n", include_str!("../examples/ping_bot.rs"), "```")]
 
 mod backoff;
 mod builder;

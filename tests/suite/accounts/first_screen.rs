@@ -46,6 +46,12 @@ async fn counts_follow_joins_mentions_and_marks() -> Result<()> {
     }
     assert_eq!(conversation(&mut ann, &general).await?["seq"], socket.range(&general, 0, 1).await?.tail);
 
+    let deleted = post(&general, "<!channel> never mind").await?["ts"].clone();
+    assert_eq!(counts(&mut ann, &general).await?, json!([1, 1]));
+    assert_eq!(counts(&mut admin, &general).await?, json!([0, 0]), "the newest message is the admin's own");
+    node.ok("chat.delete", &token, json!({ "channel": general, "ts": deleted })).await?;
+    assert_eq!(counts(&mut ann, &general).await?, json!([0, 0]));
+
     let direct = node.ok("conversations.open", &token, json!({ "users": socket.user() })).await?;
     let direct = text(&direct["channel"]["id"]);
     post(&direct, "every direct message counts as a mention").await?;

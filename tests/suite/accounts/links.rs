@@ -4,7 +4,9 @@ use super::browser::{Browser, code, link};
 use anyhow::{Context, Result};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
-use tests::harness::{Node, ServeOptions};
+use std::process::Stdio;
+use tests::harness::{Node, ScratchDir, ServeOptions, binary, step};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 #[tokio::test]
 async fn the_first_link_signs_in_and_is_offered_until_it_is_used_but_never_logged() -> Result<()> {
@@ -31,6 +33,37 @@ async fn the_first_link_signs_in_and_is_offered_until_it_is_used_but_never_logge
     assert_eq!(node.stop().await?, 0);
     let log = data.log_tail(1 << 20);
     assert!(!log.contains(code(&first)) && !log.contains(code(&second)), "{log}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn serve_and_up_print_a_working_link_on_a_terminal() -> Result<()> {
+    for command in [&["serve"][..], &["up", "--nodes", "1"]] {
+        let data = ScratchDir::new()?;
+        let mut terminal = tokio::process::Command::new("python3");
+        terminal
+            .args(["-c", "import pty, sys; pty.spawn(sys.argv[1:])"])
+            .arg(binary("waggle")?)
+            .args(command);
+        terminal.args(["--listen", "127.0.0.1:0", "--data"]).arg(data.path());
+        let mut terminal =
+            terminal.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+        let mut lines = BufReader::new(terminal.stdout.take().context("it is piped")?).lines();
+        let link = loop {
+            let line = step("the banner", lines.next_line()).await??.context("a line with the link")?;
+            if let Some(link) = line.strip_prefix("  sign in ") {
+                break link.trim().to_owned();
+            }
+        };
+        let mut browser = Browser::at(link.split_once("signin/").context("a sign-in link")?.0);
+        assert_eq!(
+            browser.ok("link/confirm", json!({ "code": code(&link) })).await?["user"]["name"],
+            "admin"
+        );
+        let ctrl_c = [3];
+        terminal.stdin.as_mut().context("it is piped")?.write_all(&ctrl_c).await?;
+        while step("the process to stop", lines.next_line()).await??.is_some() {}
+    }
     Ok(())
 }
 

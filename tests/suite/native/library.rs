@@ -3,11 +3,14 @@
 use super::fixture::NodeFixture;
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
+use proto::v1::event::Body;
 use proto::v1::server_frame::Frame;
+use std::process::Stdio;
 use tests::client::{
     ClientBuilder, ClientError, ClientOptions, ConnectError, KeyGenerator, QUEUED_EVENTS_MAX,
 };
-use tests::harness::{step, until};
+use tests::harness::{binary, step, until};
+use tokio::io::{AsyncBufReadExt, BufReader};
 
 #[tokio::test]
 async fn a_program_that_falls_behind_still_gets_responses_and_every_event_in_order() -> Result<()> {
@@ -65,4 +68,25 @@ async fn a_wrong_url_or_token_is_reported_at_once() -> Result<()> {
         assert!(matches!(failure(url).await?, ConnectError::Unreachable(_)), "{url}");
     }
     Ok(())
+}
+
+#[tokio::test]
+async fn the_example_answers_ping() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let (ann, bot) = (fixture.person("ann").await?, fixture.person("robo").await?);
+    let channel = fixture.channel("tea", &[&ann, &bot]).await?;
+    let mut example = tokio::process::Command::new(binary("examples/ping_bot")?);
+    let mut example =
+        example.args([fixture.url(), bot.token]).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+    let mut lines = BufReader::new(example.stdout.take().context("it is piped")?).lines();
+    assert_eq!(step("the example", lines.next_line()).await??, Some(format!("connected as {}", bot.id)));
+    let mut client = fixture.client(&ann).await?;
+    client.post(&channel, "ping", &KeyGenerator::default().make()).await?;
+    loop {
+        let (_, event) = step("the answer", client.next_event()).await??;
+        if let Some(Body::Posted(posted)) = event.body.filter(|_| event.sender == bot.id) {
+            assert_eq!(posted.content.context("content")?.text, "pong");
+            return Ok(());
+        }
+    }
 }
