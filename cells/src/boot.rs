@@ -3,6 +3,8 @@
 mod cluster_mode;
 mod credential_reloader;
 mod data_directory;
+mod database;
+mod files;
 mod journal;
 mod name_check;
 mod peer_tracker;
@@ -18,19 +20,16 @@ pub use cluster_mode::JoinError;
 pub use data_directory::{DataDirectory, DirectoryError};
 pub use ready::{NodeReady, ReadyInfo, url};
 
-use crate::blobs::FolderBlobs;
 use crate::config::{Config, OWN_URL};
 use crate::telemetry::Telemetry;
 use crate::{config, operator};
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
-use actors_store::Store;
 use actors_store::remote::RemoteStore;
 use cells_http::{Gateway, Phase, listener, tls::Tls};
-use cells_store_redb::{RedbStore, SharedClaims};
+use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, NameError, Node as Me, NodeId};
-use cluster::ownership::claims::Claims;
 use cluster::transport::link::roles::Roles;
 use std::{
     collections::BTreeSet,
@@ -46,7 +45,7 @@ use tokio_util::sync::CancellationToken;
 pub use crate::compat::boot::*;
 
 /// Name of the store's file in the data directory.
-const STORE_FILE: &str = "store.redb";
+pub(crate) const STORE_FILE: &str = "store.redb";
 /// How long a starting node waits for every slot to have an owner. Members that never start are replaced within this
 /// time.
 const OWNER_DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -69,6 +68,9 @@ pub enum BootError {
     /// The store cannot be opened.
     #[error("cannot open the store: {0}")]
     Store(#[from] cells_store_redb::OpenError),
+    /// The database cannot be used.
+    #[error(transparent)]
+    Database(#[from] cells_store_cassandra::OpenError),
     /// A node or cell name is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
@@ -87,6 +89,9 @@ pub enum BootError {
     /// The folder for files cannot be used.
     #[error("cannot use the file storage folder {0} (files.folder): {1}")]
     Files(PathBuf, io::Error),
+    /// The bucket for files cannot be used.
+    #[error(transparent)]
+    Bucket(#[from] crate::blobs::s3::BucketError),
     /// The write-behind journal cannot be read.
     #[error(
         "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
@@ -128,6 +133,7 @@ impl RunningNode {
     /// Starts a node. The listener opens before the store does, and reports "not ready" until startup completes.
     pub async fn start(host: Host, mut config: Config, telemetry: &Telemetry) -> Result<Self, BootError> {
         let directory = DataDirectory::lock(&config.node.data)?;
+        let blobs = Box::pin(files::open_for_node(&host, &config, directory.path())).await?;
         let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
         resolve_urls(&mut config.actors, &own_url);
         telemetry.spawn_upkeep(&host);
@@ -135,6 +141,7 @@ impl RunningNode {
         let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
         host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
+        let database = database::connect(&host, &config).await?;
         let me = Me {
             id: NodeId::parse(&config.node.name)?,
             boot: BootId(host.entropy().next_u64()),
@@ -147,27 +154,24 @@ impl RunningNode {
             false => None,
         };
         let has = |role| config.node.has_role(role);
-        let store = match has("store") {
+        let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
             false => None,
         };
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
+        files::serve_backups(&host, directory.path(), store.as_ref(), blobs.as_ref())?;
         let name_lost = handles.as_ref().map(|handles| handles.name_lost.clone()).unwrap_or_default();
         gateway.set_phase(Phase::Claiming);
         let mut ready = ReadyInfo::of(&config, own_url, handles.as_ref().map(|handles| &handles.address));
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
-            let (started, seeded) =
-                start_and_bootstrap(&host, &config, &me, store.as_ref(), handles.as_ref()).await?;
+            let own = database::engine(database, store.clone(), handles.is_some());
+            let (started, seeded) = start_and_bootstrap(&host, &config, &me, own, handles.as_ref()).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
-            if let Some(folder) = config.files_folder(directory.path()).filter(|_| has("gateway")) {
-                let blobs =
-                    FolderBlobs::open(host.clone(), &folder).map_err(|e| BootError::Files(folder, e))?;
-                started.context.files.open(&started.context, Arc::new(blobs), config.files.limits());
-            }
+            files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
             let operator = directory.path().join(operator::SOCKET_FILE);
             serve_operator_socket(&host, &operator, &started, handles.as_ref())?;
@@ -230,6 +234,7 @@ impl RunningNode {
         };
         // The socket is no longer served. If removing it fails, the next process removes it.
         let _ = std::fs::remove_file(&self.ready.operator);
+        let _ = std::fs::remove_file(self._directory.path().join(crate::backup::SOCKET_FILE));
         drained && answered && closed
     }
 }
@@ -239,17 +244,16 @@ async fn start_node(
     host: &Host,
     config: &Config,
     me: &Me,
-    own: Option<&RedbStore>,
+    own: Option<database::Engine>,
     handles: Option<&ClusterMembership>,
 ) -> Result<Node, BootError> {
-    let (data_store, claims): (Arc<dyn Store>, Arc<dyn Claims>) = match (own, handles) {
+    let (data_store, claims): database::Engine = match (&own, handles) {
         (None, Some(handles)) => {
             let link = StoreLink::new(handles.rpc.clone(), NodeId::parse(&config.cluster.store)?);
             let remote = RemoteStore::new(Arc::new(link));
             (Arc::new(remote.clone()), Arc::new(remote))
         }
-        (Some(own), None) => (Arc::new(own.clone()), Arc::new(own.clone())),
-        (Some(own), Some(_)) => (Arc::new(own.clone()), Arc::new(SharedClaims(own.clone()))),
+        (Some(own), _) => own.clone(),
         (None, None) => unreachable!("the configuration was validated"),
     };
     if let (None, Some(handles)) = (own, handles) {
@@ -301,7 +305,7 @@ async fn start_and_bootstrap(
     host: &Host,
     config: &Config,
     me: &Me,
-    own: Option<&RedbStore>,
+    own: Option<database::Engine>,
     handles: Option<&ClusterMembership>,
 ) -> Result<(Node, Option<Bootstrap>), BootError> {
     let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();
@@ -311,6 +315,7 @@ async fn start_and_bootstrap(
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;
+            node.learn_drains().await;
         }
         seed(host, config, &node, handles.is_some()).await
     };

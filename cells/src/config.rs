@@ -41,6 +41,8 @@ pub struct Config {
     pub gateway: cells_http::config::Config,
     /// The embedded store.
     pub storage: StorageConfig,
+    /// Cassandra or ScyllaDB, in place of the embedded store.
+    pub cassandra: cells_store_cassandra::Config,
     /// Uploaded files.
     pub files: crate::blobs::Config,
     /// Outbound HTTP requests to apps: the section `outbound`.
@@ -178,7 +180,7 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
         Some(path) => read(path)?,
         None => Table::new(),
     };
-    let mut variables: Vec<(String, String)> = sources.environment;
+    let mut variables: Vec<(String, String)> = sources.environment.clone();
     // The file's data directory overrides `WAGGLE_DATA`, so restarting a cluster node from its file uses that
     // node's data.
     if table.get("node").is_some_and(|node| node.get("data").is_some()) {
@@ -203,8 +205,9 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
         };
         set_value(&mut table, &format!("--set {section}.{key}"), section, key, value)?;
     }
-    let config: Config =
+    let mut config: Config =
         table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
+    config.files.complete_s3(&sources.environment).map_err(ConfigError::Senseless)?;
     config.check()?;
     Ok(config)
 }
@@ -292,7 +295,10 @@ impl Config {
                 ROLES.join(", ")
             ));
         }
-        self.cluster.check(&self.node).map_err(ConfigError::Senseless)?;
+        self.cluster.check(&self.node, self.cassandra.is_enabled()).map_err(ConfigError::Senseless)?;
+        if self.cassandra.is_enabled() {
+            self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
+        }
         let actors = &self.actors;
         for (name, url) in [("public_url", &actors.public_url), ("gateway_url", &actors.gateway_url)] {
             let is_own = name == "gateway_url" && url == OWN_URL;

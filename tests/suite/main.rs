@@ -2,6 +2,7 @@
 
 mod accounts;
 mod archive;
+mod cassandra;
 mod core;
 mod disk;
 mod fold;
@@ -15,6 +16,7 @@ mod released;
 mod serve;
 mod slack;
 mod store_contract;
+mod stored_data;
 mod tidy;
 mod up;
 mod world;

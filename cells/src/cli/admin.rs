@@ -2,8 +2,10 @@
 
 mod app;
 mod archive;
+mod backup;
 mod cluster;
 mod list;
+mod store;
 
 use super::table;
 use crate::operator::Request;
@@ -13,6 +15,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use cluster::Cluster;
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
+use store::{DatabaseCommand, StoreCommand};
 
 /// Create workspaces, users, tokens and channels on a running node.
 #[derive(Debug, Args)]
@@ -50,13 +53,17 @@ enum AdminCommand {
     /// Manage a workspace's custom emoji.
     #[command(subcommand)]
     Emoji(Emoji),
-    /// Inspect the stored data.
+    /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
-    Store(Store),
+    Store(StoreCommand),
     /// Import a Slack export. Existing data is left unchanged.
     Import(Import),
     /// Export a workspace in Slack's export format.
     Export(Export),
+    /// Save a consistent backup of a running node's embedded store and files.
+    Backup(backup::Backup),
+    /// Restore a backup into a data directory that has no store. Needs no running node.
+    Restore(backup::Restore),
     /// Manage the certificates with which nodes authenticate each other.
     #[command(subcommand)]
     Cluster(Cluster),
@@ -77,6 +84,14 @@ enum Workspace {
     },
     /// List all workspaces.
     List,
+    /// Show or change how long messages and files are kept. Older ones are deleted permanently.
+    Retention {
+        /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
+        period: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    },
     /// Show or change whether gateways accept native clients' posts while the store is slow or down. Such a post is
     /// lost if its gateway's disk is lost before the store returns.
     WriteBehind {
@@ -233,18 +248,15 @@ enum Emoji {
     },
 }
 
-#[derive(Debug, Subcommand)]
-enum Store {
-    /// Count the stored data, by workspace.
-    Stat,
-}
-
 impl Admin {
     pub(super) fn run(self) -> ExitCode {
         let request = match self.noun.request() {
             Ok(request) => request,
+            Err(SpecialCommand::Database(command)) => return command.run(self.json),
             Err(SpecialCommand::Cluster(cluster)) => return run_offline(cluster, self.json),
             Err(SpecialCommand::Import(import)) => return import.run(self.node, self.json),
+            Err(SpecialCommand::Backup(backup)) => return backup.run(self.node, self.json),
+            Err(SpecialCommand::Restore(restore)) => return restore.run(self.json),
             Err(SpecialCommand::Export(export)) => return export.run(self.node, self.json),
         };
         let result = match list::request_all_pages(self.node, request) {
@@ -300,9 +312,12 @@ fn as_list(result: &Value) -> Option<&Vec<Value>> {
 
 /// A command that sends several requests to a node, or none.
 enum SpecialCommand {
+    Database(DatabaseCommand),
     Cluster(Cluster),
     Import(Import),
     Export(Export),
+    Backup(backup::Backup),
+    Restore(backup::Restore),
 }
 
 impl AdminCommand {
@@ -313,6 +328,10 @@ impl AdminCommand {
                 ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
             }
             Self::Workspace(Workspace::List) => ("workspace.list", json!({})),
+            Self::Workspace(Workspace::Retention { period, workspace }) => {
+                let verb = if period.is_some() { "retention.set" } else { "retention.show" };
+                (verb, json!({ "workspace": workspace, "period": period }))
+            }
             Self::Workspace(Workspace::WriteBehind { setting, workspace }) => {
                 let verb = if setting.is_some() { "write_behind.set" } else { "write_behind.show" };
                 (verb, json!({ "workspace": workspace, "on": setting.map(|setting| setting == "on") }))
@@ -364,8 +383,11 @@ impl AdminCommand {
             Self::Emoji(Emoji::Remove { name, workspace }) => {
                 ("emoji.remove", json!({ "name": name, "workspace": workspace }))
             }
-            Self::Store(Store::Stat) => ("store.stat", json!({})),
+            Self::Store(StoreCommand::Stat) => ("store.stat", json!({})),
+            Self::Store(StoreCommand::Database(command)) => return Err(SpecialCommand::Database(command)),
             Self::Cluster(cluster) => return Err(SpecialCommand::Cluster(cluster)),
+            Self::Backup(backup) => return Err(SpecialCommand::Backup(backup)),
+            Self::Restore(restore) => return Err(SpecialCommand::Restore(restore)),
             Self::Import(import) => return Err(SpecialCommand::Import(import)),
             Self::Export(export) => return Err(SpecialCommand::Export(export)),
         };

@@ -1,7 +1,7 @@
 //! One connection between two nodes, from the hello exchange until it closes.
 
 use super::{HandshakeError, PeerIdentity, PeerStream, Shared, Transport};
-use cluster::node::{Node, NodeId};
+use cluster::node::{CellId, Node, NodeId};
 use cluster::transport::link::codec::{Decoder, encode};
 use cluster::transport::link::hello::Incarnation;
 use cluster::transport::link::roles::Roles;
@@ -24,6 +24,7 @@ const SPARE_CAPACITY_MIN: usize = 16 * 1024;
 pub(super) struct Connection {
     pub(super) number: u64,
     pub(super) incarnation: Incarnation,
+    pub(super) cell: CellId,
     pub(super) lane: LinkState,
     pub(super) wake: Arc<Notify>,
 }
@@ -41,6 +42,7 @@ impl Connection {
 pub(super) struct EstablishedStream<S> {
     peer: NodeId,
     incarnation: Incarnation,
+    cell: CellId,
     roles: Roles,
     stream: S,
     decoder: Decoder,
@@ -76,17 +78,18 @@ pub(super) async fn exchange_hellos<T: Transport>(
         return answered.unwrap_or(Err(HandshakeError::Silent)).map(|()| None);
     }
     check(&shared.node, &peer, expected)?;
+    shared.transport.check_cell(&stream, &shared.node, &peer)?;
     let incarnation = Incarnation { started_us: remote_hello.started_us, boot: peer.boot };
     if let Some(later) = shared.other_incarnation(&peer).filter(|other| *other > incarnation) {
         return Err(HandshakeError::Outlived { peer: peer.id, boot: incarnation.boot, later: later.boot });
     }
-    Ok(Some(EstablishedStream { peer: peer.id, incarnation, roles, stream, decoder }))
+    Ok(Some(EstablishedStream { peer: peer.id, incarnation, cell: peer.cell, roles, stream, decoder }))
 }
 
 /// Sends and receives batches until the connection ends.
 pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: EstablishedStream<T::Stream>) {
-    let EstablishedStream { peer, incarnation, roles, stream, decoder } = greeted;
-    let (number, wake) = shared.up(&peer, incarnation, roles);
+    let EstablishedStream { peer, incarnation, cell, roles, stream, decoder } = greeted;
+    let (number, wake) = shared.up(&peer, incarnation, cell, roles);
     let (read, write) = split(stream);
     let driver = ConnectionDriver { shared, peer: &peer, number };
     let reading = pin!(driver.read(read, decoder));
@@ -126,18 +129,13 @@ pub(super) async fn receive_hello(
     }
 }
 
-/// Checks that the peer is the expected node, has a different name from this one, and is in the same cell.
+/// Checks that the peer is the expected node, and has a different name from this one.
 fn check(me: &Node, peer: &Node, expected: Option<&NodeId>) -> Result<(), HandshakeError> {
     match expected {
         _ if peer.id == me.id => Err(HandshakeError::Namesake(me.id.clone())),
         Some(expected) if *expected != peer.id => {
             Err(HandshakeError::OtherNode { expected: expected.clone(), found: peer.id.clone() })
         }
-        _ if peer.cell != me.cell => Err(HandshakeError::OtherCell {
-            peer: peer.id.clone(),
-            theirs: peer.cell.clone(),
-            ours: me.cell.clone(),
-        }),
         _ => Ok(()),
     }
 }
