@@ -10,6 +10,7 @@ mod clock;
 pub mod clustered;
 mod drain;
 mod gray;
+mod hot_spots;
 mod inspect;
 mod takeover;
 pub(crate) mod timers;
@@ -122,6 +123,7 @@ pub struct Node {
     /// Access to the other nodes, in cluster mode.
     cluster: Option<ClusterAccess>,
     stats: NodeStats,
+    meter: Arc<hot_spots::Meter>,
     ownership: OwnershipCheck,
     /// Whether another incarnation has replaced this node.
     replaced: watch::Receiver<bool>,
@@ -149,7 +151,7 @@ impl Node {
         mut handles: Option<ClusterHandles>,
     ) -> Result<Self, StartError> {
         host.fault(FaultPoint::BeforeClaims);
-        let cell = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
+        let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
         let claimed = claim_slots(&*claims, &me, &cell, &host).await?;
         let (me, table) = (Arc::new(me), Arc::new(Table::new()));
         table.apply(&claimed.rows);
@@ -159,12 +161,14 @@ impl Node {
         let config = Arc::new(config);
         let routes = cluster::ownership::router::Router::new(me.clone(), table);
         let ownership = OwnershipCheck::new(host.clone(), claims.clone(), routes.clone());
+        let (meter, store) = hot_spots::Meter::wrap(&host, store);
+        handles.iter().for_each(|handles| meter.register(&handles.board));
         let appender = Appender { host: host.clone(), store, claims, routes, tenure: ownership.clone() };
         let lost = ChangedSlots::default();
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
         let router = Router::new(appender.clone(), config.clone(), root.clone(), lost.clone(), peers.clone());
         let endpoint = AdvertisedEndpoint::new(&config.gateway_url);
-        let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint));
+        let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
         let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
         let (shards, relay) = start_relay(&context, me.id.as_str());
@@ -196,6 +200,7 @@ impl Node {
             leave,
             cluster: others,
             stats,
+            meter,
             ownership,
             replaced,
         };
@@ -206,6 +211,11 @@ impl Node {
     /// Advertises this node's endpoint, so that other nodes may direct clients to it.
     pub fn advertise_endpoint(&self) {
         self.endpoint.open();
+    }
+
+    /// Returns the node's view of its cluster, or `None` on a standalone node.
+    pub fn cell_view(&self) -> Option<cluster::charm::CellViewHandle> {
+        self.cluster.as_ref().map(|cluster| cluster.view.clone())
     }
 
     /// Returns whether this node knows an owner for every slot. In cluster mode it learns of them as links come up.

@@ -1,5 +1,6 @@
 //! The scenarios that can be run. Each builds a simulated world for one purpose and has its own checks.
 
+pub mod cells;
 pub mod chaos;
 pub mod echo;
 pub mod failover;
@@ -92,6 +93,21 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "write-behind",
         about: "gateways journal posts while the store crashes and pauses, and crash themselves",
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
+    },
+    Scenario {
+        name: "cassandra",
+        about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
+        run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),
+    },
+    Scenario {
+        name: "cells",
+        about: "several cells under the chaos workload, with drains, cell loss, gray cells and cuts between cells",
+        run: |world, settings| Box::pin(cells::run(world, settings)),
+    },
+    Scenario {
+        name: "cell-traffic",
+        about: "three cells: the bridge under faults, gray cells, and the automatic drain",
+        run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
     },
     Scenario {
         name: "storm",

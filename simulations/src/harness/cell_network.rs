@@ -1,5 +1,6 @@
 //! Connects the nodes of a simulated cell: links, gossip and the member list.
 
+use crate::harness::sim_database::SimDatabase;
 use crate::world::datagrams::address;
 use crate::world::machine::{Crash, MachineId, MachineIncarnation};
 use crate::world::{World, links};
@@ -67,14 +68,18 @@ pub async fn stop(
     stopped
 }
 
-/// The nodes of one cell, each on its own machine.
+/// The nodes of one cell or several, each on its own machine.
 #[derive(Clone)]
 pub struct CellNetwork {
     world: World,
+    /// The cell of the nodes that are not in `cells`.
     cell: CellId,
+    cells: BTreeMap<NodeId, CellId>,
     machines: BTreeMap<NodeId, MachineId>,
     members: BTreeSet<NodeId>,
     store: NodeId,
+    /// The database that replaces the store node, if any.
+    database: Option<SimDatabase>,
     proofs: links::PeerIdentities,
 }
 
@@ -107,7 +112,38 @@ impl CellNetwork {
             }
         }
         let (world, cell) = (world.clone(), CellId::parse(cell).expect("a valid name"));
-        Self { world, cell, machines, members: names, store: name, proofs }
+        Self {
+            world,
+            cell,
+            cells: BTreeMap::new(),
+            machines,
+            members: names,
+            store: name,
+            database: None,
+            proofs,
+        }
+    }
+
+    /// Removes the store node. Each node then runs its own Cassandra engine on this database.
+    pub fn on_database(mut self, database: SimDatabase) -> Self {
+        self.machines.remove(&self.store);
+        self.database = Some(database);
+        self
+    }
+
+    /// Deals the members out to this many cells in turn, so that names alone do not sort them by cell. With several
+    /// cells, the store is in none of them.
+    pub fn in_cells(mut self, cells: usize) -> Self {
+        let name = |at: usize| CellId::parse(&format!("{}-{}", self.cell, at % cells)).expect("a valid name");
+        if cells > 1 {
+            self.cells = self.members.iter().enumerate().map(|(at, node)| (node.clone(), name(at))).collect();
+        }
+        self
+    }
+
+    /// Returns a node's cell.
+    pub fn cell_of(&self, node: &NodeId) -> &CellId {
+        self.cells.get(node).unwrap_or(&self.cell)
     }
 
     /// Returns all machines.
@@ -122,7 +158,7 @@ impl CellNetwork {
 
     /// Creates a new incarnation of a node on its freshly booted machine.
     fn new_incarnation(&self, node: &NodeId, host: &Host) -> Me {
-        Me { id: node.clone(), boot: BootId(host.entropy().next_u64()), cell: self.cell.clone() }
+        Me { id: node.clone(), boot: BootId(host.entropy().next_u64()), cell: self.cell_of(node).clone() }
     }
 
     /// Starts a node's links and its RPC layer.
@@ -162,12 +198,12 @@ impl CellNetwork {
     pub async fn start(&self, host: &Host, id: &NodeId, config: &Config) -> Node {
         let me = self.new_incarnation(id, host);
         let handles = self.cluster_handles(host, &me);
-        let store = self.store(&handles);
+        let (store, claims) = self.store(host, id, &handles);
         let takes_users = self.proofs[&self.machine(id)].roles.has(Role::Gateway);
         let gateway_url = if takes_users { format!("http://{id}/") } else { String::new() };
         let config = Config { gateway_url, ..config.clone() };
         loop {
-            let (shared_store, claims, others) = (store.clone(), store.clone(), Some(handles.clone()));
+            let (shared_store, claims, others) = (store.clone(), claims.clone(), Some(handles.clone()));
             match Node::start_clustered(
                 host.clone(),
                 shared_store,
@@ -194,10 +230,15 @@ impl CellNetwork {
         ClusterHandles { board: rpc, gossip, members: self.members.clone(), shares_url: true }
     }
 
-    /// Creates a node's client for the remote store.
-    fn store(&self, handles: &ClusterHandles) -> Arc<RemoteStore> {
+    /// Creates a node's engine for the database, or its client for the remote store.
+    fn store(&self, host: &Host, id: &NodeId, handles: &ClusterHandles) -> (Arc<dyn Store>, Arc<dyn Claims>) {
+        if let Some(database) = &self.database {
+            let engine = Arc::new(database.engine(host, self.machine(id)));
+            return (engine.clone(), engine);
+        }
         let link = StoreLink::new(handles.board.clone(), self.store.clone());
-        Arc::new(RemoteStore::new(Arc::new(link)))
+        let remote = Arc::new(RemoteStore::new(Arc::new(link)));
+        (remote.clone(), remote)
     }
 
     fn gossip(&self, host: &Host, me: &Me) -> Gossip {

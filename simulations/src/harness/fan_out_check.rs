@@ -4,12 +4,14 @@
 use super::tenant::{Tenant, log_name};
 use super::{ClientHandle, Harness};
 use crate::clients::WELCOMES;
-use crate::invariants::{availability, bounds, fan_out};
+use crate::invariants::{availability, bounds, cell_isolation, fan_out};
 use crate::plan::Device;
 use crate::world::machine::MachineId;
 use crate::world::report::Violation;
+use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
 use actors_services::context::Context;
+use cluster::node::CellId;
 use futures::future::try_join_all;
 use proto::id::ConversationId;
 use std::{collections::BTreeSet, time::Duration};
@@ -38,9 +40,11 @@ pub async fn check_with_subscribers(harness: &Harness) -> Result<(), Violation> 
     let counts = || {
         [gauges.sum("waggle_fanout_copies_total"), gauges.sum("waggle_events_total"), world.counted(WELCOMES)]
     };
+    let crossings = || cell_isolation::between_cells(world, "waggle_cell_event_copies_total");
     for (tenant, channel) in all_channels(harness) {
         let name = log_name(&tenant.log(channel));
         let (mut at_most, before) = (nodes_with_members(harness, tenant, &name).await?, counts());
+        let crossed_before = crossings();
         let seq = set_topic(harness, tenant, channel, "is everybody there").await?;
         world.sleep(ARRIVES_WITHIN).await;
         let [copies, events, welcomes] = std::array::from_fn(|at| counts()[at] - before[at]);
@@ -51,9 +55,32 @@ pub async fn check_with_subscribers(harness: &Harness) -> Result<(), Violation> 
             at_most.extend(nodes_with_members(harness, tenant, &name).await?);
             world.count_of("copies", if at_least == at_most { "exact" } else { "bounded" });
             fan_out::one_each(copies, at_least.len()..=at_most.len())?;
+            if at_least == at_most {
+                let crossed = cell_isolation::increase(&crossed_before, &crossings());
+                check_crossings(harness, (tenant, channel), &crossed, &at_most)?;
+            }
         }
     }
     Ok(())
+}
+
+/// Checks that one event crossed once to each other cell in which a node is `listening`.
+fn check_crossings(
+    harness: &Harness,
+    (tenant, channel): (&Tenant, &ConversationId),
+    crossed: &cell_isolation::Crossings,
+    listening: &BTreeSet<MachineId>,
+) -> Result<(), Violation> {
+    let (site, table) =
+        (harness.deployment_of(tenant.number), context(harness, tenant).router.table().now().clone());
+    let cells = site.cells();
+    let Some(owner) = table.owner(Router::slot(&tenant.log(channel))).filter(|_| cells.len() > 1) else {
+        return Ok(());
+    };
+    let listens = |cell: &&CellId| site.nodes_of(cell).any(|node| listening.contains(&node.machine()));
+    let listening: Vec<&str> = cells.iter().filter(listens).map(CellId::as_str).collect();
+    harness.world.count("copies.across_cells", crossed.values().sum());
+    fan_out::one_per_cell(crossed, 1, owner.node.cell.as_str(), &listening)
 }
 
 /// Returns the nodes of its deployment to which a client is connected, or believes that it is.

@@ -8,11 +8,12 @@ use crate::statement::{Register, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
 use actors_store::{Append, Appended, StoreError};
 use cluster::host::FaultPoint;
+use cluster::planted;
 use proto::record::seal_at;
 use std::convert::Infallible;
 
-/// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB by
-/// default. Channels keep their appends well below this.
+/// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB
+/// by default. Channels keep their appends well below this.
 const REDO_BYTES_MAX: usize = 7 * 1024 * 1024;
 
 impl CassandraStore {
@@ -30,7 +31,8 @@ impl CassandraStore {
         }
         let head = next_head(&append, previous.as_ref());
         let redo = redo::compile(&append, previous.as_ref());
-        let (record, sealed) = (seal_at(name.as_bytes(), &head), seal_at(name.as_bytes(), &redo));
+        let record = seal_at(name.as_bytes(), &head);
+        let sealed = seal_at(&keys::redo_location(&name, head.head.tail), &redo);
         // A committed append whose writes the database rejects would block its log for ever.
         if sealed.len() > REDO_BYTES_MAX
             || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX)
@@ -51,12 +53,14 @@ impl CassandraStore {
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
             Err(Failure::NotSent(error)) => return Err(error),
+            Err(failure) if planted!(SwapTimeoutIsRefused) => return Err(failure.into()),
             Err(Failure::Sent(error)) => return Err(StoreError::Unknown(error.to_string())),
         };
         if !is_applied {
             return self.after_refused_swap(&append).await.map_err(unknown);
         }
         self.0.host.fault(FaultPoint::StoreCommitted);
+        planted!(MarkerBeforeWrites).then(|| self.mark_settled(log, &head));
         let writes: Writes = std::mem::take(&mut activity.writes);
         self.apply(log, head.head.tail, redo, writes).await.map_err(unknown)?;
         self.note_active(&append, &activity);

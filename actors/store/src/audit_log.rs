@@ -1,0 +1,49 @@
+//! The id of the audit log, which is the only log that belongs to no workspace and has no owner.
+
+use crate::{Append, LogId, ViewWrite};
+use proto::id::{ConversationId, WorkspaceId};
+
+/// The workspace part of the log's id. No workspace has this id, because generated ids are longer.
+pub const WORKSPACE: &str = "TAUDIT";
+const CONVERSATION: &str = "CAUDIT";
+
+/// Returns the id of the audit log. No workspace lists it, so code that copies a whole store must name it.
+pub fn log_id() -> LogId {
+    let workspace = WorkspaceId::parse(WORKSPACE).expect("the constant is a valid id");
+    LogId::new(workspace, ConversationId::parse(CONVERSATION).expect("the constant is a valid id"))
+}
+
+/// Returns whether an append writes audit entries and nothing else. Every node serves operators, so the store accepts
+/// such an append from a node that may not write otherwise.
+pub(crate) fn is_only_entries(append: &Append) -> bool {
+    append.log == log_id() && append.views.iter().all(|view| matches!(view, ViewWrite::Message(_)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::BatchId;
+    use cluster::ownership::slots::Slot;
+
+    #[test]
+    fn another_log_or_view_is_not_an_audit_entry() {
+        let entries = Append {
+            log: log_id(),
+            slot: Slot::new(1).unwrap(),
+            bucket: 0,
+            tail: 0,
+            epoch: 0,
+            batch: BatchId([7; 16]),
+            followed: 0,
+            events: Vec::new(),
+            views: vec![ViewWrite::Message(Default::default())],
+        };
+        assert!(is_only_entries(&entries));
+        let log = LogId { workspace: WorkspaceId::parse("T1").unwrap(), ..log_id() };
+        assert!(!is_only_entries(&Append { log, ..entries.clone() }));
+        assert!(!is_only_entries(&Append {
+            views: vec![ViewWrite::Redact { rows: vec![(0, 1)] }],
+            ..entries
+        }));
+    }
+}
