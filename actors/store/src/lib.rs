@@ -6,6 +6,7 @@
 
 pub mod audit_log;
 pub mod batcher;
+pub mod bulk;
 pub mod by_timestamp;
 mod compat;
 pub mod fence;

@@ -1,0 +1,37 @@
+// Times and quantities in the browser's locale.
+
+const DAY_MS = 86_400_000;
+
+/** Creating a format is slow, so each is created on its first use. */
+function formatter(options: Intl.DateTimeFormatOptions) {
+  let format: Intl.DateTimeFormat | undefined;
+  return (us: number) => {
+    format ??= new Intl.DateTimeFormat(undefined, options);
+    return format.format(us / 1000);
+  };
+}
+
+export const timeOfDay = formatter({ hour: "numeric", minute: "2-digit" });
+const thisYear = formatter({ weekday: "long", month: "long", day: "numeric" });
+const otherYear = formatter({ dateStyle: "long" });
+export const dateAndTime = formatter({ dateStyle: "medium", timeStyle: "short" });
+
+/** Returns the start of the local day in milliseconds. */
+const dayOf = (us: number) => new Date(us / 1000).setHours(0, 0, 0, 0);
+
+export function dayName(us: number): string {
+  const daysAgo = Math.round((dayOf(Date.now() * 1000) - dayOf(us)) / DAY_MS);
+  const isThisYear = new Date(us / 1000).getFullYear() === new Date().getFullYear();
+  return ["Today", "Yesterday"][daysAgo] ?? (isThisYear ? thisYear : otherYear)(us);
+}
+
+/** Returns the time for today, and otherwise the date too. */
+export const shortTime = (us: number) => (dayName(us) === "Today" ? timeOfDay(us) : dateAndTime(us));
+
+export const plural = (count: number, one: string, many = `${one}s`) =>
+  `${count.toLocaleString()} ${count === 1 ? one : many}`;
+
+export function fileSize(bytes: number): string {
+  const power = Math.min(3, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  return `${Number((bytes / 1000 ** power).toFixed(1))} ${["B", "kB", "MB", "GB"][power]}`;
+}
