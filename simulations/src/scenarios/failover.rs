@@ -9,12 +9,14 @@
 //! - a degraded node eventually owns no slots and is no user's preferred gateway;
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
+mod bridge;
 pub mod cassandra;
 pub mod cell_traffic;
 mod crashes;
 mod degraded_links;
 mod fan_out;
 mod fixture;
+mod gray_cells;
 mod nemesis;
 mod owners;
 mod partitions;
