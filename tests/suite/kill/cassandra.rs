@@ -39,6 +39,10 @@ impl Run {
         let config = Config { url: new_url(contact), timeout_ms: 60_000, ..Config::default() };
         let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
         Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
+        let database = Box::pin(Database::connect(&machine.host(), &config)).await?;
+        let replicas = Box::pin(database.check()).await?.replicas;
+        ensure!(replicas == contact.split(',').count(), "the keyspace has {replicas} replicas on {contact}");
+        drop(database);
         let mut serve = serve_options(CELLS.len(), 1);
         serve.args.extend(["--store".to_owned(), config.url.clone()]);
         serve.env.extend(env.iter().map(|(name, value)| (name.to_string(), value.to_string())));

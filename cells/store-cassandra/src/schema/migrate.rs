@@ -7,12 +7,15 @@ use crate::error::during;
 use crate::{Database, OpenError, cql};
 use scylla::serialize::row::SerializeRow;
 use serde::Serialize;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// How long a process waits for the lock.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(300);
-/// The delay between two attempts to take it.
-const LOCK_RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How long a process waits for the nodes that the URL names, before it creates a keyspace with fewer replicas.
+const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(20);
+/// The delay between two attempts in either wait.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The number of failed statements after which a waiting process gives up. A new table is not on all nodes at once.
 const LOCK_FAILURES_MAX: u32 = 20;
 
@@ -74,9 +77,24 @@ impl Database {
     async fn preparation(&self) -> Result<Vec<String>, OpenError> {
         let (keyspace, is_scylla) = (&self.keyspace, self.is_scylla());
         let is_missing = self.keyspace_settings().await?.is_none();
+        if is_missing {
+            self.discover_nodes().await?;
+        }
         let create =
             cql::create_keyspace(keyspace, &self.datacenter, REPLICAS.min(self.nodes().len()), is_scylla);
         Ok(is_missing.then_some(create).into_iter().chain([cql::create_lock(keyspace, is_scylla)]).collect())
+    }
+
+    /// Waits until as many nodes are known as the URL names. A database that has just started may not list them all
+    /// yet, and the keyspace would then get too few replicas.
+    async fn discover_nodes(&self) -> Result<(), OpenError> {
+        let named: BTreeSet<String> = self.config.check()?.hosts.into_iter().collect();
+        let until = self.host.monotonic() + DISCOVERY_TIMEOUT;
+        while self.nodes().len() < named.len().min(REPLICAS) && self.host.monotonic() < until {
+            self.host.sleep(RETRY_DELAY).await;
+            Box::pin(self.session.refresh_metadata()).await.map_err(during("list the database's nodes"))?;
+        }
+        Ok(())
     }
 
     async fn migrate_locked(&self, cql: &cql::SchemaCql, holder: i64) -> Result<(), OpenError> {
@@ -106,7 +124,7 @@ impl Database {
                     Err(_) => failures += 1,
                 }
             }
-            self.host.sleep(LOCK_RETRY_DELAY).await;
+            self.host.sleep(RETRY_DELAY).await;
         }
         Err(OpenError::Locked(self.keyspace.clone()))
     }
