@@ -92,9 +92,9 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
 }
 
 fn start_stage(progress: &ProgressBar, name: &'static str, length: u64) {
-    progress.reset();
-    progress.set_length(length);
     progress.set_message(name);
+    progress.set_length(length);
+    progress.reset();
 }
 
 async fn check_source(source: &dyn BulkStore, part: &Part, progress: &ProgressBar) -> Result<Digest> {

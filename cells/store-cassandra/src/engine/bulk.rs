@@ -31,7 +31,7 @@ impl CassandraStore {
         begun.map(|stored| Ok(Register::Cell.open::<Progress>(COPY, &stored.record)?.position)).transpose()
     }
 
-    /// Marks the keyspace as the target of a copy, so that no node starts on it. Returns false if it has been one before.
+    /// Marks the keyspace as the target of a copy, so that no node starts on it. Returns false if it was one before.
     pub async fn begin_copy(&self, fingerprint: u64) -> Result<bool, StoreError> {
         self.swap_in(Register::Cell, COPY, (None, BEGUN), &Progress { position: fingerprint, bucket: 0 })
             .await

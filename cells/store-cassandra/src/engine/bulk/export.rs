@@ -61,7 +61,7 @@ impl Export {
         Box::pin(async move { store.0.selects.read(select).await })
     }
 
-    /// Exports all rows of these ranges. `row` gets the partition's number, and returns `None` if the key does not parse.
+    /// Exports all rows of these ranges. `row` gets the partition's number, and returns `None` for a bad key.
     async fn rows<R: Record>(
         &mut self,
         ranges: Vec<Select>,
