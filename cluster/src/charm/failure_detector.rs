@@ -44,7 +44,9 @@ impl FailureSignals<'_> {
     /// outside this cell, unless no third cell reports at all.
     fn is_confirmed(&self, node: &NodeId) -> bool {
         let elsewhere = |node: &NodeId| self.cells.get(node).filter(|cell| *cell != self.cell);
-        let is_in_third_cell = |observer: &NodeId| matches!((elsewhere(observer), elsewhere(node)), (Some(observer), Some(node)) if observer != node);
+        let is_in_third_cell = |observer: &NodeId| {
+            elsewhere(observer).zip(elsewhere(node)).is_some_and(|(one, other)| one != other)
+        };
         let needs_outsider =
             self.reports.keys().any(is_in_third_cell) && !crate::planted!(CellConfirmsItself);
         let mut observers = self.reports.iter().filter(|(_, report)| report.gone.contains(node));

@@ -1,7 +1,7 @@
 //! The stored layout of a cluster: each member's cell, and the drains that are in force.
 //!
-//! The layout is one row with a version. Every change is a pure function of the previous layout ([`Layout::with_order`],
-//! [`Layout::with_cells`]) and is written by compare-and-set, so a store engine needs no knowledge of its contents.
+//! The layout is one row with a version. Every change is a pure function of the previous layout, such as
+//! [`Layout::with_order`], and is written by compare-and-set. A store engine needs no knowledge of its contents.
 
 mod order;
 
