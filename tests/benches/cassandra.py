@@ -3,11 +3,12 @@
 import json
 import os
 import subprocess
+from pathlib import Path
 
 import machine
 from rows import Samples
 
-SCRIPT = os.path.join(machine.ROOT, "tests", "servers", "cassandra", "cassandra.sh")
+SCRIPT = Path(machine.ROOT) / "tests/servers/cassandra/cassandra.sh"
 
 
 def engine(repeats: int, scale: float) -> Samples:
