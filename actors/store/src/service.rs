@@ -73,7 +73,6 @@ impl StoreService {
             Call::Enrol(of) => respond_to_claims(claims.enrol(enrolment(of)?)),
             Call::ReplaceLayout(row) => respond_to_claims(replace_layout(&**claims, row)),
             Call::Layout(_) => respond_to_claims(claims.layout()),
-
             Call::Head(of) => respond(store.head(&log(of.log)?)),
             Call::Heads(of) => respond(store.heads(each(of.logs, TryInto::try_into)?)),
             Call::Waking(of) => respond(store.waking(&log(of.log)?)),
@@ -114,11 +113,10 @@ impl StoreService {
             Call::Users(of) => {
                 respond(store.users(&workspace(&of.workspace)?, after(&of.after)?, count_from_wire(of.limit)))
             }
-            Call::Conversations(of) => respond(store.conversations(
-                &workspace(&of.workspace)?,
-                after(&of.after)?,
-                count_from_wire(of.limit),
-            )),
+            Call::Conversations(of) => {
+                let limit = count_from_wire(of.limit);
+                respond(store.conversations(&workspace(&of.workspace)?, after(&of.after)?, limit))
+            }
             Call::Workspaces(_) => respond(store.workspaces()),
             Call::Token(of) => respond(store.token(&of.hash)),
             Call::Tokens(of) => respond(store.tokens(non_empty(of.after), count_from_wire(of.limit))),

@@ -11,6 +11,8 @@
 
 mod bridge;
 pub mod cassandra;
+mod cassandra_reader;
+mod cassandra_rivals;
 pub mod cell_traffic;
 mod crashes;
 mod degraded_links;

@@ -59,9 +59,10 @@ impl Fixture {
     }
 
     async fn reply(&mut self, id: u64) -> Result<Value> {
+        let id = id.to_string();
         loop {
             match self.socket.receive().await? {
-                Received::Frame(frame) if frame["re"] == id.to_string() => return Ok(frame),
+                Received::Frame(frame) if frame["re"] == id.as_str() => return Ok(frame),
                 Received::Frame(_) => {}
                 other => bail!("waiting for reply {id}: {other:?}"),
             }

@@ -8,11 +8,9 @@
 //! - the views finally equal the log, and no row holds deleted text;
 //! - engines that compete for one log keep the store's contract.
 
-mod reader;
-mod rivals;
-
 use super::fixture::{FailoverCluster, NODES_MIN, user};
 use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, retry_until_acked, subscriber};
+use super::{cassandra_reader as reader, cassandra_rivals as rivals};
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
 use crate::harness::deployment::lock;
@@ -57,13 +55,13 @@ struct Ack {
 }
 
 #[derive(Default)]
-struct History {
+pub(super) struct History {
     /// The acknowledgements of each log, in the order in which they were received.
-    acks: BTreeMap<LogId, Vec<Ack>>,
+    pub(super) acks: BTreeMap<LogId, Vec<Ack>>,
     /// Whether each top-level message was deleted, by the text with which all its versions begin.
-    texts: BTreeMap<String, bool>,
-    writers_done: usize,
-    is_over: bool,
+    pub(super) texts: BTreeMap<String, bool>,
+    pub(super) writers_done: usize,
+    pub(super) is_over: bool,
 }
 
 /// Runs the scenario for the configured time.
@@ -195,7 +193,7 @@ fn next_operation(newest: Option<&(u64, String)>, text: &str, number: u64, rng: 
 }
 
 /// Reads a log's events up to a tail that the store reports during the call.
-async fn read_log(store: &dyn Store, log: &LogId) -> Result<Vec<Event>, StoreError> {
+pub(super) async fn read_log(store: &dyn Store, log: &LogId) -> Result<Vec<Event>, StoreError> {
     let mut events = Vec::new();
     loop {
         let page = store.log(log, events.len() as u64, usize::MAX).await?;

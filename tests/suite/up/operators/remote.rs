@@ -197,7 +197,7 @@ async fn a_response_that_never_arrives_is_an_unknown_outcome() -> Result<()> {
     let words = ["workspace", "create", &name, "--request-timeout", "5"];
     let command = run_at(&endpoint, &remote.certificate, "admin", &words);
     let ((), (code, printed)) =
-        step("the command", async { tokio::try_join!(withhold_response, command) }).await??;
+        Box::pin(step("the command", async { tokio::try_join!(withhold_response, command) })).await??;
     assert!(code == Some(3) && printed.contains("may or may not have taken effect"), "{code:?} {printed}");
     assert_eq!(audit_log(&remote.cluster.operator).await?[0]["verb"], "workspace.create");
 

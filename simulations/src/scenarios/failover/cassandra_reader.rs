@@ -1,6 +1,6 @@
 //! A reader with its own engine, which checks a channel while the cell writes to it.
 
-use super::{History, read_log};
+use super::cassandra::{History, read_log};
 use crate::fold::ConversationFold;
 use crate::harness::deployment::lock;
 use crate::invariants::{deletion, durability, log_integrity, views};

@@ -1,9 +1,9 @@
 //! Two engines append to one log at the same time, and readers share each engine. Channels hide many wrong results of
 //! the store by retrying, so this part calls the store directly.
 
-use super::super::fixture::workspace;
-use super::read_log;
-use super::reader::undamaged;
+use super::cassandra::read_log;
+use super::cassandra_reader::undamaged;
+use super::fixture::workspace;
 use crate::harness::deployment::lock;
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, durability, read_your_writes, refusal_not_applied, views};
