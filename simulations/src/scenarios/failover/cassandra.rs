@@ -47,10 +47,10 @@ const PAUSE: Duration = Duration::from_secs(6);
 const OUTAGE: Duration = Duration::from_millis(1500);
 
 /// An acknowledged command.
-struct Ack {
+pub(super) struct Ack {
     person: usize,
     key: String,
-    seq: u64,
+    pub(super) seq: u64,
     us: u64,
 }
 
@@ -59,8 +59,8 @@ pub(super) struct History {
     /// The acknowledgements of each log, in the order in which they were received.
     pub(super) acks: BTreeMap<LogId, Vec<Ack>>,
     /// Whether each top-level message was deleted, by the text with which all its versions begin.
-    pub(super) texts: BTreeMap<String, bool>,
-    pub(super) writers_done: usize,
+    texts: BTreeMap<String, bool>,
+    writers_done: usize,
     pub(super) is_over: bool,
 }
 
