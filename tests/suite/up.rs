@@ -283,7 +283,9 @@ pub(crate) async fn owner(node: &Node, channel: &str) -> Result<String> {
 pub(crate) async fn wait_until_healthy(node: &Node) -> Result<()> {
     let well = async {
         loop {
-            if cluster(node, &["health"]).await? == (Some(0), "the cluster is healthy\n".to_owned()) {
+            // Under load, lines about hot spots may follow.
+            let (code, printed) = cluster(node, &["health"]).await?;
+            if code == Some(0) && printed.starts_with("the cluster is healthy\n") {
                 return anyhow::Ok(());
             }
         }

@@ -74,11 +74,12 @@ fn normal_builds_contain_no_injected_bugs() {
         .collect();
     assert!(names.len() >= 25, "{} injected bugs", names.len());
     for binary in [simulator_path(), simulator_path().with_file_name("waggle")] {
-        let bytes = fs::read(&binary).expect("a binary that was built beside this test");
-        let text = String::from_utf8_lossy(&bytes);
-        for name in &names {
-            assert!(!text.contains(name), "{} contains the injected bug {name}", binary.display());
-        }
+        // The binaries are large, and this crate is built without optimisation.
+        let mut grep = Command::new("grep");
+        grep.env("LC_ALL", "C").args(["--text", "--only-matching", "--fixed-strings", &names.join("\n")]);
+        let found = grep.arg(&binary).output().expect("grep starts");
+        let bugs = String::from_utf8_lossy(&found.stdout);
+        assert_eq!(found.status.code(), Some(1), "{} is unreadable or contains {bugs}", binary.display());
     }
     let output = Command::new(simulator_path()).arg("bugs").output().expect("waggle-sim starts");
     assert!(!output.status.success(), "`waggle-sim bugs` must fail in a build without injected bugs");

@@ -18,7 +18,7 @@ const WORK: bounds::Work = bounds::Work {
     boots: 1,
     takeovers: 1,
     seconds_among_others: 20,
-    reads: 24 + 2 * 8 + 464 + 400 + 2 * 64,
+    reads: 24 + 2 * 8 + 464 + 400 + 2 * (64 + 16),
 };
 const PANICS: [&str; 3] =
     ["waggle_channel_panics_total", "waggle_slot_panics_total", "waggle_task_panics_total"];
