@@ -1,7 +1,7 @@
 //! Retention: deletes the messages and files that are older than their workspace's period.
 //!
 //! An expired message is deleted by the same command as any other. Its text therefore leaves the log as well as the
-//! views, clients are told, and every store engine behaves alike. Each node handles the conversations that it owns.
+//! views, clients are notified, and all store engines behave alike. Each node handles the conversations that it owns.
 //! Every step can be repeated, so a pass that fails or runs twice does no harm.
 
 mod period;

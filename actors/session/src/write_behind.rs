@@ -2,7 +2,7 @@
 //!
 //! Owns: the node's journal, and a copy of its posts in memory.
 //! Promises: a post is reported as accepted only once it is synced to the journal; one sender's posts to a conversation
-//! are appended in the order of acceptance, each once; a sender is told about a post that its channel refuses.
+//! are appended in the order of acceptance, each once; a sender is notified if the channel refuses a post.
 //! May lose: accepted posts, if the journal's disk is lost before they are appended.
 //! Never does: assign a position, deliver an event, or hold more than `actors.write_behind_bytes_max`.
 

@@ -37,7 +37,7 @@ pub(super) async fn gray_cells(context: &Context, access: Option<&ClusterAccess>
     judge(&collect(context, access).await.into_values().collect::<Vec<_>>())
 }
 
-/// Records the node's work, by which a loaded cell is told from a gray one. Never returns.
+/// Records the node's work, which distinguishes a busy cell from a gray one. Never returns.
 async fn record_work(context: Context, access: ClusterAccess) {
     let (trace_buffer, mut before) = (context.router.trace_buffer(), 0);
     loop {

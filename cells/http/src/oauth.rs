@@ -47,8 +47,8 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> 
     Box::pin(answer).await.unwrap_or_else(|why| why.finish(error_page(why.error())))
 }
 
-/// Supplies the session's token if the user entered none. A short-lived token cannot be entered, because whoever had
-/// copied it could turn it into a lasting grant.
+/// Supplies the session's token if the user entered none. A short-lived token cannot be entered, because a stolen
+/// one could then be exchanged for a permanent grant.
 fn choose_token(context: &Context, args: &mut Args, key: Option<&SessionKey>) -> Result<(), &'static str> {
     match (args::text(args, "token"), key) {
         (Some(token), _) if token.starts_with(TOKEN_PREFIX) => return Err("This token is not valid."),

@@ -70,7 +70,7 @@ impl LayoutSync {
     pub(super) async fn order(&self, order: &Order, view: &ClusterView) -> Result<(), OrderError> {
         let mut context = view.order_context(self.host.now_us());
         for _ in 0..ATTEMPTS_MAX {
-            // A node joins before it registers its cell. In this order of reads, it is never taken for a former member.
+            // A node joins before it registers its cell. Read the layout first, or a new node could look removed.
             let stored = self.read().await?;
             let members = self.claims.enrol(MembershipChange::default()).await?;
             if !members.is_empty() {

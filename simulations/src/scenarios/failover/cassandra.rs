@@ -173,7 +173,7 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId,
     lock(history).writers_done += 1;
 }
 
-/// Chooses a post, or a change to the user's newest message. Delayed writes of that message may still be under way.
+/// Chooses a post, or a change to the user's newest message. Delayed writes of that message may still be in flight.
 fn next_operation(newest: Option<&(u64, String)>, text: &str, number: u64, rng: &Entropy) -> Operation {
     let content = |text: String| Content { text, ..Content::default() };
     let post = |thread_us| Operation::Post {
