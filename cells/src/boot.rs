@@ -92,6 +92,9 @@ pub enum BootError {
     /// The bucket for files cannot be used.
     #[error(transparent)]
     Bucket(#[from] crate::blobs::s3::BucketError),
+    /// A search setting is invalid.
+    #[error("cannot start search: {0}")]
+    Search(String),
     /// The write-behind journal cannot be read.
     #[error(
         "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
@@ -328,6 +331,8 @@ async fn start_and_bootstrap(
         }
     };
     journal::open(&node, &config.node.data).await?;
+    let is_gateway = config.node.has_role("gateway");
+    crate::search::start(&node, &config.search, &config.node.data, is_gateway).map_err(BootError::Search)?;
     Ok((node, seeded))
 }
 

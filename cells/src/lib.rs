@@ -13,6 +13,7 @@ mod compat;
 pub mod config;
 pub mod http_client;
 pub mod operator;
+pub mod search;
 mod store_copy;
 pub mod telemetry;
 mod text_file;

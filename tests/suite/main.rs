@@ -13,6 +13,7 @@ mod names;
 mod native;
 mod outbound;
 mod released;
+mod search;
 mod serve;
 mod slack;
 mod store_contract;

@@ -1,27 +1,33 @@
-//! `search.*`: scans the newest messages and files that the caller may read. There is no index.
-
-mod query;
+//! `search.*`: finds the messages and files that the caller may read.
 
 use crate::page::NumberedPage;
-use crate::scan::MessageScan;
 use crate::{ApiResult, Call, args, chat};
-use actors_model::markup;
+use actors_search::document::{Document, tag};
+use actors_search::highlight::highlight;
+use actors_search::index::{HITS_MAX, Hit, Order};
+use actors_search::query::resolve::{Resolved, resolve};
+use actors_search::query::{Query, QueryError};
+use actors_search::service::{Search, Searchable};
 use actors_services::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
-use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::file::FileShare;
-use actors_slack::json::{conversation, message};
-use proto::id::FileId;
+use actors_slack::json::{Object, conversation, message};
+use futures::{StreamExt, TryStreamExt, stream};
+use proto::id::{ConversationId, FileId, UserId};
 use proto::ts;
-use proto::v1::{MessageKind, MessageRow};
-use query::SearchQuery;
+use proto::v1::MessageKind;
 use serde_json::{Value, json};
 
 /// Maximum number of files that one search scans, newest first.
 const FILES_MAX: usize = 1000;
+/// Maximum number of matches that are read from the store at a time.
+const READS_MAX: usize = 8;
+/// Maximum offset of a time zone from UTC, in seconds.
+const OFFSET_S_MAX: i32 = 24 * 3600;
 /// The fields returned for a matching message and for its conversation.
-const MESSAGE_FIELDS: [&str; 8] = ["type", "ts", "user", "team", "text", "blocks", "attachments", "files"];
+const MESSAGE_FIELDS: [&str; 9] =
+    ["type", "ts", "thread_ts", "user", "team", "text", "blocks", "attachments", "files"];
 const CHANNEL_FIELDS: [&str; 14] = [
     "id",
     "name",
@@ -39,103 +45,138 @@ const CHANNEL_FIELDS: [&str; 14] = [
     "pending_shared",
 ];
 
-/// `search.messages`: returns the newest first, or the oldest first with `sort_dir=asc`.
+/// `search.messages`: returns the newest first, the oldest first with `sort_dir=asc`, or the best with `sort=score`.
 pub async fn messages(call: &Call) -> ApiResult {
-    let text = args::required(&call.args, "query")?;
-    let messages = messages_of(call, &query(call, &text)).await?;
-    Ok(json::object(json!({ "query": text, "messages": messages })))
+    let (text, query) = Box::pin(query(call)).await?;
+    Ok(json::object(json!({ "query": text, "messages": Box::pin(messages_of(call, &query)).await? })))
 }
 
 /// `search.files`: matches files by name and title, newest first.
 pub async fn files(call: &Call) -> ApiResult {
-    let text = args::required(&call.args, "query")?;
-    let files = files_of(call, &query(call, &text)).await?;
-    Ok(json::object(json!({ "query": text, "files": files })))
+    let (text, query) = Box::pin(query(call)).await?;
+    Ok(json::object(json!({ "query": text, "files": files_of(call, &query).await? })))
 }
 
 /// `search.all`: searches both messages and files.
 pub async fn all(call: &Call) -> ApiResult {
-    let text = args::required(&call.args, "query")?;
-    let query = query(call, &text);
-    let (messages, files) = (messages_of(call, &query).await?, files_of(call, &query).await?);
+    let (text, query) = Box::pin(query(call)).await?;
+    let (messages, files) = (Box::pin(messages_of(call, &query)).await?, files_of(call, &query).await?);
     // Posts were a Slack document type that Waggle does not have.
     let posts = json!({ "total": 0, "matches": [] });
     Ok(json::object(json!({ "query": text, "messages": messages, "files": files, "posts": posts })))
 }
 
-fn query(call: &Call, text: &str) -> SearchQuery {
-    SearchQuery::read(text, call.user().as_str(), call.context.host.now_us())
+/// Parses and resolves the call's query. Dates are in the time zone `tz_offset`, or else in that of the profile.
+async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
+    let text = args::required(&call.args, "query")?;
+    let offset_s = match args::text(&call.args, "tz_offset") {
+        Some(offset) => offset.parse().ok().filter(|offset| (-OFFSET_S_MAX..=OFFSET_S_MAX).contains(offset)),
+        None => Some(call.me.user.profile.as_ref().map_or(0, |profile| profile.tz_offset)),
+    };
+    let offset_s = offset_s.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;
+    let query = Query::parse(&text, call.context.host.now_us(), offset_s).map_err(|error| {
+        let code = if error == QueryError::TooLong { "query_too_long" } else { "invalid_query" };
+        Failure::validation(code, &[error.to_string()])
+    })?;
+    let resolved = resolve(&call.context, &call.me.login, &Search::of(&call.context), &query).await?;
+    resolved.notes.iter().for_each(|note| call.warn("query_not_understood", note.clone()));
+    Ok((text, resolved))
 }
 
-async fn messages_of(call: &Call, query: &SearchQuery) -> Result<Value, Failure> {
-    let (mut found, mut scan) = (Vec::new(), MessageScan::start(call).await?);
-    while let Some((visible, rows)) =
-        scan.next(call, |visible| query.matches_conversation(visible.id.as_str(), &visible.row.name)).await?
-    {
-        let replies = scan.replies(call, &visible, &rows).await?;
-        let all = rows.into_iter().chain(replies);
-        found.extend(all.filter(|row| is_match(query, row)).map(|row| (visible.clone(), row)));
+async fn messages_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
+    let wanted = NumberedPage::read(&call.args, usize::MAX)?.range();
+    if wanted.start >= HITS_MAX {
+        return Err(Failure::argument("page", "is beyond the first 10000 matches; narrow the query"));
     }
-    found.sort_by_key(|(_, row)| row.us);
-    if !is_ascending(call) {
-        found.reverse();
+    let order = match args::text(&call.args, "sort").as_deref() {
+        Some("score") => Order::Relevance,
+        _ if is_ascending(call) => Order::Oldest,
+        _ => Order::Newest,
+    };
+    let scope = Searchable {
+        context: &call.context,
+        workspace: call.workspace(),
+        conversations: &query.conversations,
+    };
+    let found =
+        Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
+    let is_highlighted = args::flag(&call.args, "highlight", false)?;
+    let page = stream::iter(found.hits.hits.into_iter().skip(wanted.start));
+    let shapes: Vec<_> = page.map(|hit| match_json(call, hit)).buffered(READS_MAX).try_collect().await?;
+    // A message may have been deleted since it was found.
+    let total = found.hits.total - shapes.iter().filter(|shape| shape.is_none()).count();
+    let marked = |mut shape: Object| {
+        if let Some(Value::String(text)) = shape.get_mut("text").filter(|_| is_highlighted) {
+            *text = highlight(text, &query.condition);
+        }
+        Value::Object(shape)
+    };
+    let matches = shapes.into_iter().flatten().map(marked).collect();
+    let mut results = NumberedPage::read(&call.args, total)?.search_results(matches);
+    if found.is_partial {
+        results["partial"] = true.into();
+        let why =
+            "The search index is behind or down, so only recent messages were searched. Try again later.";
+        call.warn("partial_results", why.to_owned());
     }
-    let paging = NumberedPage::read(&call.args, found.len())?;
-    let mut matches = Vec::new();
-    for (visible, row) in &found[paging.range()] {
-        matches.push(match_json(call, visible, row).await?);
-    }
-    Ok(paging.search_results(matches))
+    Ok(results)
 }
 
-async fn files_of(call: &Call, query: &SearchQuery) -> Result<Value, Failure> {
+async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
     let mut found = crate::files::newest(call, FILES_MAX).await?;
+    let is_partial = found.len() == FILES_MAX;
     found.retain(|found| {
-        let owner = found.owner.as_str();
-        let is_there =
-            |share: &FileShare| query.matches_conversation(share.seen.id.as_str(), &share.seen.row.name);
-        let is_in = query.matches_conversation("", "") || found.shares.iter().any(is_there);
-        let is_then = FileId::parse(&found.file.id).is_ok_and(|id| query.matches_time(id.created_us()));
-        is_in && is_then && query.matches_message(owner, &format!("{} {}", found.file.name, found.file.title))
+        let Ok(id) = FileId::parse(&found.file.id) else { return false };
+        let parts = [found.file.name.clone(), found.file.title.clone()];
+        let is_match = |channel: &ConversationId| {
+            let mut document = Document::of_parts(channel, id.created_us(), found.owner.as_str(), &parts);
+            document.tags.push(tag::FILE.to_owned());
+            query.condition.matches(&document)
+        };
+        let is_shared_match =
+            |share: &FileShare| query.conversations.contains(&share.seen.id) && is_match(&share.seen.id);
+        // A file that is not shared counts as being in its owner's conversation with themselves.
+        let own = proto::id::direct(call.workspace(), std::slice::from_ref(&found.owner));
+        found.shares.iter().any(is_shared_match) || (!query.names_conversations && is_match(&own))
     });
     if is_ascending(call) {
         found.reverse();
     }
     let paging = NumberedPage::read(&call.args, found.len())?;
     let matches = found[paging.range()].iter().map(|found| crate::files::file_json(call, found).into());
-    Ok(paging.search_results(matches.collect()))
+    let mut results = paging.search_results(matches.collect());
+    if is_partial {
+        results["partial"] = true.into();
+        call.warn("partial_results", format!("Only the newest {FILES_MAX} files were searched."));
+    }
+    Ok(results)
 }
 
 fn is_ascending(call: &Call) -> bool {
     args::text(&call.args, "sort_dir").as_deref() == Some("asc")
 }
 
-fn is_match(query: &SearchQuery, row: &MessageRow) -> bool {
-    let text = row.content.as_ref().map_or("", |content| content.text.as_str());
-    let has_file = || row.content.as_ref().is_some_and(|content| !content.files.is_empty());
-    row.kind() == MessageKind::Plain
-        && query.matches_time(row.us)
-        && (!query.file || has_file())
-        && (!query.thread || row.thread_us != 0 || row.reply_count > 0)
-        && query.matches_message(&row.sender, &markup::unescaped(text))
-}
-
-async fn match_json(call: &Call, visible: &VisibleConversation, row: &MessageRow) -> Result<Value, Failure> {
-    let mut shape = message::message(call.workspace(), visible.id.as_str(), row);
+/// Reads a match from the store. Returns `None` if it no longer exists or the caller can no longer read it.
+async fn match_json(call: &Call, Hit { channel, us, .. }: Hit) -> Result<Option<Object>, Failure> {
+    let row = call.context.store.message(&call.log(&channel), us).await?;
+    let Some(row) = row.filter(|row| row.kind() == MessageKind::Plain) else { return Ok(None) };
+    let Some(visible) = visibility::visible(&call.context, &call.me.login, channel).await? else {
+        return Ok(None);
+    };
+    let mut shape = message::message(call.workspace(), visible.id.as_str(), &row);
     shape.retain(|name, _| MESSAGE_FIELDS.contains(&name.as_str()));
-    let membership = visibility::viewer_membership(&call.context, &call.me.login, visible).await?;
+    let membership = visibility::viewer_membership(&call.context, &call.me.login, &visible).await?;
     let mut channel = conversation::conversation(call.workspace(), &visible.id, &visible.row, &membership);
     channel.retain(|name, _| CHANNEL_FIELDS.contains(&name.as_str()));
-    let sender = proto::id::UserId::parse(&row.sender).ok();
-    let name = match sender {
-        Some(sender) => call.context.store.user(call.workspace(), &sender).await?.map(|row| row.name),
-        None => None,
+    let name = match UserId::parse(&row.sender) {
+        Ok(sender) => call.context.store.user(call.workspace(), &sender).await?.map(|row| row.name),
+        Err(_) => None,
     };
     shape.extend(json::object(json!({
         "iid": format!("{}-{}", visible.id, ts::format(row.us)),
         "username": name.unwrap_or_default(),
-        "permalink": chat::permalink(call, &visible.id, row),
+        "permalink": chat::permalink(call, &visible.id, &row),
         "channel": channel,
     })));
-    Ok(Value::Object(shape))
+    Ok(Some(shape))
 }

@@ -86,6 +86,8 @@ pub struct Config {
     pub text_chars_max: usize,
     /// Maximum size of each of a message's blocks, attachments and metadata, in bytes.
     pub json_bytes_max: usize,
+    /// Maximum number of messages that one search reads from the store while the index is behind, down or off.
+    pub search_scan_max: usize,
     /// Maximum number of edits per message. Each edit adds a row that a deletion must redact.
     pub message_edits_max: usize,
     /// Average number of commands per second that one connection may send.
@@ -144,6 +146,7 @@ impl Default for Config {
             tickets_max: 100_000,
             text_chars_max: 40_000,
             json_bytes_max: 128 * 1024,
+            search_scan_max: 50_000,
             message_edits_max: 1000,
             rate_per_s: 20,
             rate_burst: 60,

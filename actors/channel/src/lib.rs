@@ -8,6 +8,8 @@ pub mod bridge_service;
 pub mod channel;
 mod compat;
 pub mod config;
+pub mod consumer;
+pub mod extensions;
 pub mod mailbox_limiter;
 pub mod ownership;
 pub mod peer_client;

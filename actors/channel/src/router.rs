@@ -14,6 +14,8 @@ use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
 use crate::channel::subscribers::GatewaySink;
 use crate::config::Config;
+use crate::consumer::changes::ChangeFeed;
+use crate::extensions::Extensions;
 use crate::mailbox_limiter::{MailboxLimiter, QueueHighWater};
 use crate::ownership::ReadMode;
 use crate::peer_client::Peers;
@@ -73,6 +75,8 @@ struct Shared {
     trace_buffer: TraceBuffer,
     heads: Batcher<LogId, Head>,
     timers: Timers,
+    changes: ChangeFeed,
+    extensions: Extensions,
 }
 
 /// Routes requests to channels by slot. Cheap to clone.
@@ -98,6 +102,8 @@ impl Router {
         let (peaks, parked) = (QueueHighWater::default(), Arc::new(Semaphore::new(config.parked_max)));
         let trace_buffer = TraceBuffer::new(config.trace_hops_max);
         Self(Arc::new(Shared {
+            changes: ChangeFeed::new(appender.host.clone()),
+            extensions: Extensions::default(),
             heads: Batcher::new(appender.host.clone(), appender.store.clone(), HEADS),
             appender,
             config,
@@ -126,6 +132,14 @@ impl Router {
     /// Returns the timers of this node's logs.
     pub fn timers(&self) -> &Timers {
         &self.0.timers
+    }
+    /// Returns the feed that tells log consumers about changes.
+    pub fn changes(&self) -> &ChangeFeed {
+        &self.0.changes
+    }
+    /// Returns the node's services of higher layers.
+    pub fn extensions(&self) -> &Extensions {
+        &self.0.extensions
     }
     /// Records the trace spans of a command that was received here at `asked_us` and is now acknowledged.
     pub fn record_request_spans(&self, log: &LogId, done: &CommandResult, received_us: Micros) {

@@ -190,6 +190,9 @@ impl Node {
                 None => Err(AdminError::Usage("cannot forget a member: this node is standalone".to_owned())),
             },
             "cluster.trace" => Ok(with("trace", self.trace(args).await?)),
+            "search.status" | "search.pause" | "search.resume" | "search.reindex" => {
+                Box::pin(self.operate_search(verb)).await
+            }
             verb => Box::pin(actors_admin::run(&self.context, verb, args)).await,
         }
     }

@@ -17,6 +17,7 @@ use tokio::sync::mpsc;
 /// Starts the recovery of newly acquired slots: the previous owners' unfinished work, and the logs' schedules.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
     context.host.spawn(ACTIVATION_TASK, recover_channels(context.clone(), slots, exclusive));
+    context.router.changes().record_takeover();
     context.host.spawn("due", super::timers::take_over(context.clone(), exclusive));
 }
 
@@ -51,6 +52,7 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
 /// Returns the channels that need an actor. The tails of the others are cached in their slots, so that a burst of
 /// subscribers needs no store reads.
 fn seed_tails_and_select_pending(context: &Context, active: Vec<(LogId, Head)>) -> Vec<LogId> {
+    active.iter().for_each(|(log, _)| context.router.changes().record(log));
     let (settled, unsettled): (Vec<_>, Vec<_>) =
         active.into_iter().partition(|(log, head)| load::is_settled(log, head));
     settled.iter().for_each(|(log, head)| context.router.seed_tail(log, head.tail));

@@ -59,6 +59,9 @@ enum AdminCommand {
     /// Manage a workspace's custom emoji.
     #[command(subcommand)]
     Emoji(Emoji),
+    /// Watch and control search indexing on all nodes.
+    #[command(subcommand)]
+    Search(Search),
     /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
     Store(StoreCommand),
@@ -254,6 +257,18 @@ enum Emoji {
     },
 }
 
+#[derive(Debug, Subcommand)]
+enum Search {
+    /// Show how far each node's indexing has got.
+    Status,
+    /// Stop indexing until `resume`, or until a node restarts. Searches read newer messages from the store.
+    Pause,
+    /// Continue indexing.
+    Resume,
+    /// Empty the index and rebuild it in the background. Searches may be partial until then.
+    Reindex,
+}
+
 impl Admin {
     pub(super) fn run(mut self) -> ExitCode {
         if let Err(code) = self.remote.apply(&mut self.node) {
@@ -359,6 +374,10 @@ impl AdminCommand {
     fn request(self) -> Result<Request, SpecialCommand> {
         let (verb, mut args) = match self {
             Self::Workspace(workspace) => workspace.request(),
+            Self::Search(Search::Status) => ("search.status", json!({})),
+            Self::Search(Search::Pause) => ("search.pause", json!({})),
+            Self::Search(Search::Resume) => ("search.resume", json!({})),
+            Self::Search(Search::Reindex) => ("search.reindex", json!({})),
             Self::User(User::Create { name, workspace, bot, guest, email }) => (
                 "user.create",
                 json!({ "name": name, "workspace": workspace, "bot": bot, "guest": guest, "email": email }),

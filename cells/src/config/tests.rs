@@ -10,6 +10,7 @@ const SECTIONS: [(&str, &str, &str); 9] = [
     ("storage", include_str!("../../store-redb/src/lib.rs"), "StorageConfig"),
     ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),
     ("files", include_str!("../blobs.rs"), "Config"),
+    ("search", include_str!("../search.rs"), "Config"),
     ("outbound", include_str!("../http_client.rs"), "Config"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),
     ("log", include_str!("../config.rs"), "Log"),

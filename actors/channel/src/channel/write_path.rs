@@ -353,6 +353,7 @@ impl ChannelState {
             let appended = TraceSpan::for_events(&events, TraceStage::Durable, now_us, copies);
             self.args.router.trace_buffer().record(&self.args.id, ordered.into_iter().chain(appended));
         }
+        self.args.router.changes().record(&self.args.id);
         hot.aggregate.mark_durable(durable);
         if self.outbox.is_empty() {
             hot.log.set_followed(durable);

@@ -1,0 +1,262 @@
+//! A durable log consumer: follows every conversation's log by cursor, for work that comes after a message.
+//!
+//! Owns: one purpose's backlog of logs that may have unread events.
+//! Promises: passes every event to its sink at least once, in log order; never delays a post or another consumer.
+//! May lose: its backlog. The sink keeps the cursors, and a sweep of the logs' heads restores the backlog.
+//! Never does: read the live fan-out, or keep a cursor of its own.
+
+mod backlog;
+pub mod changes;
+mod sweep;
+
+use crate::router::{Router, back_off};
+use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
+pub use backlog::Backlog;
+use futures::future::BoxFuture;
+use futures::{StreamExt, stream};
+use prost::Message;
+use proto::v1::Event;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tokio::sync::{Mutex, watch};
+
+/// Maximum number of logs in one delivery.
+const ROUND_LOGS_MAX: usize = 512;
+/// A delivery takes no further log once its events have this size, in bytes.
+const ROUND_BYTES_MAX: usize = 8 * 1024 * 1024;
+/// Number of pages that one delivery reads in all, if it has fewer logs than that.
+const ROUND_PAGES: usize = 8;
+/// Maximum number of concurrent store reads.
+const READS_MAX: usize = 8;
+/// Minimum interval between deliveries while the consumer keeps up. It lets the sink work in batches.
+const ROUND_INTERVAL: Duration = Duration::from_millis(300);
+
+/// The reason why a sink or the store failed. The consumer retries from the sink's cursors.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct ConsumerError(pub String);
+
+impl From<StoreError> for ConsumerError {
+    fn from(error: StoreError) -> Self {
+        Self(error.to_string())
+    }
+}
+
+/// The future that a sink's operation returns.
+pub type SinkFuture<'a, T> = BoxFuture<'a, Result<T, ConsumerError>>;
+
+/// Consecutive events of one log.
+#[derive(Debug, Clone)]
+pub struct Batch {
+    /// The log.
+    pub log: LogId,
+    /// The sink's cursor at the time of the read.
+    pub after: u64,
+    /// The events, in order. Their text is redacted if it has been deleted since.
+    pub events: Vec<Event>,
+    /// Whether the log does not continue at the cursor. Retention has removed events, or the store was restored.
+    pub has_gap: bool,
+    /// The log's tail at the time of the read.
+    pub tail: u64,
+}
+
+impl Batch {
+    /// Reads up to `pages` pages after a cursor.
+    pub async fn read(store: &dyn Store, log: LogId, after: u64, pages: usize) -> Result<Self, StoreError> {
+        let mut batch = Self { log, after, events: Vec::new(), has_gap: false, tail: u64::MAX };
+        for _ in 0..pages {
+            let last = batch.events.last().map_or(after, |event| event.seq);
+            if last >= batch.tail {
+                break;
+            }
+            let page = store.log(&batch.log, last, READ_ROWS_MAX).await?;
+            batch.has_gap |= page.first > last + 1 || page.tail < last;
+            batch.tail = page.tail;
+            batch.events.extend(page.events);
+        }
+        Ok(batch)
+    }
+
+    /// Returns the cursor that follows this batch.
+    pub fn end(&self) -> u64 {
+        self.events.last().map_or(self.tail, |event| event.seq)
+    }
+}
+
+/// The destination of a consumer's events. It stores the cursors, so that they cannot get ahead of its work.
+pub trait Sink: Send + Sync + 'static {
+    /// Returns the seq up to which each log has been processed, in the order given. It is 0 for an unknown log.
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>>;
+    /// Processes batches of different logs, and then moves their cursors to at least [`Batch::end`].
+    fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()>;
+}
+
+/// The logs that a node's consumer follows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scope {
+    /// The logs that the node owns, for a sink that all nodes share. After a failover, the new owner continues.
+    Owned,
+    /// All logs, for a sink on the node itself.
+    All,
+}
+
+/// A consumer's progress.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Status {
+    /// The number of logs that may have unread events.
+    pub logs_behind: usize,
+    /// The time for which the oldest of them has waited.
+    pub lag: Duration,
+    /// Whether a sweep for further such logs is due or running.
+    pub is_sweeping: bool,
+    /// Whether an operator has paused the consumer.
+    pub is_paused: bool,
+    /// The reason why the last attempt failed, if it did.
+    pub error: Option<ConsumerError>,
+}
+
+struct Shared {
+    purpose: &'static str,
+    scope: Scope,
+    router: Router,
+    store: Arc<dyn Store>,
+    sink: Arc<dyn Sink>,
+    backlog: Arc<Backlog>,
+    is_paused: AtomicBool,
+    /// Held during a delivery.
+    round: Mutex<()>,
+    error: watch::Sender<Option<ConsumerError>>,
+}
+
+/// A running consumer. Cheap to clone.
+#[derive(Clone)]
+pub struct Consumer(Arc<Shared>);
+
+impl Consumer {
+    /// Starts a consumer. `purpose` labels its metrics and log records.
+    pub fn start(
+        purpose: &'static str,
+        scope: Scope,
+        router: Router,
+        store: Arc<dyn Store>,
+        sink: Arc<dyn Sink>,
+    ) -> Self {
+        let (host, backlog) = (router.host().clone(), router.changes().subscribe(scope));
+        let (is_paused, round, error) = Default::default();
+        let this =
+            Self(Arc::new(Shared { purpose, scope, router, store, sink, backlog, is_paused, round, error }));
+        host.spawn_critical("consumer", this.clone().run());
+        host.spawn_critical("consumer sweep", sweep::run(this.clone()));
+        this
+    }
+
+    /// Returns the backlog, to which callers may add logs that they know to be behind.
+    pub fn backlog(&self) -> &Backlog {
+        &self.0.backlog
+    }
+
+    /// Pauses or resumes deliveries. Returns when no delivery is running.
+    pub async fn set_paused(&self, is_paused: bool) {
+        self.0.is_paused.store(is_paused, Ordering::Release);
+        drop(self.0.round.lock().await);
+    }
+
+    /// Returns the consumer's progress.
+    pub fn status(&self) -> Status {
+        let (logs_behind, lag) = self.0.backlog.size_and_lag();
+        Status {
+            logs_behind,
+            lag,
+            is_sweeping: self.0.backlog.is_sweeping(),
+            is_paused: self.0.is_paused.load(Ordering::Acquire),
+            error: self.0.error.borrow().clone(),
+        }
+    }
+
+    fn follows(&self, log: &LogId) -> bool {
+        self.0.scope == Scope::All || self.0.router.is_local(Router::slot(log))
+    }
+
+    async fn run(self) {
+        let (host, purpose, mut failures) = (self.0.router.host().clone(), self.0.purpose, 0);
+        loop {
+            self.publish_gauges();
+            self.0.backlog.wait_for_logs().await;
+            let result = Box::pin(self.run_round()).await;
+            self.0.error.send_replace(result.clone().err());
+            match result {
+                Ok(has_more) => {
+                    failures = 0;
+                    if !has_more {
+                        self.publish_gauges();
+                        host.sleep(ROUND_INTERVAL).await;
+                    }
+                }
+                Err(error) => {
+                    metrics::counter!("waggle_consumer_failures_total", "consumer" => purpose).increment(1);
+                    // The sink may have lost its cursors.
+                    self.0.backlog.request_sweep();
+                    if failures == 0 {
+                        tracing::warn!(purpose, %error, "a log consumer failed; it retries and will catch up");
+                    }
+                    host.sleep(back_off(failures).max(ROUND_INTERVAL)).await;
+                    failures = failures.saturating_add(1);
+                }
+            }
+        }
+    }
+
+    /// Delivers the most urgent logs' next events. Returns whether older work is waiting.
+    async fn run_round(&self) -> Result<bool, ConsumerError> {
+        let Shared { backlog, store, sink, purpose, .. } = &*self.0;
+        let _round = self.0.round.lock().await;
+        if self.0.is_paused.load(Ordering::Acquire) {
+            return Ok(false);
+        }
+        let (logs, foreign): (Vec<_>, Vec<_>) =
+            backlog.begin(ROUND_LOGS_MAX).into_iter().partition(|log| self.follows(log));
+        let mut has_more = logs.len() + foreign.len() == ROUND_LOGS_MAX;
+        foreign.iter().for_each(|log| backlog.finish(log, false));
+        let (cursors, pages) = (sink.cursors(logs.clone()).await?, (ROUND_PAGES / logs.len().max(1)).max(1));
+        let read = |(log, after): (LogId, u64)| async move {
+            (Batch::read(&**store, log.clone(), after, pages).await, log)
+        };
+        let mut reads = stream::iter(logs.into_iter().zip(cursors)).map(read).buffered(READS_MAX);
+        let (mut batches, mut bytes) = (Vec::new(), 0);
+        while let Some((batch, log)) = reads.next().await {
+            match batch {
+                Ok(batch) if batch.has_gap || !batch.events.is_empty() => {
+                    bytes += batch.events.iter().map(Message::encoded_len).sum::<usize>();
+                    batches.push(batch);
+                }
+                Ok(_) => backlog.finish(&log, false),
+                Err(error @ StoreError::Damaged(_)) => {
+                    tracing::error!(purpose, ?log, %error, "a log consumer skips a damaged log until the next sweep");
+                    backlog.finish(&log, false);
+                }
+                Err(error) => return Err(error.into()),
+            }
+            if bytes >= ROUND_BYTES_MAX {
+                has_more = true;
+                break;
+            }
+        }
+        drop(reads);
+        let ends: Vec<_> =
+            batches.iter().map(|batch| (batch.log.clone(), batch.end() < batch.tail)).collect();
+        let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
+        if !batches.is_empty() {
+            sink.deliver(batches).await?;
+        }
+        metrics::counter!("waggle_consumer_events_total", "consumer" => *purpose).increment(events as u64);
+        ends.iter().for_each(|(log, is_unfinished)| backlog.finish(log, *is_unfinished));
+        Ok(has_more || ends.iter().any(|(_, is_unfinished)| *is_unfinished))
+    }
+
+    fn publish_gauges(&self) {
+        let ((logs, lag), purpose) = (self.0.backlog.size_and_lag(), self.0.purpose);
+        metrics::gauge!("waggle_consumer_lag_seconds", "consumer" => purpose).set(lag.as_secs_f64());
+        metrics::gauge!("waggle_consumer_logs_behind", "consumer" => purpose).set(logs as f64);
+    }
+}

@@ -1,0 +1,73 @@
+//! Finds the logs that a consumer has to read by comparing every conversation's head with its cursor. This covers data
+//! that predates the consumer, and changes that it was not told about.
+
+use super::backlog::LOGS_MAX;
+use super::{Consumer, ConsumerError};
+use actors_store::{LogId, READ_ROWS_MAX};
+use proto::id::WorkspaceId;
+use std::time::Duration;
+
+/// Interval between sweeps that nobody requested.
+const INTERVAL: Duration = Duration::from_secs(3600);
+/// Minimum pause between sweeps. After a long sweep, the pause is as long as the sweep.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+/// Number of conversations that are compared at a time.
+const PAGE: usize = READ_ROWS_MAX / 4;
+
+/// Sweeps at the start, on request and periodically, for the lifetime of the node.
+pub(super) async fn run(consumer: Consumer) {
+    let (host, backlog) = (consumer.0.router.host(), consumer.backlog());
+    loop {
+        let _ = host.timeout(INTERVAL, backlog.wait_for_sweep_request()).await;
+        backlog.set_sweep_running(true);
+        let started = host.monotonic();
+        if let Err(error) = sweep(&consumer).await {
+            tracing::debug!(purpose = consumer.0.purpose, %error, "a sweep failed; retrying");
+            consumer.0.error.send_replace(Some(error));
+            backlog.request_sweep();
+        } else if backlog.size_and_lag().0 == 0 {
+            consumer.0.error.send_replace(None);
+        }
+        backlog.set_sweep_running(false);
+        host.sleep(host.monotonic().saturating_sub(started).max(PAUSE_MIN)).await;
+    }
+}
+
+async fn sweep(consumer: &Consumer) -> Result<(), ConsumerError> {
+    for (workspace, _) in consumer.0.store.workspaces().await? {
+        sweep_workspace(consumer, &workspace).await?;
+    }
+    Ok(())
+}
+
+async fn sweep_workspace(consumer: &Consumer, workspace: &WorkspaceId) -> Result<(), ConsumerError> {
+    let (shared, mut after) = (&consumer.0, None);
+    loop {
+        while shared.backlog.size_and_lag().0 > LOGS_MAX / 2 {
+            shared.router.host().sleep(PAUSE_MIN).await;
+        }
+        let page = shared.store.conversations(workspace, after, PAGE).await?;
+        let logs = page.rows.iter().map(|(channel, _)| LogId::of_conversation(workspace, channel));
+        let logs: Vec<LogId> = logs.filter(|log| consumer.follows(log)).collect();
+        let cursors = shared.sink.cursors(logs.clone()).await?;
+        match shared.store.heads(logs.clone()).await {
+            Ok(heads) => {
+                for ((log, cursor), head) in logs.iter().zip(cursors).zip(heads) {
+                    let head = head.unwrap_or_default();
+                    if head.tail != cursor {
+                        shared.backlog.add(log, head.last_us);
+                    }
+                }
+            }
+            // Reading each log by itself isolates the damaged one.
+            Err(actors_store::StoreError::Damaged(_)) => {
+                logs.iter().for_each(|log| shared.backlog.add(log, 0))
+            }
+            Err(error) => return Err(error.into()),
+        }
+        after = page.rows.into_iter().next_back().map(|(channel, _)| channel);
+        if !page.more || after.is_none() {
+            return Ok(());
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! The operator's commands for search, which apply to every node that indexes.
+
+use crate::service::{Indexing, Search};
+use bytes::Bytes;
+use cluster::node::NodeId;
+use cluster::transport::link::Priority;
+use cluster::transport::link::roles::{Role, Roles};
+use cluster::transport::rpc::{Rpc, Service};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The RPC service number. A call is the name of a step, and its response is the node's status as JSON.
+const SEARCH_SERVICE: u32 = 141;
+/// Time within which a node must complete a step. Pausing waits for the current batch.
+const STEP_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// Runs commands on this node and its peers.
+#[derive(Clone)]
+pub struct Control {
+    me: NodeId,
+    search: Search,
+    rpc: Option<Rpc>,
+}
+
+impl Control {
+    /// Creates the control of a node, and lets its peers call it.
+    pub fn start(me: NodeId, search: Search, rpc: Option<Rpc>) -> Self {
+        let control = Self { me, search, rpc };
+        control
+            .rpc
+            .iter()
+            .for_each(|rpc| rpc.register(SEARCH_SERVICE, Roles::ALL, Arc::new(control.clone())));
+        control
+    }
+
+    /// Runs `status`, `pause`, `resume` or `reindex`, and returns each node's status. A node that failed has an `error`.
+    pub async fn run(&self, command: &str) -> Vec<Value> {
+        if command != "reindex" {
+            return self.on_all_nodes(command).await;
+        }
+        // No node may write while the index is cleared, or a cursor could end up ahead of its documents.
+        let mut steps = vec![self.on_all_nodes("pause").await];
+        steps.push(match self.search.indexing().is_some_and(|indexing| indexing.index.is_shared()) {
+            true => vec![self.step("clear").await],
+            false => self.on_all_nodes("clear").await,
+        });
+        let mut nodes = self.on_all_nodes("resume").await;
+        for failed in steps.iter().flatten().filter(|status| status["state"] == "failed") {
+            nodes
+                .iter_mut()
+                .filter(|status| status["node"] == failed["node"])
+                .for_each(|status| *status = failed.clone());
+        }
+        nodes
+    }
+
+    async fn on_all_nodes(&self, step: &str) -> Vec<Value> {
+        let mut nodes = vec![self.step(step).await];
+        if let Some(rpc) = &self.rpc {
+            let serves = Roles::of(&[Role::Gateway, Role::Channels]);
+            let peers = rpc.peers().into_keys().filter(|peer| rpc.roles(peer).has_any(serves));
+            let call = async |peer: NodeId| {
+                let body = Bytes::from(step.to_owned());
+                match rpc.call(&peer, Priority::Normal, SEARCH_SERVICE, body, STEP_TIMEOUT).await {
+                    Ok(status) => {
+                        serde_json::from_slice(&status).unwrap_or_else(|error| failed(&peer, error))
+                    }
+                    Err(error) => failed(&peer, error),
+                }
+            };
+            nodes.extend(join_all(peers.map(call)).await);
+        }
+        nodes.sort_by_key(|status| status["node"].to_string());
+        nodes
+    }
+
+    async fn step(&self, step: &str) -> Value {
+        let Some(Indexing { index, consumer }) = self.search.indexing() else {
+            return json!({ "node": self.me.as_str(), "state": "off" });
+        };
+        match step {
+            "pause" => consumer.set_paused(true).await,
+            "resume" => {
+                consumer.backlog().request_sweep();
+                consumer.set_paused(false).await;
+            }
+            "clear" => {
+                if let Err(error) = index.clear().await {
+                    return failed(&self.me, error);
+                }
+            }
+            _ => {}
+        }
+        let (messages, status) = (index.count().await, consumer.status());
+        let error = messages.clone().err().or(status.error);
+        let state = match &error {
+            _ if status.is_paused => "paused",
+            Some(_) => "retrying",
+            None if status.is_sweeping || status.logs_behind > 0 => "indexing",
+            None => "current",
+        };
+        json!({
+            "node": self.me.as_str(),
+            "state": state,
+            "messages": messages.ok(),
+            "conversations_behind": status.logs_behind,
+            "lag_ms": status.lag.as_millis() as u64,
+            "error": error.map(|error| error.to_string()),
+        })
+    }
+}
+
+fn failed(node: &NodeId, error: impl std::fmt::Display) -> Value {
+    json!({ "node": node.as_str(), "state": "failed", "error": error.to_string() })
+}
+
+impl Service for Control {
+    fn call(&self, _: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let control = self.clone();
+        async move { control.step(&String::from_utf8_lossy(&body)).await.to_string().into() }.boxed()
+    }
+
+    fn notice(&self, from: &NodeId, _: Bytes) {
+        tracing::debug!(peer = %from, "the search service ignored a one-way message");
+    }
+}

@@ -1,0 +1,196 @@
+//! The searchable form of a message.
+
+use crate::words;
+use actors_model::markup;
+use proto::id::ConversationId;
+use proto::ts::Micros;
+use proto::v1::{Content, MessageKind, MessageRow};
+use serde_json::Value;
+
+/// Maximum number of a message's words that are searchable.
+const WORDS_MAX: usize = 50_000;
+/// The word between separate parts of a message. No query contains it, so no phrase spans two parts.
+const SEPARATOR: &str = "|";
+/// The fields of blocks and attachments whose strings are shown to readers.
+const SHOWN_FIELDS: [&str; 8] =
+    ["text", "title", "pretext", "footer", "author_name", "alt_text", "url", "title_link"];
+
+/// The tags of documents. A tag is matched exactly.
+pub mod tag {
+    use proto::id::ConversationId;
+    use proto::ts::Micros;
+
+    /// The message contains a URL.
+    pub const LINK: &str = "has:link";
+    /// The message has a file.
+    pub const FILE: &str = "has:file";
+    /// The message is pinned.
+    pub const PIN: &str = "has:pin";
+    /// The message has a reaction.
+    pub const REACTION: &str = "has:reaction";
+    /// The message is a reply or has replies.
+    pub const THREADED: &str = "is:thread";
+
+    /// The tag of one message.
+    pub fn message(channel: &ConversationId, us: Micros) -> String {
+        format!("id:{channel}:{us}")
+    }
+    /// The tag of a conversation's messages.
+    pub fn conversation(channel: &ConversationId) -> String {
+        format!("in:{channel}")
+    }
+    /// The tag of a thread's parent and replies.
+    pub fn thread(channel: &ConversationId, parent_us: Micros) -> String {
+        format!("thread:{channel}:{parent_us}")
+    }
+    /// The tag of a user's messages.
+    pub fn sender(user: &str) -> String {
+        format!("from:{user}")
+    }
+    /// The tag of the messages that mention a user.
+    pub fn mention(user: &str) -> String {
+        format!("mention:{user}")
+    }
+    /// The tag of the messages that have this reaction, in any skin tone.
+    pub fn reaction(name: &str) -> String {
+        format!("reaction:{}", name.split("::").next().unwrap_or(name))
+    }
+}
+
+/// A message's words and tags.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Document {
+    /// The conversation.
+    pub channel: ConversationId,
+    /// The message's timestamp.
+    pub us: Micros,
+    /// The timestamp of its thread's parent, or 0 if it is in no thread.
+    pub thread_us: Micros,
+    /// The words, in order.
+    pub words: Vec<String>,
+    /// The tags. See [`tag`].
+    pub tags: Vec<String>,
+}
+
+impl Document {
+    /// Builds a message's document, without its reactions and pin. Returns `None` for a deleted or system message.
+    pub fn of_message(channel: &ConversationId, row: &MessageRow) -> Option<Self> {
+        let content =
+            row.content.as_ref().filter(|content| !content.redacted && row.kind() == MessageKind::Plain)?;
+        let thread_us = if row.thread_us == 0 && row.reply_count > 0 { row.us } else { row.thread_us };
+        let mut document = Self::of_parts(channel, row.us, &row.sender, &parts(content));
+        if thread_us != 0 {
+            document.thread_us = thread_us;
+            document.tags.extend([tag::THREADED.to_owned(), tag::thread(channel, thread_us)]);
+        }
+        if content.files.iter().any(|file| !file.deleted) {
+            document.tags.push(tag::FILE.to_owned());
+        }
+        Some(document)
+    }
+
+    /// Builds a document from separate pieces of text.
+    pub fn of_parts(channel: &ConversationId, us: Micros, sender: &str, parts: &[String]) -> Self {
+        let mut tags = vec![tag::message(channel, us), tag::conversation(channel), tag::sender(sender)];
+        let mut all = Vec::new();
+        for part in parts {
+            all.extend(words::texts(part).into_iter().chain([SEPARATOR.to_owned()]));
+            let mentions = part.split("<@").skip(1).filter_map(|rest| rest.split(['>', '|']).next());
+            tags.extend(mentions.filter(|user| proto::id::UserId::parse(user).is_ok()).map(tag::mention));
+            if part.contains("http://") || part.contains("https://") {
+                tags.push(tag::LINK.to_owned());
+            }
+        }
+        all.truncate(WORDS_MAX);
+        tags.sort_unstable();
+        tags.dedup();
+        Self { channel: channel.clone(), us, thread_us: 0, words: all, tags }
+    }
+}
+
+/// Returns the texts that a reader sees in a message.
+fn parts(content: &Content) -> Vec<String> {
+    let mut parts = vec![markup::unescaped(&content.text)];
+    for json in [&content.blocks, &content.attachments].into_iter().filter(|json| !json.is_empty()) {
+        collect_texts(&serde_json::from_str(json).unwrap_or_default(), &mut parts);
+    }
+    for file in content.files.iter().filter(|file| !file.deleted) {
+        parts.extend([file.name.clone(), file.title.clone(), file.alt_text.clone()]);
+    }
+    parts.retain(|part| !part.is_empty());
+    parts
+}
+
+fn collect_texts(value: &Value, parts: &mut Vec<String>) {
+    match value {
+        Value::Array(values) => values.iter().for_each(|value| collect_texts(value, parts)),
+        // The spans of a rich-text paragraph form one text.
+        Value::Object(fields) if fields.get("type").is_some_and(|kind| kind == "rich_text_section") => {
+            let spans = value["elements"].as_array().into_iter().flatten();
+            parts.push(spans.map(span_text).collect());
+        }
+        Value::Object(fields) => {
+            // An attachment's field shows its value. A button's or option's value is hidden.
+            let shows_value = fields.get("title").is_some_and(Value::is_string);
+            for (name, value) in fields {
+                match value {
+                    Value::String(text)
+                        if SHOWN_FIELDS.contains(&name.as_str()) || (shows_value && name == "value") =>
+                    {
+                        parts.push(markup::unescaped(text));
+                    }
+                    _ => collect_texts(value, parts),
+                }
+            }
+        }
+        _ => {}
+    }
+}
+
+fn span_text(span: &Value) -> String {
+    let field = |name: &str| span[name].as_str().unwrap_or_default();
+    match field("type") {
+        "user" => format!("<@{}>", field("user_id")),
+        "link" => format!("{} {} ", field("url"), field("text")),
+        "emoji" => format!(":{}:", field("name")),
+        _ => field("text").to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn document(content: Content) -> Option<Document> {
+        let row = MessageRow {
+            us: 7,
+            kind: MessageKind::Plain.into(),
+            content: Some(content),
+            ..MessageRow::default()
+        };
+        Document::of_message(&ConversationId::parse("C1").unwrap(), &row)
+    }
+
+    #[test]
+    fn covers_what_readers_see_in_blocks_and_attachments() {
+        let spans = json!([{ "type": "text", "text": "un" }, { "type": "text", "text": "broken " },
+            { "type": "user", "user_id": "UBOB" }]);
+        let blocks = json!([
+            { "type": "rich_text", "elements": [{ "type": "rich_text_section", "elements": spans }] },
+            { "type": "actions", "block_id": "hidden", "elements": [
+                { "type": "button", "text": { "type": "plain_text", "text": "Approve" }, "value": "hidden" }] },
+        ]);
+        let attachments = json!([{ "color": "hidden", "fields": [{ "title": "Region", "value": "west" }] }]);
+        let (blocks, attachments) = (blocks.to_string(), attachments.to_string());
+        let found = document(Content { text: "R &amp; D".into(), blocks, attachments, ..Content::default() })
+            .unwrap();
+        assert_eq!(found.words.join(" "), "r d | unbroken ubob | approve | region | west |");
+        assert!(found.tags.contains(&tag::mention("UBOB")));
+    }
+
+    #[test]
+    fn redacted_message_has_no_document() {
+        assert_eq!(document(Content { redacted: true, ..Content::default() }), None);
+    }
+}

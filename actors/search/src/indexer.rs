@@ -1,0 +1,221 @@
+//! Turns log events into changes of the index.
+
+use crate::condition::Condition;
+use crate::document::{Document, tag};
+use crate::index::{Change, Index};
+use actors_channel::channel::load;
+use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use proto::id::ConversationId;
+use proto::ts::Micros;
+use proto::v1::event::Body;
+use proto::v1::{Event, ItemKind, MessageKind, MessageRow, Posted};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Maximum number of concurrent reads of changed messages.
+const READS_MAX: usize = 8;
+
+/// The sink that keeps an index up to date.
+pub struct Indexer {
+    /// The store, for messages that have changed since they were posted.
+    pub store: Arc<dyn Store>,
+    /// The index.
+    pub index: Arc<dyn Index>,
+}
+
+impl Sink for Indexer {
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        self.index.cursors(logs)
+    }
+
+    fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {
+        async move {
+            let (mut all, mut cursors) = (Vec::new(), Vec::new());
+            for batch in batches {
+                let done = match batch.has_gap {
+                    true => self.rebuild(&batch).await.map(|()| batch.tail),
+                    false => match changes(&*self.store, &batch).await {
+                        Err(error @ StoreError::Damaged(_)) => {
+                            tracing::error!(log = ?batch.log, %error, "cannot index a damaged conversation");
+                            continue;
+                        }
+                        changes => {
+                            all.extend(changes?);
+                            Ok(batch.end())
+                        }
+                    },
+                };
+                cursors.push((batch.log, batch.after, done?));
+            }
+            self.index.apply(all, cursors).await
+        }
+        .boxed()
+    }
+}
+
+impl Indexer {
+    /// Indexes a conversation from its views, because its log does not reach back to the cursor.
+    async fn rebuild(&self, Batch { log, tail, .. }: &Batch) -> Result<(), ConsumerError> {
+        let Some(channel) = log.channel.conversation() else { return Ok(()) };
+        self.index.remove(log.workspace.clone(), Condition::tag(tag::conversation(channel))).await?;
+        let mut history = History::new(&*self.store, log.clone());
+        while let Some(documents) = history.next(READ_ROWS_MAX).await? {
+            let change = |document: Document| change(log, channel, document.us, *tail, Some(document));
+            self.index.apply(documents.into_iter().map(change).collect(), Vec::new()).await?;
+        }
+        Ok(())
+    }
+}
+
+fn change(
+    log: &LogId,
+    channel: &ConversationId,
+    us: Micros,
+    version: u64,
+    document: Option<Document>,
+) -> Change {
+    Change { workspace: log.workspace.clone(), channel: channel.clone(), us, version, document }
+}
+
+/// Returns one change for each message that a batch affects. A new message needs no store read.
+pub(crate) async fn changes(store: &dyn Store, batch: &Batch) -> Result<Vec<Change>, StoreError> {
+    let (log, Some(channel)) = (&batch.log, batch.log.channel.conversation()) else { return Ok(Vec::new()) };
+    let (mut known, mut to_read) = (BTreeMap::new(), BTreeMap::new());
+    for event in &batch.events {
+        match &event.body {
+            Some(Body::Posted(posted)) => {
+                known.insert(event.us, (event.seq, Document::of_message(channel, &row_of(event, posted))));
+                // The parent may have become a thread.
+                to_read.extend((posted.thread_us != 0).then_some((posted.thread_us, event.seq)));
+            }
+            Some(Body::Deleted(deleted)) => {
+                to_read.remove(&deleted.target_us);
+                known.insert(deleted.target_us, (event.seq, None));
+            }
+            Some(body) => to_read.extend(changed_message(body).map(|us| (us, event.seq))),
+            None => {}
+        }
+    }
+    let read =
+        |(us, seq): (Micros, u64)| async move { Ok((us, (seq, read_document(store, log, us).await?))) };
+    let read: Result<Vec<_>, StoreError> =
+        stream::iter(to_read).map(read).buffered(READS_MAX).try_collect().await;
+    known.extend(read?);
+    Ok(known.into_iter().map(|(us, (seq, document))| change(log, channel, us, seq, document)).collect())
+}
+
+fn row_of(event: &Event, posted: &Posted) -> MessageRow {
+    let kind = if posted.kind() == MessageKind::Unknown { MessageKind::Plain } else { posted.kind() };
+    let (sender, content) = (event.sender.clone(), posted.content.clone());
+    MessageRow {
+        us: event.us,
+        sender,
+        kind: kind.into(),
+        content,
+        thread_us: posted.thread_us,
+        ..Default::default()
+    }
+}
+
+/// Returns the timestamp of the existing message whose document the event changes.
+fn changed_message(body: &Body) -> Option<Micros> {
+    let of_item = |kind: ItemKind, id: &str| match kind {
+        ItemKind::Pin => id.parse().ok(),
+        ItemKind::SharedFile => id.split_once(':')?.1.parse().ok(),
+        _ => None,
+    };
+    match body {
+        Body::Edited(edited) => Some(edited.target_us),
+        Body::Reacted(reacted) => Some(reacted.target_us),
+        Body::Unreacted(unreacted) => Some(unreacted.target_us),
+        Body::ItemKept(kept) => of_item(actors_store::row_keys::kind_of(kept.item.as_ref()?), &kept.id),
+        Body::ItemDropped(dropped) => of_item(dropped.kind(), &dropped.id),
+        _ => None,
+    }
+}
+
+async fn read_document(store: &dyn Store, log: &LogId, us: Micros) -> Result<Option<Document>, StoreError> {
+    let Some(row) = store.message(log, us).await? else { return Ok(None) };
+    let pins = store.item(log, ItemKind::Pin, &us.to_string()).await?.map(|_| us).into_iter().collect();
+    Ok(documents(store, log, &[row], &pins).await?.pop())
+}
+
+/// Builds the documents of message rows, with their reactions and pins.
+async fn documents(
+    store: &dyn Store,
+    log: &LogId,
+    rows: &[MessageRow],
+    pins: &BTreeSet<Micros>,
+) -> Result<Vec<Document>, StoreError> {
+    let mut documents = Vec::new();
+    for row in rows {
+        let Some(mut document) = log.channel.conversation().and_then(|id| Document::of_message(id, row))
+        else {
+            continue;
+        };
+        if !row.emoji.is_empty() {
+            for reaction in store.reactions(log, row.us, row.us).await? {
+                document.tags.extend([tag::REACTION.to_owned(), tag::reaction(&reaction.name)]);
+            }
+        }
+        document.tags.extend(pins.contains(&row.us).then(|| tag::PIN.to_owned()));
+        documents.push(document);
+    }
+    Ok(documents)
+}
+
+/// Reads a conversation's documents from the store's views, newest first. A thread's replies follow its parent.
+pub(crate) struct History<'a> {
+    store: &'a dyn Store,
+    log: LogId,
+    pins: Option<BTreeSet<Micros>>,
+    /// The ranges still to read, as (parent or 0 for the conversation, newest timestamp). The last one is next.
+    ranges: Vec<(Micros, Micros)>,
+    /// The number of rows read so far.
+    pub(crate) rows_read: usize,
+}
+
+impl<'a> History<'a> {
+    pub(crate) fn new(store: &'a dyn Store, log: LogId) -> Self {
+        Self { store, log, pins: None, ranges: vec![(0, Micros::MAX)], rows_read: 0 }
+    }
+
+    pub(crate) fn is_finished(&self) -> bool {
+        self.ranges.is_empty()
+    }
+
+    /// Reads about `limit` more rows. Returns `None` at the end.
+    pub(crate) async fn next(&mut self, limit: usize) -> Result<Option<Vec<Document>>, StoreError> {
+        if self.is_finished() {
+            return Ok(None);
+        }
+        let (store, log, mut all) = (self.store, &self.log, Vec::new());
+        if self.pins.is_none() {
+            let pins = load::all_pages(|after| store.items(log, ItemKind::Pin, after, READ_ROWS_MAX)).await?;
+            self.pins = Some(pins.iter().filter_map(|(id, _)| id.parse().ok()).collect());
+        }
+        while all.len() < limit
+            && let Some((parent_us, to_us)) = self.ranges.pop()
+        {
+            let range =
+                MessageRange { from_us: 0, to_us, newest_first: true, limit: limit.min(READ_ROWS_MAX) };
+            let mut rows = match parent_us {
+                0 => store.messages(log, range).await?,
+                _ => store.thread(log, parent_us, range).await?,
+            };
+            // A page can be short because of its size in bytes, so only an empty one ends the range.
+            self.ranges.extend(rows.last().and_then(|row| Some((parent_us, row.us.checked_sub(1)?))));
+            match parent_us {
+                0 => self.ranges.extend(
+                    rows.iter().rev().filter(|row| row.reply_count > 0).map(|row| (row.us, Micros::MAX)),
+                ),
+                _ => rows.retain(|row| !row.reply_broadcast),
+            }
+            all.extend(rows);
+        }
+        self.rows_read += all.len();
+        documents(store, log, &all, self.pins.get_or_insert_default()).await.map(Some)
+    }
+}

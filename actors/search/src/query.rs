@@ -1,0 +1,188 @@
+//! Parses Slack's query language. Pure: [`resolve`] looks up the names.
+
+pub mod resolve;
+#[cfg(test)]
+mod tests;
+
+use crate::condition::Condition;
+use crate::document::tag;
+use crate::words;
+use actors_model::calendar::{self, DAY_US};
+use proto::ts::Micros;
+use std::ops::Range;
+
+/// Maximum length of a query, in characters.
+pub const QUERY_CHARS_MAX: usize = 1000;
+/// Maximum number of words, phrases and modifiers in a query.
+pub const TERMS_MAX: usize = 64;
+
+/// The reason why a query cannot be run. The text is for the person who typed it.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum QueryError {
+    /// The query exceeds a limit.
+    #[error("the query is too long: use at most {TERMS_MAX} terms and {QUERY_CHARS_MAX} characters")]
+    TooLong,
+    /// A modifier has a value that it does not support.
+    #[error("{term:?} is not understood: {expected}. To search for this text, put it in quotes")]
+    Modifier {
+        /// The term as it was typed.
+        term: String,
+        /// The values that the modifier supports.
+        expected: &'static str,
+    },
+}
+
+/// One requirement of a query. Names are as typed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Term {
+    /// A requirement that needs no look-up.
+    Condition(Condition),
+    /// `from:`, with a user.
+    From(String),
+    /// `with:`, with a user.
+    With(String),
+    /// `to:`, with a user.
+    To(String),
+    /// `in:`, with a channel or a user.
+    In(String),
+    /// `@name`: a mention of the user, or that word if there is no such user.
+    Mention(String),
+    /// `is:dm`.
+    Direct,
+    /// `is:saved` or `has:star`.
+    Saved,
+}
+
+/// A parsed query.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Query {
+    /// The terms that must hold. Of several `in:` or several `from:`, any one suffices.
+    pub required: Vec<Term>,
+    /// The terms that must not hold.
+    pub excluded: Vec<Term>,
+}
+
+impl Query {
+    /// Parses a query. Dates are in the time zone that is `offset_s` seconds ahead of UTC.
+    pub fn parse(text: &str, now_us: Micros, offset_s: i32) -> Result<Self, QueryError> {
+        if text.chars().count() > QUERY_CHARS_MAX {
+            return Err(QueryError::TooLong);
+        }
+        let (mut query, tokens) = (Self::default(), tokens(text));
+        if tokens.len() > TERMS_MAX {
+            return Err(QueryError::TooLong);
+        }
+        for token in tokens {
+            match token.strip_prefix('-').filter(|rest| !rest.is_empty()) {
+                Some(rest) => query.excluded.extend(term(rest, now_us, offset_s)?),
+                None => query.required.extend(term(token, now_us, offset_s)?),
+            }
+        }
+        if query == Self::default() {
+            // The query has only punctuation, which is not searchable.
+            query.required.push(Term::Condition(Condition::Any(Vec::new())));
+        }
+        Ok(query)
+    }
+}
+
+fn is_quote(char: char) -> bool {
+    matches!(char, '"' | '“' | '”' | '„')
+}
+
+/// Splits at whitespace outside quotes and `<…>`. A quote that is not closed extends to the end.
+fn tokens(text: &str) -> Vec<&str> {
+    let (mut in_quotes, mut bracket_end) = (false, 0);
+    let mut positions = text.char_indices().map(|(at, _)| at);
+    let is_boundary = |char: char| {
+        let at = positions.next().unwrap_or_default();
+        in_quotes ^= is_quote(char);
+        if text[at..].starts_with("<@") || text[at..].starts_with("<#") {
+            bracket_end = text[at..].find('>').map_or(0, |length| at + length);
+        }
+        char.is_whitespace() && !in_quotes && at > bracket_end
+    };
+    text.split(is_boundary).map(str::trim).filter(|token| !token.is_empty()).collect()
+}
+
+fn term(token: &str, now_us: Micros, offset_s: i32) -> Result<Option<Term>, QueryError> {
+    let (name, value) = token.split_once(':').filter(|(_, value)| !value.is_empty()).unwrap_or_default();
+    let (name, value) = (name.to_ascii_lowercase(), value.trim_matches(is_quote));
+    let unsupported = |expected| QueryError::Modifier { term: token.to_owned(), expected };
+    let tagged = |tag: &str| Term::Condition(Condition::tag(tag));
+    Ok(Some(match (name.as_str(), value.to_lowercase().as_str()) {
+        ("from", _) => Term::From(value.to_owned()),
+        ("with", _) => Term::With(value.to_owned()),
+        ("to", _) => Term::To(value.to_owned()),
+        ("in", _) => Term::In(value.to_owned()),
+        ("is", "dm") => Term::Direct,
+        ("is", "thread") => tagged(tag::THREADED),
+        ("is", "saved") | ("has", "star") => Term::Saved,
+        ("is", _) => return Err(unsupported("is: takes dm, thread or saved")),
+        ("has", "link") => tagged(tag::LINK),
+        ("has", "file") => tagged(tag::FILE),
+        ("has", "pin") => tagged(tag::PIN),
+        ("has", "reaction") => tagged(tag::REACTION),
+        ("has", emoji) if emoji.starts_with(':') => tagged(&tag::reaction(emoji.trim_matches(':'))),
+        ("has", _) => return Err(unsupported("has: takes link, file, pin, star, reaction or an :emoji:")),
+        (when @ ("before" | "after" | "on" | "during"), date) => {
+            let expected =
+                "a date is today, yesterday, 2026-12-21, 12/21/2026, 2026-12, 2026 or a month's name";
+            let span = local_span(date, now_us, offset_s).ok_or_else(|| unsupported(expected))?;
+            Term::Condition(Condition::Time(match when {
+                "before" => 0..span.start,
+                "after" => span.end..Micros::MAX,
+                _ => span,
+            }))
+        }
+        _ if token.len() > 1 && (token.starts_with('@') || token.starts_with("<@")) => {
+            Term::Mention(token.to_owned())
+        }
+        _ => return Ok(text_condition(token).map(Term::Condition)),
+    }))
+}
+
+/// Returns the condition for a word or phrase, or `None` if it has no searchable character.
+pub(crate) fn text_condition(token: &str) -> Option<Condition> {
+    let mut words = words::texts(token);
+    if !token.trim_end_matches(is_quote).ends_with('*') {
+        return (!words.is_empty()).then_some(Condition::Phrase(words));
+    }
+    let prefix = Condition::Prefix(words.pop()?);
+    Some(if words.is_empty() { prefix } else { Condition::All(vec![Condition::Phrase(words), prefix]) })
+}
+
+fn local_span(text: &str, now_us: Micros, offset_s: i32) -> Option<Range<Micros>> {
+    let offset_us = i64::from(offset_s) * 1_000_000;
+    let span = span(text, now_us.saturating_add_signed(offset_us))?;
+    Some(span.start.saturating_add_signed(-offset_us)..span.end.saturating_add_signed(-offset_us))
+}
+
+/// Parses a day, month or year. A month's name means its latest occurrence.
+fn span(text: &str, now_us: Micros) -> Option<Range<Micros>> {
+    const MONTHS: &str =
+        "january february march april may june july august september october november december";
+    let today = now_us - now_us % DAY_US;
+    if let Some((month, _)) =
+        (1..).zip(MONTHS.split(' ')).find(|(_, name)| text.len() >= 3 && name.starts_with(text))
+    {
+        let year: u64 = calendar::format_day(now_us).split('-').next()?.parse().ok()?;
+        return calendar::month(year, month)
+            .filter(|span| span.start <= now_us)
+            .or(calendar::month(year - 1, month));
+    }
+    match text {
+        "today" => Some(today..today + DAY_US),
+        "yesterday" => Some(today.checked_sub(DAY_US)?..today),
+        _ => {
+            let parts: Result<Vec<u64>, _> = text.split(['-', '/']).map(str::parse).collect();
+            match parts.ok()?[..] {
+                [month, day, year] if text.contains('/') => calendar::day(year, month, day),
+                [year, month, day] => calendar::day(year, month, day),
+                [year, month] => calendar::month(year, month),
+                [year] => calendar::year(year),
+                _ => None,
+            }
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Runs searches. It combines the index with the messages that the index does not have yet, and says so if the result
+//! may be incomplete.
+
+use crate::condition::Condition;
+use crate::document::{Document, tag};
+use crate::index::{Hit, Hits, Index, Order, Request};
+use crate::indexer::{self, History, Indexer};
+use actors_channel::consumer::{Batch, Consumer, ConsumerError, Scope};
+use actors_services::context::Context;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use proto::id::{ConversationId, WorkspaceId};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Maximum number of events not yet in the index that one search reads from the logs.
+const UNINDEXED_MAX: u64 = 2000;
+/// Time after which a search stops waiting for the index and reads the store instead.
+const INDEX_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The conversations that one search covers.
+pub struct Searchable<'a> {
+    /// The node.
+    pub context: &'a Context,
+    /// The workspace.
+    pub workspace: &'a WorkspaceId,
+    /// The conversations, all of which the caller may read.
+    pub conversations: &'a BTreeSet<ConversationId>,
+}
+
+/// The result of a search.
+#[derive(Debug, Clone, Default)]
+pub struct Found {
+    /// The matches.
+    pub hits: Hits,
+    /// Whether older messages were left out, because the index is behind or down.
+    pub is_partial: bool,
+}
+
+/// A node's index and the consumer that fills it.
+#[derive(Clone)]
+pub struct Indexing {
+    /// The index.
+    pub index: Arc<dyn Index>,
+    /// The consumer.
+    pub consumer: Consumer,
+}
+
+/// A node's search service. Without an index, it reads the store. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Search(Option<Indexing>);
+
+/// The division of a search between the index and the store.
+#[derive(Default)]
+struct Plan {
+    indexed: Vec<ConversationId>,
+    /// The current documents of the messages in `indexed` that have changed since they were indexed.
+    recent: Vec<Document>,
+    /// The tags of those messages, and of recently deleted ones. The index must not return them.
+    superseded: BTreeSet<String>,
+    /// The conversations that the index lacks too much of.
+    to_scan: Vec<ConversationId>,
+}
+
+impl Search {
+    /// Starts to fill the index, and makes the service available through [`Self::of`]. Call it once per node.
+    pub fn start(context: &Context, index: Arc<dyn Index>) -> Self {
+        let scope = if index.is_shared() { Scope::Owned } else { Scope::All };
+        let indexer = Arc::new(Indexer { store: context.store.clone(), index: index.clone() });
+        let consumer =
+            Consumer::start("search", scope, context.router.clone(), context.store.clone(), indexer);
+        let search = Self(Some(Indexing { index, consumer }));
+        context.router.extensions().insert(search.clone());
+        search
+    }
+
+    /// Returns the node's service.
+    pub fn of(context: &Context) -> Self {
+        context.router.extensions().get().unwrap_or_default()
+    }
+
+    /// Returns the index and its consumer, if the node has them.
+    pub fn indexing(&self) -> Option<&Indexing> {
+        self.0.as_ref()
+    }
+
+    /// Returns the first `limit` matches and their total number.
+    pub async fn find(
+        &self,
+        scope: &Searchable<'_>,
+        condition: &Condition,
+        order: Order,
+        limit: usize,
+    ) -> Result<Found, StoreError> {
+        let (mut indexed, mut unindexed) = (Hits::default(), Vec::new());
+        let mut to_scan: Vec<_> = scope.conversations.iter().cloned().collect();
+        if let Some(indexing) = &self.0 {
+            let search = Box::pin(indexing.find(scope, condition, order, limit));
+            let timed_out = |_| Err(ConsumerError("it did not respond in time".into()));
+            match scope.context.host.timeout(INDEX_TIMEOUT, search).await.unwrap_or_else(timed_out) {
+                Ok((hits, plan)) => {
+                    unindexed.extend(
+                        plan.recent.iter().filter(|document| condition.matches(document)).map(Hit::from),
+                    );
+                    (indexed, to_scan) = (hits, plan.to_scan);
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "the search index failed; searching the store instead");
+                    // The index may have lost its data.
+                    indexing.consumer.backlog().request_sweep();
+                }
+            }
+        }
+        let is_partial = Box::pin(scan(scope, &to_scan, condition, &mut unindexed)).await?;
+        let source = if is_partial {
+            "partial"
+        } else if to_scan.is_empty() {
+            "index"
+        } else {
+            "store"
+        };
+        metrics::counter!("waggle_searches_total", "source" => source).increment(1);
+        Ok(Found { hits: merge(indexed, unindexed, order, limit), is_partial })
+    }
+}
+
+impl Indexing {
+    async fn find(
+        &self,
+        scope: &Searchable<'_>,
+        condition: &Condition,
+        order: Order,
+        limit: usize,
+    ) -> Result<(Hits, Plan), ConsumerError> {
+        let mut plan = self.plan(scope).await?;
+        let readable = Condition::AnyTag(plan.indexed.iter().map(tag::conversation).collect());
+        let superseded = Condition::AnyTag(std::mem::take(&mut plan.superseded));
+        let condition = Condition::All(vec![condition.clone(), readable, superseded.negated()]);
+        let request = Request { workspace: scope.workspace.clone(), condition, order, limit };
+        let hits = if plan.indexed.is_empty() { Hits::default() } else { self.index.search(request).await? };
+        Ok((hits, plan))
+    }
+
+    /// Compares each conversation's tail with the index's cursor, and reads the events in between.
+    async fn plan(
+        &self,
+        Searchable { context, workspace, conversations }: &Searchable<'_>,
+    ) -> Result<Plan, ConsumerError> {
+        let (store, backlog) = (&*context.store, self.consumer.backlog());
+        backlog.note_demand(workspace);
+        let logs: Vec<LogId> = conversations.iter().map(|id| LogId::of_conversation(workspace, id)).collect();
+        let cursors = self.index.cursors(logs.clone()).await?;
+        let heads = store.heads(logs.clone()).await?;
+        let (mut plan, mut budget) = (Plan::default(), UNINDEXED_MAX);
+        for (((id, log), cursor), head) in conversations.iter().zip(logs).zip(cursors).zip(heads) {
+            let head = head.unwrap_or_default();
+            if head.tail == cursor {
+                plan.indexed.push(id.clone());
+                continue;
+            }
+            backlog.add(&log, head.last_us);
+            let Some(behind) = head.tail.checked_sub(cursor).filter(|behind| *behind <= budget) else {
+                plan.to_scan.push(id.clone());
+                continue;
+            };
+            budget -= behind;
+            let batch = Batch::read(store, log, cursor, (behind as usize).div_ceil(READ_ROWS_MAX)).await?;
+            if batch.has_gap || batch.end() < head.tail {
+                plan.to_scan.push(id.clone());
+                continue;
+            }
+            plan.indexed.push(id.clone());
+            for change in indexer::changes(store, &batch).await? {
+                plan.superseded.insert(tag::message(id, change.us));
+                plan.recent.extend(change.document);
+            }
+        }
+        Ok(plan)
+    }
+}
+
+/// Adds the matches among the newest messages of these conversations. Returns whether older messages were left out.
+async fn scan(
+    scope: &Searchable<'_>,
+    conversations: &[ConversationId],
+    condition: &Condition,
+    hits: &mut Vec<Hit>,
+) -> Result<bool, StoreError> {
+    let (mut remaining, mut is_partial) = (scope.context.config.search_scan_max, false);
+    for (position, id) in conversations.iter().enumerate() {
+        // Divide the budget so that a long conversation does not starve the others.
+        let budget = remaining.div_ceil(conversations.len() - position);
+        let mut history = History::new(&*scope.context.store, LogId::of_conversation(scope.workspace, id));
+        while history.rows_read < budget
+            && let Some(documents) = history.next((budget - history.rows_read).min(READ_ROWS_MAX)).await?
+        {
+            hits.extend(documents.iter().filter(|document| condition.matches(document)).map(Hit::from));
+        }
+        remaining = remaining.saturating_sub(history.rows_read);
+        is_partial |= !history.is_finished();
+    }
+    Ok(is_partial)
+}
+
+/// Combines the index's hits with the others. Those have no score, and are new, so by relevance they come first.
+fn merge(indexed: Hits, mut hits: Vec<Hit>, order: Order, limit: usize) -> Hits {
+    let total = indexed.total + hits.len();
+    hits.sort_by(|a, b| b.cmp(a));
+    hits.extend(indexed.hits);
+    match order {
+        Order::Relevance => {}
+        Order::Newest => hits.sort_by(|a, b| b.cmp(a)),
+        Order::Oldest => hits.sort(),
+    }
+    hits.truncate(limit);
+    Hits { total, hits }
+}

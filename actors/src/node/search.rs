@@ -1,0 +1,27 @@
+//! Connects a node to its search index.
+
+use super::Node;
+use actors_admin::AdminError;
+use actors_search::control::Control;
+use actors_search::index::Index;
+use actors_search::service::Search;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+impl Node {
+    /// Starts indexing, and tells other nodes about this node's new events. Call it at most once. A node without an
+    /// index searches the store.
+    pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
+        let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));
+        rpc.iter().for_each(|rpc| router.changes().share(rpc));
+        let search = index.map(|index| Search::start(&self.context, index)).unwrap_or_default();
+        router.extensions().insert(Control::start(self.me.id.clone(), search, rpc));
+    }
+
+    /// Handles `search.status`, `search.pause`, `search.resume` and `search.reindex`.
+    pub(super) async fn operate_search(&self, verb: &str) -> Result<Value, AdminError> {
+        let control = self.context.router.extensions().get::<Control>();
+        let control = control.ok_or_else(|| AdminError::Usage("search is off on this node".into()))?;
+        Ok(json!({ "nodes": control.run(verb.trim_start_matches("search.")).await }))
+    }
+}

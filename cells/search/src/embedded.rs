@@ -1,0 +1,97 @@
+//! The embedded search index, on tantivy. Each gateway keeps its own copy in a folder.
+//!
+//! Owns: the folder.
+//! Promises: documents and cursors are committed together, so a crash loses neither without the other.
+//! May lose: everything. A folder that cannot be read is emptied, and the index is rebuilt from the store.
+//! Never does: block the async runtime, or keep a message's text in a form that can be read back whole.
+
+mod folder;
+mod schema;
+
+use actors_channel::consumer::{ConsumerError, SinkFuture};
+use actors_search::condition::Condition;
+use actors_search::index::{Change, Hits, Index, Request};
+use actors_store::LogId;
+use cluster::host::Host;
+use folder::OpenFolder;
+use futures::FutureExt;
+use proto::id::WorkspaceId;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tantivy::TantivyError;
+
+/// An index in a local folder. Clones share it.
+#[derive(Clone)]
+pub struct EmbeddedIndex {
+    host: Host,
+    path: PathBuf,
+    /// `None` before the first use and after an error. Opening checks the files.
+    open: Arc<Mutex<Option<Arc<OpenFolder>>>>,
+}
+
+impl EmbeddedIndex {
+    /// Uses this folder, which is opened or created in the background at the first use.
+    pub fn new(host: Host, path: PathBuf) -> Self {
+        Self { host, path, open: Arc::default() }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Arc<OpenFolder>>> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn folder(&self) -> tantivy::Result<Arc<OpenFolder>> {
+        let mut open = self.lock();
+        if let Some(folder) = &*open {
+            return Ok(folder.clone());
+        }
+        Ok(open.insert(Arc::new(OpenFolder::open_or_reset(&self.path)?)).clone())
+    }
+
+    fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&OpenFolder) -> tantivy::Result<T> + Send + 'static,
+    ) -> SinkFuture<'_, T> {
+        let this = self.clone();
+        let blocking = move || {
+            let result = without_panic(|| work(&*this.folder()?));
+            result.map_err(|error| {
+                this.lock().take().inspect(|folder| folder.close());
+                ConsumerError(format!("the search index in {} failed: {error}", this.path.display()))
+            })
+        };
+        let stopped = || Err(ConsumerError("the node is shutting down".into()));
+        async move { self.host.blocking(blocking).await.unwrap_or_else(stopped) }.boxed()
+    }
+}
+
+/// Converts a panic into an error. tantivy can panic on a damaged file.
+fn without_panic<T>(work: impl FnOnce() -> tantivy::Result<T>) -> tantivy::Result<T> {
+    catch_unwind(AssertUnwindSafe(work))
+        .unwrap_or_else(|_| Err(TantivyError::InternalError("it panicked".into())))
+}
+
+impl Index for EmbeddedIndex {
+    fn is_shared(&self) -> bool {
+        false
+    }
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        self.run(move |folder| Ok(folder.cursors(&logs)))
+    }
+    fn apply(&self, changes: Vec<Change>, cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
+        let now_us = self.host.now_us();
+        self.run(move |folder| folder.apply(changes, cursors, now_us))
+    }
+    fn remove(&self, workspace: WorkspaceId, condition: Condition) -> SinkFuture<'_, ()> {
+        self.run(move |folder| folder.remove(&workspace, &condition))
+    }
+    fn search(&self, request: Request) -> SinkFuture<'_, Hits> {
+        self.run(move |folder| folder.search(&request))
+    }
+    fn clear(&self) -> SinkFuture<'_, ()> {
+        self.run(OpenFolder::clear)
+    }
+    fn count(&self) -> SinkFuture<'_, u64> {
+        self.run(OpenFolder::count)
+    }
+}

@@ -1,0 +1,297 @@
+//! The search index on OpenSearch. All nodes share it, and each writes the conversations that it owns.
+//!
+//! Messages and cursors are documents of one index, routed by workspace. A message's external version is the seq of its
+//! last change, so OpenSearch itself rejects changes that arrive late.
+
+use actors_channel::consumer::{ConsumerError, SinkFuture};
+use actors_search::condition::Condition;
+use actors_search::index::{Change, Hit, Hits, Index, Order, Request, TOMBSTONE_LIFETIME};
+use actors_store::LogId;
+use futures::FutureExt;
+use proto::id::{ConversationId, WorkspaceId};
+use reqwest::{Client, Method, StatusCode};
+use serde_json::{Value, json};
+use std::time::Duration;
+use url::Url;
+
+/// The suffix of this version of the index. The configured name is an alias for it.
+const FORMAT: &str = "1";
+/// Timeout of a connection attempt.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout of a request.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// Maximum number of operations in one bulk request.
+const BULK_OPERATIONS_MAX: usize = 2000;
+/// Maximum length of the server's text in an error, in characters.
+const ERROR_CHARS_MAX: usize = 300;
+
+/// An index on an OpenSearch cluster.
+pub struct OpenSearchIndex {
+    client: Client,
+    url: Url,
+    name: String,
+    /// The user name and password.
+    credentials: Option<(String, String)>,
+}
+
+impl OpenSearchIndex {
+    /// Prepares a client. It contacts the server, and creates the index if necessary, at the first use.
+    pub fn new(url: &str, name: &str, credentials: Option<(String, String)>) -> Result<Self, ConsumerError> {
+        let url = Url::parse(&format!("{}/", url.trim_end_matches('/'))).ok();
+        let url = url.filter(|url| ["http", "https"].contains(&url.scheme()) && url.password().is_none());
+        let url =
+            url.ok_or(ConsumerError("search.url must be an http or https URL without a password".into()))?;
+        if name.is_empty()
+            || !name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
+        {
+            return Err(ConsumerError(
+                "search.index may contain only lower-case letters, digits, - and _".into(),
+            ));
+        }
+        let client = Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
+        let client = client.connect_timeout(CONNECT_TIMEOUT).timeout(REQUEST_TIMEOUT).build();
+        let client =
+            client.map_err(|error| ConsumerError(format!("cannot create an HTTP client: {error}")))?;
+        Ok(Self { client, url, name: name.to_owned(), credentials })
+    }
+
+    fn error(&self, why: impl std::fmt::Display) -> ConsumerError {
+        let why: String = why.to_string().chars().take(ERROR_CHARS_MAX).collect();
+        ConsumerError(format!("OpenSearch at {}: {why}", self.url))
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        path: &str,
+        body: String,
+    ) -> Result<(StatusCode, Value), ConsumerError> {
+        let mut request = self.client.request(method, format!("{}{path}", self.url));
+        if let Some((user, password)) = &self.credentials {
+            request = request.basic_auth(user, Some(password));
+        }
+        let failed = |error: reqwest::Error| {
+            let first: &dyn std::error::Error = &error;
+            self.error(std::iter::successors(Some(first), |error| error.source()).last().unwrap_or(first))
+        };
+        let response =
+            request.header("content-type", "application/json").body(body).send().await.map_err(failed)?;
+        let status = response.status();
+        if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status) {
+            return Err(self.error("access was denied; check search.username and search.password_file"));
+        }
+        let body = serde_json::from_slice(&response.bytes().await.map_err(failed)?);
+        Ok((status, body.map_err(|_| self.error(format!("the response ({status}) is not JSON")))?))
+    }
+
+    /// Calls an endpoint of the index.
+    async fn call(&self, endpoint: &str, body: String) -> Result<Value, ConsumerError> {
+        let (status, body) = self.send(Method::POST, &format!("{}/{endpoint}", self.name), body).await?;
+        if !status.is_success() {
+            return Err(self.recover(&body["error"]).await);
+        }
+        let has_failures = body["failures"].as_array().is_some_and(|failures| !failures.is_empty());
+        if has_failures || body["timed_out"] == true || body["_shards"]["failed"].as_u64() > Some(0) {
+            return Err(self.error("some shards did not respond"));
+        }
+        Ok(body)
+    }
+
+    /// Converts the server's error. If the index is missing, creates it for the next attempt.
+    async fn recover(&self, error: &Value) -> ConsumerError {
+        if error["type"] != "index_not_found_exception" {
+            return self.error(format!("{}: {}", error["type"], error["reason"]));
+        }
+        match self.create().await {
+            Ok(()) => self.error("the index was missing and is being rebuilt"),
+            Err(error) => error,
+        }
+    }
+
+    async fn create(&self) -> Result<(), ConsumerError> {
+        let (keyword, long) = (json!({ "type": "keyword" }), json!({ "type": "long" }));
+        let words = json!({ "type": "text", "analyzer": "whitespace" });
+        let properties = json!({ "workspace": keyword, "tags": keyword, "words": words, "us": long });
+        let index = json!({
+            "aliases": { &self.name: {} },
+            "settings": { "gc_deletes": format!("{}s", TOMBSTONE_LIFETIME.as_secs()) },
+            "mappings": { "dynamic": false, "properties": properties },
+        });
+        let (status, body) =
+            self.send(Method::PUT, &format!("{}-{FORMAT}", self.name), index.to_string()).await?;
+        match status.is_success() || body["error"]["type"] == "resource_already_exists_exception" {
+            true => Ok(()),
+            false => Err(self.error(format!("cannot create the index: {}", body["error"]["reason"]))),
+        }
+    }
+
+    /// Runs operations, each given as its lines. A version conflict means that a newer write exists, and is no error.
+    async fn bulk(&self, operations: &[String], refresh: bool) -> Result<(), ConsumerError> {
+        for chunk in operations.chunks(BULK_OPERATIONS_MAX) {
+            // Requiring the alias stops the server from creating a missing index without our mapping.
+            let reply =
+                self.call(&format!("_bulk?require_alias=true&refresh={refresh}"), chunk.concat()).await?;
+            let results = reply["items"].as_array().into_iter().flatten().filter_map(Value::as_object);
+            let mut results = results.flat_map(|item| item.values());
+            if let Some(failed) =
+                results.find(|result| result["error"].is_object() && result["status"] != 409)
+            {
+                return Err(self.recover(&failed["error"]).await);
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the cursor documents of these logs.
+    async fn cursor_documents(&self, logs: &[LogId]) -> Result<Vec<Value>, ConsumerError> {
+        if logs.is_empty() {
+            return Ok(Vec::new());
+        }
+        let wanted: Vec<Value> = logs.iter().map(cursor_address).collect();
+        let Value::Array(found) =
+            self.call("_mget", json!({ "docs": wanted }).to_string()).await?["docs"].take()
+        else {
+            return Err(self.error("the response has no documents"));
+        };
+        match found.iter().find(|document| document["error"].is_object()) {
+            Some(failed) => Err(self.recover(&failed["error"]).await),
+            None => Ok(found),
+        }
+    }
+}
+
+fn cursor_address(log: &LogId) -> Value {
+    json!({ "_id": format!("{}/{}", log.workspace, log.channel), "routing": log.workspace.as_str() })
+}
+
+fn seq_of(cursor: &Value) -> u64 {
+    cursor["_source"]["seq"].as_u64().unwrap_or_default()
+}
+
+/// Returns the operation that moves a cursor, unless it has changed since it was read.
+fn cursor_operation(log: &LogId, current: &Value, seq: u64) -> String {
+    let mut address = cursor_address(log);
+    let action = if current["found"] == true {
+        address["if_seq_no"] = current["_seq_no"].clone();
+        address["if_primary_term"] = current["_primary_term"].clone();
+        "index"
+    } else {
+        "create"
+    };
+    format!("{}\n{}\n", json!({ action: address }), json!({ "seq": seq }))
+}
+
+fn change_operation(Change { workspace, channel, us, version, document }: &Change) -> String {
+    let (id, workspace) = (format!("{workspace}/{channel}/{us}"), workspace.as_str());
+    let address =
+        json!({ "_id": id, "routing": workspace, "version": version, "version_type": "external_gte" });
+    let Some(document) = document else { return format!("{}\n", json!({ "delete": address })) };
+    let source = json!({
+        "workspace": workspace,
+        "channel": channel.as_str(),
+        "us": us,
+        "thread_us": document.thread_us,
+        "tags": document.tags,
+        "words": document.words.join(" "),
+    });
+    format!("{}\n{source}\n", json!({ "index": address }))
+}
+
+fn query(workspace: &WorkspaceId, condition: &Condition) -> Value {
+    json!({ "bool": { "filter": { "term": { "workspace": workspace.as_str() } }, "must": translate(condition) } })
+}
+
+fn translate(condition: &Condition) -> Value {
+    let each = |conditions: &[Condition]| -> Vec<Value> { conditions.iter().map(translate).collect() };
+    let long = |us: u64| i64::try_from(us).unwrap_or(i64::MAX);
+    match condition {
+        Condition::Phrase(words) => json!({ "match_phrase": { "words": words.join(" ") } }),
+        Condition::Prefix(prefix) => json!({ "prefix": { "words": prefix } }),
+        Condition::AnyTag(tags) => json!({ "bool": { "filter": { "terms": { "tags": tags } } } }),
+        Condition::Time(range) => {
+            json!({ "range": { "us": { "gte": long(range.start), "lt": long(range.end) } } })
+        }
+        Condition::All(all) => json!({ "bool": { "must": each(all) } }),
+        Condition::Any(any) if any.is_empty() => json!({ "match_none": {} }),
+        Condition::Any(any) => json!({ "bool": { "should": each(any), "minimum_should_match": 1 } }),
+        Condition::Not(condition) => json!({ "bool": { "must_not": translate(condition) } }),
+    }
+}
+
+fn read_hit(hit: &Value) -> Option<Hit> {
+    let source = &hit["_source"];
+    let channel = ConversationId::parse(source["channel"].as_str()?).ok()?;
+    Some(Hit { channel, us: source["us"].as_u64()?, thread_us: source["thread_us"].as_u64()? })
+}
+
+impl Index for OpenSearchIndex {
+    fn is_shared(&self) -> bool {
+        true
+    }
+
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        async move { Ok(self.cursor_documents(&logs).await?.iter().map(seq_of).collect()) }.boxed()
+    }
+
+    fn apply(&self, changes: Vec<Change>, cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
+        async move {
+            self.bulk(&changes.iter().map(change_operation).collect::<Vec<_>>(), true).await?;
+            let logs: Vec<LogId> = cursors.iter().map(|(log, ..)| log.clone()).collect();
+            let current = self.cursor_documents(&logs).await?;
+            let unmoved =
+                cursors.iter().zip(&current).filter(|((_, from, _), current)| seq_of(current) == *from);
+            let moves = unmoved.map(|((log, _, to), current)| cursor_operation(log, current, *to));
+            self.bulk(&moves.collect::<Vec<_>>(), false).await
+        }
+        .boxed()
+    }
+
+    fn remove(&self, workspace: WorkspaceId, condition: Condition) -> SinkFuture<'_, ()> {
+        async move {
+            let endpoint = format!("_delete_by_query?refresh=true&conflicts=proceed&routing={workspace}");
+            self.call(&endpoint, json!({ "query": query(&workspace, &condition) }).to_string())
+                .await
+                .map(drop)
+        }
+        .boxed()
+    }
+
+    fn search(&self, Request { workspace, condition, order, limit }: Request) -> SinkFuture<'_, Hits> {
+        async move {
+            let sort = match order {
+                Order::Relevance => json!(["_score", { "us": "desc" }]),
+                Order::Newest => json!([{ "us": "desc" }]),
+                Order::Oldest => json!([{ "us": "asc" }]),
+            };
+            let (query, fields) = (query(&workspace, &condition), ["channel", "us", "thread_us"]);
+            let body = json!({ "query": query, "sort": sort, "size": limit, "track_total_hits": true, "_source": fields });
+            let found = self.call(&format!("_search?routing={workspace}"), body.to_string()).await?["hits"].take();
+            let hits = found["hits"].as_array().and_then(|hits| hits.iter().map(read_hit).collect());
+            let found = found["total"]["value"].as_u64().zip(hits);
+            found.map(|(total, hits)| Hits { total: total as usize, hits }).ok_or_else(|| self.error("invalid hits"))
+        }
+        .boxed()
+    }
+
+    fn clear(&self) -> SinkFuture<'_, ()> {
+        async move {
+            let (status, body) =
+                self.send(Method::DELETE, &format!("{}-{FORMAT}", self.name), String::new()).await?;
+            if !status.is_success() && status != StatusCode::NOT_FOUND {
+                return Err(self.error(format!("cannot delete the index: {}", body["error"]["reason"])));
+            }
+            self.create().await
+        }
+        .boxed()
+    }
+
+    fn count(&self) -> SinkFuture<'_, u64> {
+        async move {
+            let messages = json!({ "query": { "exists": { "field": "workspace" } } });
+            self.call("_count", messages.to_string()).await?["count"]
+                .as_u64()
+                .ok_or_else(|| self.error("invalid count"))
+        }
+        .boxed()
+    }
+}

@@ -1,0 +1,82 @@
+//! Search: the index contract, the query language, and indexing across failures.
+//!
+//! The tests in `opensearch` need a server whose URL is in `SEARCH_URL`. `tests/run` starts one.
+
+mod contract;
+mod language;
+mod opensearch;
+mod recovery;
+
+use crate::native::fixture::{NodeFixture, TestUser};
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+use tests::harness::step;
+
+/// A node or cluster with two users who share a channel.
+struct SearchFixture {
+    server: NodeFixture,
+    ann: TestUser,
+    bob: TestUser,
+    tea: String,
+}
+
+impl SearchFixture {
+    async fn of(server: NodeFixture) -> Result<Self> {
+        let (ann, bob) = (server.person("ann").await?, server.person("bob").await?);
+        let tea = server.channel("tea", &[&ann, &bob]).await?;
+        Ok(Self { server, ann, bob, tea })
+    }
+
+    async fn call(&self, user: &TestUser, method: &str, args: Value) -> Result<Value> {
+        Box::pin(self.server.node.ok(method, &user.token, args)).await
+    }
+
+    /// Posts a message and returns its timestamp.
+    async fn post(&self, user: &TestUser, channel: &str, text: &str) -> Result<Value> {
+        Ok(self.call(user, "chat.postMessage", json!({ "channel": channel, "text": text })).await?["ts"]
+            .take())
+    }
+
+    async fn search(&self, query: &str) -> Result<Value> {
+        self.call(&self.ann, "search.messages", json!({ "query": query, "count": 100, "sort_dir": "asc" }))
+            .await
+    }
+
+    /// Returns the texts that Ann finds, oldest first, and checks the count.
+    async fn found(&self, query: &str) -> Result<Vec<String>> {
+        let reply = self.search(query).await?;
+        let texts = texts(&reply)?;
+        assert_eq!(
+            (&reply["messages"]["total"], &reply["messages"]["partial"]),
+            (&json!(texts.len()), &Value::Null),
+            "{query}"
+        );
+        Ok(texts)
+    }
+
+    /// Runs `waggle admin search COMMAND`, and returns each node's status.
+    async fn control(&self, command: &str) -> Result<Vec<Value>> {
+        let reply: Value =
+            serde_json::from_str(&self.server.node.admin(&["search", command, "--json"]).await?)?;
+        reply["nodes"].as_array().cloned().context("nodes")
+    }
+
+    /// Waits until this many nodes have no backlog and an index of this many messages.
+    async fn until_indexed(&self, nodes: usize, messages: usize) -> Result<()> {
+        let mut last = Vec::new();
+        let is_done = |status: &&Value| status["state"] == "current" && status["messages"] == messages;
+        let wait = async {
+            while last.iter().filter(is_done).count() < nodes {
+                last = self.control("status").await?;
+            }
+            anyhow::Ok(())
+        };
+        let done = Box::pin(step("indexing", wait)).await;
+        done.with_context(|| format!("expected {messages} messages: {last:?}"))?
+    }
+}
+
+fn texts(reply: &Value) -> Result<Vec<String>> {
+    let matches = reply["messages"]["matches"].as_array().with_context(|| reply.to_string())?;
+    Ok(matches.iter().map(|found| found["text"].as_str().unwrap_or_default().to_owned()).collect())
+}
