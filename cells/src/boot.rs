@@ -92,6 +92,9 @@ pub enum BootError {
     /// The bucket for files cannot be used.
     #[error(transparent)]
     Bucket(#[from] crate::blobs::s3::BucketError),
+    /// A Kafka setting is invalid.
+    #[error("cannot use Kafka: {0}")]
+    Events(String),
     /// A search setting is invalid.
     #[error("cannot start search: {0}")]
     Search(String),
@@ -331,6 +334,7 @@ async fn start_and_bootstrap(
         }
     };
     journal::open(&node, &config.node.data).await?;
+    crate::events::start(&node, &config.events).map_err(BootError::Events)?;
     let is_gateway = config.node.has_role("gateway");
     crate::search::start(&node, &config.search, &config.node.data, is_gateway).map_err(BootError::Search)?;
     Ok((node, seeded))

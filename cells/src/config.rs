@@ -45,6 +45,8 @@ pub struct Config {
     pub cassandra: cells_store_cassandra::Config,
     /// Uploaded files.
     pub files: crate::blobs::Config,
+    /// The event stream on Kafka.
+    pub events: crate::events::Config,
     /// The search index.
     pub search: crate::search::Config,
     /// Outbound HTTP requests to apps: the section `outbound`.

@@ -11,6 +11,7 @@ pub mod boot;
 pub mod cli;
 mod compat;
 pub mod config;
+pub mod events;
 pub mod http_client;
 pub mod operator;
 pub mod search;

@@ -95,6 +95,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
     },
     Scenario {
+        name: "consumers",
+        about: "search indexing while nodes, the store, the index and the broker fail",
+        run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),

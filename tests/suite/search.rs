@@ -1,16 +1,14 @@
 //! Search: the index contract, the query language, and indexing across failures.
-//!
-//! The tests in `opensearch` need a server whose URL is in `SEARCH_URL`. `tests/run` starts one.
 
 mod contract;
 mod language;
-mod opensearch;
 mod recovery;
+mod servers;
 
 use crate::native::fixture::{NodeFixture, TestUser};
+use crate::stored_data::eventually;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
-use tests::harness::step;
 
 /// A node or cluster with two users who share a channel.
 struct SearchFixture {
@@ -65,14 +63,11 @@ impl SearchFixture {
     async fn until_indexed(&self, nodes: usize, messages: usize) -> Result<()> {
         let mut last = Vec::new();
         let is_done = |status: &&Value| status["state"] == "current" && status["messages"] == messages;
-        let wait = async {
-            while last.iter().filter(is_done).count() < nodes {
-                last = self.control("status").await?;
-            }
-            anyhow::Ok(())
-        };
-        let done = Box::pin(step("indexing", wait)).await;
-        done.with_context(|| format!("expected {messages} messages: {last:?}"))?
+        let done = eventually("indexing", async || {
+            last = self.control("status").await?;
+            Ok(last.iter().filter(is_done).count() >= nodes)
+        });
+        Box::pin(done).await.with_context(|| format!("expected {messages} messages: {last:?}"))
     }
 }
 

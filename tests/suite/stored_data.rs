@@ -51,7 +51,7 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T>, parts: &[&str]) {
 
 /// Polls until the condition holds.
 #[allow(clippy::disallowed_methods)] // tests watch real processes on the real clock
-async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+pub(crate) async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
     let poll = async {
         while !Box::pin(holds()).await? {
             tokio::time::sleep(POLL_INTERVAL).await;

@@ -45,6 +45,16 @@ fn write_behind_loses_no_accepted_post() {
 }
 
 #[test]
+fn indexes_end_up_with_exactly_the_existing_messages() {
+    let runs = run_twice("consumers", "0.02", "1..4");
+    for name in ["crashes", "failed_requests", "records", "reindexed", "searches"] {
+        let is_counted =
+            |run: &serde_json::Value| run["counts"][format!("consumers.{name}")].as_u64() > Some(0);
+        assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
+    }
+}
+
+#[test]
 fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     let runs = run_twice("cassandra", "", "1..2");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();

@@ -6,6 +6,7 @@
 //! Never does: read the live fan-out, or keep a cursor of its own.
 
 mod backlog;
+pub mod broker;
 pub mod changes;
 mod sweep;
 
@@ -17,7 +18,7 @@ use futures::{StreamExt, stream};
 use prost::Message;
 use proto::v1::Event;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 
@@ -124,6 +125,10 @@ struct Shared {
     sink: Arc<dyn Sink>,
     backlog: Arc<Backlog>,
     is_paused: AtomicBool,
+    /// Whether new events come from a broker. The backlog then holds only logs that the broker left a gap in.
+    has_broker: AtomicBool,
+    /// The time at which the oldest record that the broker has delivered and the sink has not was published, or 0.
+    undelivered_since_us: AtomicU64,
     /// Held during a delivery.
     round: Mutex<()>,
     error: watch::Sender<Option<ConsumerError>>,
@@ -142,10 +147,34 @@ impl Consumer {
         store: Arc<dyn Store>,
         sink: Arc<dyn Sink>,
     ) -> Self {
+        let this = Self::start_on_store(purpose, scope, router, store, sink);
+        this.0.router.host().spawn_critical("consumer group", this.clone().follow_broker());
+        this
+    }
+
+    /// Starts a consumer that never reads from a broker.
+    fn start_on_store(
+        purpose: &'static str,
+        scope: Scope,
+        router: Router,
+        store: Arc<dyn Store>,
+        sink: Arc<dyn Sink>,
+    ) -> Self {
         let (host, backlog) = (router.host().clone(), router.changes().subscribe(scope));
-        let (is_paused, round, error) = Default::default();
-        let this =
-            Self(Arc::new(Shared { purpose, scope, router, store, sink, backlog, is_paused, round, error }));
+        let (is_paused, has_broker, undelivered_since_us, round, error) = Default::default();
+        let this = Self(Arc::new(Shared {
+            purpose,
+            scope,
+            router,
+            store,
+            sink,
+            backlog,
+            is_paused,
+            has_broker,
+            undelivered_since_us,
+            round,
+            error,
+        }));
         host.spawn_critical("consumer", this.clone().run());
         host.spawn_critical("consumer sweep", sweep::run(this.clone()));
         this
@@ -162,9 +191,26 @@ impl Consumer {
         drop(self.0.round.lock().await);
     }
 
-    /// Returns the consumer's progress.
+    /// Returns the consumer's progress. With a broker, it includes the events that this node has yet to publish.
     pub fn status(&self) -> Status {
-        let (logs_behind, lag) = self.0.backlog.size_and_lag();
+        let own = self.own_status();
+        let Some(broker::Publisher(publisher)) = self.0.router.extensions().get() else { return own };
+        let publishing = publisher.own_status();
+        Status {
+            logs_behind: own.logs_behind + publishing.logs_behind,
+            lag: own.lag.max(publishing.lag),
+            error: own.error.or(publishing.error),
+            ..own
+        }
+    }
+
+    fn own_status(&self) -> Status {
+        let (mut logs_behind, mut lag) = self.0.backlog.size_and_lag();
+        let since_us = self.0.undelivered_since_us.load(Ordering::Acquire);
+        if since_us != 0 {
+            logs_behind = logs_behind.max(1);
+            lag = lag.max(Duration::from_micros(self.0.router.host().now_us().saturating_sub(since_us)));
+        }
         Status {
             logs_behind,
             lag,
@@ -179,7 +225,7 @@ impl Consumer {
     }
 
     async fn run(self) {
-        let (host, purpose, mut failures) = (self.0.router.host().clone(), self.0.purpose, 0);
+        let (host, mut failures) = (self.0.router.host().clone(), 0);
         loop {
             self.publish_gauges();
             self.0.backlog.wait_for_logs().await;
@@ -193,18 +239,32 @@ impl Consumer {
                         host.sleep(ROUND_INTERVAL).await;
                     }
                 }
-                Err(error) => {
-                    metrics::counter!("waggle_consumer_failures_total", "consumer" => purpose).increment(1);
-                    // The sink may have lost its cursors.
-                    self.0.backlog.request_sweep();
-                    if failures == 0 {
-                        tracing::warn!(purpose, %error, "a log consumer failed; it retries and will catch up");
-                    }
-                    host.sleep(back_off(failures).max(ROUND_INTERVAL)).await;
-                    failures = failures.saturating_add(1);
-                }
+                Err(error) => self.wait_after_failure(&error, &mut failures).await,
             }
         }
+    }
+
+    async fn wait_after_failure(&self, error: &ConsumerError, failures: &mut u32) {
+        let purpose = self.0.purpose;
+        metrics::counter!("waggle_consumer_failures_total", "consumer" => purpose).increment(1);
+        // The sink may have lost its cursors.
+        self.0.backlog.request_sweep();
+        if *failures == 0 {
+            tracing::warn!(purpose, %error, "a log consumer failed; it retries and will catch up");
+        }
+        self.0.router.host().sleep(back_off(*failures).max(ROUND_INTERVAL)).await;
+        *failures = failures.saturating_add(1);
+    }
+
+    /// Passes batches to the sink. `source` labels the metric.
+    async fn deliver(&self, batches: Vec<Batch>, source: &'static str) -> Result<(), ConsumerError> {
+        let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
+        if !batches.is_empty() {
+            self.0.sink.deliver(batches).await?;
+        }
+        metrics::counter!("waggle_consumer_events_total", "consumer" => self.0.purpose, "source" => source)
+            .increment(events as u64);
+        Ok(())
     }
 
     /// Delivers the most urgent logs' next events. Returns whether older work is waiting.
@@ -214,8 +274,9 @@ impl Consumer {
         if self.0.is_paused.load(Ordering::Acquire) {
             return Ok(false);
         }
+        let has_broker = self.0.has_broker.load(Ordering::Acquire);
         let (logs, foreign): (Vec<_>, Vec<_>) =
-            backlog.begin(ROUND_LOGS_MAX).into_iter().partition(|log| self.follows(log));
+            backlog.begin(ROUND_LOGS_MAX).into_iter().partition(|log| has_broker || self.follows(log));
         let mut has_more = logs.len() + foreign.len() == ROUND_LOGS_MAX;
         foreign.iter().for_each(|log| backlog.finish(log, false));
         let (cursors, pages) = (sink.cursors(logs.clone()).await?, (ROUND_PAGES / logs.len().max(1)).max(1));
@@ -245,17 +306,13 @@ impl Consumer {
         drop(reads);
         let ends: Vec<_> =
             batches.iter().map(|batch| (batch.log.clone(), batch.end() < batch.tail)).collect();
-        let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
-        if !batches.is_empty() {
-            sink.deliver(batches).await?;
-        }
-        metrics::counter!("waggle_consumer_events_total", "consumer" => *purpose).increment(events as u64);
+        self.deliver(batches, "store").await?;
         ends.iter().for_each(|(log, is_unfinished)| backlog.finish(log, *is_unfinished));
         Ok(has_more || ends.iter().any(|(_, is_unfinished)| *is_unfinished))
     }
 
     fn publish_gauges(&self) {
-        let ((logs, lag), purpose) = (self.0.backlog.size_and_lag(), self.0.purpose);
+        let (Status { logs_behind: logs, lag, .. }, purpose) = (self.own_status(), self.0.purpose);
         metrics::gauge!("waggle_consumer_lag_seconds", "consumer" => purpose).set(lag.as_secs_f64());
         metrics::gauge!("waggle_consumer_logs_behind", "consumer" => purpose).set(logs as f64);
     }

@@ -10,6 +10,7 @@ pub mod document;
 pub mod highlight;
 pub mod index;
 pub mod indexer;
+pub mod memory;
 pub mod query;
 pub mod service;
 pub mod words;

@@ -3,13 +3,14 @@ use std::fmt::Write;
 use std::fs;
 
 /// Each section's name, the source file that defines it, and its struct's name.
-const SECTIONS: [(&str, &str, &str); 9] = [
+const SECTIONS: &[(&str, &str, &str)] = &[
     ("node", include_str!("../config.rs"), "Node"),
     ("cluster", include_str!("cluster.rs"), "Cluster"),
     ("gateway", include_str!("../../http/src/config.rs"), "Config"),
     ("storage", include_str!("../../store-redb/src/lib.rs"), "StorageConfig"),
     ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),
     ("files", include_str!("../blobs.rs"), "Config"),
+    ("events", include_str!("../events.rs"), "Config"),
     ("search", include_str!("../search.rs"), "Config"),
     ("outbound", include_str!("../http_client.rs"), "Config"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),
@@ -36,7 +37,7 @@ fn explained() -> String {
     let mut defaults = Table::try_from(Config::default()).unwrap();
     aliases::use_current_names(&mut defaults).unwrap();
     let mut text = format!("{head}\n");
-    for (section, source, name) in SECTIONS {
+    for &(section, source, name) in SECTIONS {
         writeln!(text, "\n[{section}]").unwrap();
         let fields = fields(source, name);
         let known = defaults[section].as_table().unwrap();

@@ -14,6 +14,8 @@ pub mod cassandra;
 mod cassandra_reader;
 mod cassandra_rivals;
 pub mod cell_traffic;
+mod consumer_services;
+pub mod consumers;
 mod crashes;
 mod degraded_links;
 mod fan_out;

@@ -3,6 +3,7 @@
 use actors_search::condition::Condition;
 use actors_search::document::{Document, tag};
 use actors_search::index::{Change, Hit, Index, Order, Request};
+use actors_search::memory::MemoryIndex;
 use actors_search::words;
 use actors_store::LogId;
 use cells_machine::{Machine, Threads};
@@ -144,4 +145,9 @@ async fn ranks_and_removes(index: &dyn Index) {
 fn embedded_index_meets_the_contract() {
     let folder = tempfile::tempdir().unwrap();
     check(|host| Box::new(EmbeddedIndex::new(host, folder.path().join("search"))));
+}
+
+#[test]
+fn memory_index_meets_the_contract() {
+    check(|_| Box::new(MemoryIndex::new(false)));
 }

@@ -9,6 +9,8 @@ use std::fs;
 use tests::client::KeyGenerator;
 use tests::harness::{LaunchMode, ServeOptions, http, send_signal, step, wait_for_exit};
 
+const INDEXED_EVENTS: &str = "waggle_consumer_events_total{consumer=\"search\",source=\"store\"}";
+
 /// A change to a file's bytes.
 type Damage = fn(Vec<u8>) -> Vec<u8>;
 
@@ -45,26 +47,40 @@ async fn old_data_is_indexed_and_a_damaged_index_is_rebuilt() -> Result<()> {
         fixture.until_indexed(1, 30).await?;
         assert_eq!(fixture.found("note 0").await?, ["note 0"]);
         assert_eq!(fixture.server.metric("waggle_search_index_resets_total").await?, resets, "round {round}");
-        let events = fixture.server.metric("waggle_consumer_events_total").await?;
+        let events = fixture.server.metric(INDEXED_EVENTS).await?;
         assert_eq!(events == 0.0, round == 1, "only an intact index continues at its cursors");
     }
     fixture.control("reindex").await?;
     fixture.until_indexed(1, 30).await
 }
 
-/// Posts and deletes messages in many channels while a node is killed. The others must index exactly what remains.
-pub(super) async fn check_failover(env: &[(&str, &str)]) -> Result<()> {
-    let server = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..serve_options(env) }).await?;
-    let fixture = SearchFixture::of(server).await?;
-    let mut channels = Vec::new();
-    for number in 0..8 {
-        channels.push(fixture.server.channel(&format!("c{number}"), &[&fixture.ann]).await?);
+/// A cluster of three nodes in whose channels messages are posted and deleted.
+pub(super) struct Load {
+    pub(super) fixture: SearchFixture,
+    channels: Vec<String>,
+    keys: KeyGenerator,
+    posted: usize,
+    /// The texts that were acknowledged and not deleted.
+    kept: BTreeSet<String>,
+}
+
+impl Load {
+    pub(super) async fn start(env: &[(&str, &str)]) -> Result<Self> {
+        let server =
+            NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..serve_options(env) }).await?;
+        let (fixture, mut channels) = (SearchFixture::of(server).await?, Vec::new());
+        for number in 0..8 {
+            channels.push(fixture.server.channel(&format!("c{number}"), &[&fixture.ann]).await?);
+        }
+        Ok(Self { fixture, channels, keys: KeyGenerator::default(), posted: 0, kept: BTreeSet::new() })
     }
-    let (mut keys, mut kept) = (KeyGenerator::default(), BTreeSet::new());
-    let until_done = async |method: &str, args: Value| {
+
+    /// Repeats a call whose outcome may be unknown, as a client does.
+    async fn until_done(&self, method: &str, args: Value) -> Result<Value> {
+        let (url, token) = (&self.fixture.server.node.api_url, &self.fixture.ann.token);
         let retries = async {
             loop {
-                match http::api(&fixture.server.node.api_url, method, &fixture.ann.token, &args).await {
+                match http::api(url, method, token, &args).await {
                     Ok(reply) if reply["ok"] == true || reply["error"] == "message_not_found" => {
                         return reply;
                     }
@@ -73,32 +89,54 @@ pub(super) async fn check_failover(env: &[(&str, &str)]) -> Result<()> {
             }
         };
         Box::pin(step(method, retries)).await
-    };
-    for (number, channel) in (0..64).zip(channels.iter().cycle()) {
-        if number == 32 {
-            let status: Value = serde_json::from_str(
-                &crate::up::cluster(&fixture.server.node, &["status", "--json"]).await?.1,
-            )?;
-            let pid =
-                fixture.server.node.pid_of(if status["asked"] == "node-3" { "node-2" } else { "node-3" })?;
-            send_signal(pid, libc::SIGKILL)?;
-            wait_for_exit(&[pid]).await?;
-        }
-        let text = format!("note {number}");
-        let post = json!({ "channel": channel, "text": text, "client_msg_id": keys.make() });
-        let ts = until_done("chat.postMessage", post).await?["ts"].take();
-        match number % 5 {
-            0 => _ = until_done("chat.delete", json!({ "channel": channel, "ts": ts })).await?,
-            _ => _ = kept.insert(text),
-        }
     }
-    fixture.until_indexed(2, kept.len()).await?;
-    let found = fixture.found("note").await?;
-    assert_eq!((found.len(), found.into_iter().collect()), (kept.len(), kept));
-    Ok(())
+
+    /// Posts messages, and deletes every fifth.
+    pub(super) async fn write(&mut self, count: usize) -> Result<()> {
+        for _ in 0..count {
+            self.posted += 1;
+            let (text, channel) =
+                (format!("note {}", self.posted), &self.channels[self.posted % self.channels.len()]);
+            let post = json!({ "channel": channel, "text": text, "client_msg_id": self.keys.make() });
+            let ts = self.until_done("chat.postMessage", post).await?["ts"].take();
+            match self.posted % 5 {
+                0 => _ = self.until_done("chat.delete", json!({ "channel": channel, "ts": ts })).await?,
+                _ => _ = self.kept.insert(text),
+            }
+        }
+        Ok(())
+    }
+
+    /// Kills a node other than the one that operators' commands go to.
+    pub(super) async fn kill_a_node(&self) -> Result<()> {
+        let node = &self.fixture.server.node;
+        let status: Value = serde_json::from_str(&crate::up::cluster(node, &["status", "--json"]).await?.1)?;
+        let pid = node.pid_of(if status["asked"] == "node-3" { "node-2" } else { "node-3" })?;
+        send_signal(pid, libc::SIGKILL)?;
+        wait_for_exit(&[pid]).await
+    }
+
+    /// Checks that the two remaining nodes find each kept message once, and no other.
+    pub(super) async fn check(self) -> Result<()> {
+        self.fixture.until_indexed(2, self.kept.len()).await?;
+        let mut found = Vec::new();
+        for page in 1..=self.kept.len() / 100 + 1 {
+            let args = json!({ "query": "note", "count": 100, "page": page });
+            let reply = self.fixture.call(&self.fixture.ann, "search.messages", args).await?;
+            assert_eq!(reply["messages"]["total"], self.kept.len());
+            found.extend(texts(&reply)?);
+        }
+        found.sort();
+        assert_eq!(found, Vec::from_iter(self.kept));
+        Ok(())
+    }
 }
 
 #[tokio::test]
 async fn every_gateway_indexes_everything_across_a_failover() -> Result<()> {
-    Box::pin(check_failover(&[])).await
+    let mut load = Box::pin(Load::start(&[])).await?;
+    load.write(32).await?;
+    load.kill_a_node().await?;
+    load.write(32).await?;
+    load.check().await
 }

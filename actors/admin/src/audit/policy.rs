@@ -23,6 +23,7 @@ const READ_ONLY: &[&str] = &[
     "cluster.status",
     "cluster.trace",
     "retention.show",
+    "search.status",
     "store.stat",
     "token.list",
     "user.list",

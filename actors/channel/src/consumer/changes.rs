@@ -1,7 +1,8 @@
-//! Tells consumers which logs have changed, so that they need not poll the store.
+//! Notifies consumers of the logs that have changed, so that they need not poll the store.
 //!
 //! Only names of logs are passed on. A lost one delays its consumer until the next change or sweep, and loses no event.
 
+use super::broker::Broker;
 use super::{Backlog, Scope};
 use actors_store::LogId;
 use bytes::Bytes;
@@ -18,6 +19,7 @@ use proto::v1::ChangedLogs;
 use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// The RPC service number.
 const CHANGES_SERVICE: u32 = 140;
@@ -33,17 +35,38 @@ type Subscriber = (Scope, Arc<Backlog>);
 pub struct ChangeFeed {
     host: Host,
     subscribers: Arc<RwLock<Vec<Subscriber>>>,
+    broker: watch::Sender<Option<Arc<dyn Broker>>>,
 }
 
 impl ChangeFeed {
     pub(crate) fn new(host: Host) -> Self {
-        Self { host, subscribers: Arc::default() }
+        Self { host, subscribers: Arc::default(), broker: watch::Sender::new(None) }
     }
 
     pub(super) fn subscribe(&self, scope: Scope) -> Arc<Backlog> {
         let backlog = Arc::new(Backlog::new(self.host.clone()));
         self.subscribers.write().unwrap_or_else(PoisonError::into_inner).push((scope, backlog.clone()));
         backlog
+    }
+
+    pub(super) fn unsubscribe(&self, backlog: &Arc<Backlog>) {
+        let mut subscribers = self.subscribers.write().unwrap_or_else(PoisonError::into_inner);
+        subscribers.retain(|(_, subscribed)| !Arc::ptr_eq(subscribed, backlog));
+    }
+
+    pub(super) fn set_broker(&self, broker: Arc<dyn Broker>) {
+        self.broker.send_replace(Some(broker));
+    }
+
+    pub(super) async fn wait_for_broker(&self) -> Arc<dyn Broker> {
+        let mut changes = self.broker.subscribe();
+        loop {
+            if let Some(broker) = changes.borrow_and_update().clone() {
+                return broker;
+            }
+            // The sender is part of `self`, so this cannot fail.
+            let _ = changes.changed().await;
+        }
     }
 
     /// Records that a log of this node has new events, or had some when this node took it over.
@@ -59,7 +82,11 @@ impl ChangeFeed {
     }
 
     /// Exchanges changes with the other nodes, for their consumers with [`Scope::All`]. Call it at most once.
+    /// With a broker, those consumers need no announcements.
     pub fn share(&self, rpc: &Rpc) {
+        if self.broker.borrow().is_some() {
+            return;
+        }
         rpc.register(CHANGES_SERVICE, Roles::ALL, Arc::new(self.clone()));
         let unannounced = self.subscribe(Scope::Owned);
         self.host.spawn_critical("changes", announce(self.host.clone(), rpc.clone(), unannounced));
@@ -72,7 +99,7 @@ impl ChangeFeed {
     }
 }
 
-/// Sends the names of changed logs to all gateways. One that misses an announcement is told to sweep.
+/// Sends the names of changed logs to all gateways. One that misses an announcement is asked to sweep.
 async fn announce(host: Host, rpc: Rpc, unannounced: Arc<Backlog>) {
     let mut missed = BTreeSet::new();
     loop {
@@ -82,8 +109,7 @@ async fn announce(host: Host, rpc: Rpc, unannounced: Arc<Backlog>) {
         let logs = unannounced.begin(ANNOUNCED_MAX);
         let is_overflowing = unannounced.size_and_lag().0 >= super::backlog::LOGS_MAX;
         logs.iter().for_each(|log| unannounced.finish(log, false));
-        let names: Vec<String> =
-            logs.iter().map(|log| format!("{}/{}", log.workspace, log.channel)).collect();
+        let names: Vec<String> = logs.iter().map(log_name).collect();
         let gateways = rpc.peers().into_keys().filter(|peer| rpc.roles(peer).has(Role::Gateway));
         let send = |peer: &NodeId| {
             let notice = ChangedLogs { logs: names.clone(), sweep: is_overflowing || missed.contains(peer) };
@@ -94,7 +120,13 @@ async fn announce(host: Host, rpc: Rpc, unannounced: Arc<Backlog>) {
     }
 }
 
-fn parse_log(name: &str) -> Option<LogId> {
+/// Returns the name of a conversation's log, as `WORKSPACE/CONVERSATION`.
+pub fn log_name(log: &LogId) -> String {
+    format!("{}/{}", log.workspace, log.channel)
+}
+
+/// Parses the result of [`log_name`].
+pub fn parse_log_name(name: &str) -> Option<LogId> {
     let (workspace, channel) = name.split_once('/')?;
     Some(LogId::of_conversation(&WorkspaceId::parse(workspace).ok()?, &ConversationId::parse(channel).ok()?))
 }
@@ -107,7 +139,7 @@ impl Service for ChangeFeed {
     fn notice(&self, _: &NodeId, body: Bytes) {
         let notice =
             ChangedLogs::decode(body).unwrap_or(ChangedLogs { sweep: true, ..ChangedLogs::default() });
-        let logs: Vec<LogId> = notice.logs.iter().filter_map(|name| parse_log(name)).collect();
+        let logs: Vec<LogId> = notice.logs.iter().filter_map(|name| parse_log_name(name)).collect();
         let now_us = self.host.now_us();
         self.for_each(Some(Scope::All), |backlog| {
             logs.iter().for_each(|log| backlog.add(log, now_us));

@@ -1,5 +1,5 @@
 //! Finds the logs that a consumer has to read by comparing every conversation's head with its cursor. This covers data
-//! that predates the consumer, and changes that it was not told about.
+//! that predates the consumer, and changes whose notices were lost.
 
 use super::backlog::LOGS_MAX;
 use super::{Consumer, ConsumerError};

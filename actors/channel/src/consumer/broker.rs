@@ -1,0 +1,131 @@
+//! Consumers that read events from a broker such as Kafka, in groups, instead of from the store.
+//!
+//! One publishing consumer per node copies the logs that it owns to the broker. The store remains the source of truth:
+//! if the broker's events do not continue at a sink's cursor, the consumer reads the missing ones from the store. A
+//! broker may therefore repeat, expire or lose events.
+
+use super::{Batch, Consumer, ConsumerError, ROUND_INTERVAL, Scope, Sink};
+use crate::router::Router;
+use actors_store::{LogId, Store};
+use proto::ts::Micros;
+use proto::v1::Event;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use tokio::sync::{mpsc, oneshot};
+
+/// One entry of the broker's topic.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Record {
+    /// The log.
+    pub log: LogId,
+    /// The event. `None` means that the log has changed, and must be read from the store.
+    pub event: Option<Event>,
+}
+
+/// Records that a group member has received. It gets no further ones until it completes these.
+#[derive(Debug)]
+pub struct Delivery {
+    /// The records. Those of one log are in the order in which they were published.
+    pub records: Vec<Record>,
+    /// The time at which the oldest of them was published.
+    pub published_us: Micros,
+    /// Whether the group's members have changed since the last delivery.
+    pub is_reassigned: bool,
+    /// Whether further records are waiting.
+    pub has_more: bool,
+    /// Commits the group's position after these records.
+    pub done: oneshot::Sender<()>,
+}
+
+/// A topic that groups of consumers read.
+pub trait Broker: Send + Sync + 'static {
+    /// Joins the group of a purpose. With [`Scope::All`], the node has a group of its own.
+    fn join(&self, purpose: &'static str, scope: Scope) -> mpsc::Receiver<Delivery>;
+}
+
+/// The node's publishing consumer.
+#[derive(Clone)]
+pub(super) struct Publisher(pub(super) Consumer);
+
+/// Publishes the node's logs through `publisher`, and makes all its other consumers read from the broker. Call it at
+/// most once.
+pub fn connect(router: &Router, store: Arc<dyn Store>, publisher: Arc<dyn Sink>, broker: Arc<dyn Broker>) {
+    let consumer = Consumer::start_on_store("kafka", Scope::Owned, router.clone(), store, publisher);
+    router.extensions().insert(Publisher(consumer));
+    router.changes().set_broker(broker);
+}
+
+impl Consumer {
+    /// Waits until the node has a broker, and then reads from it for the lifetime of the node.
+    pub(super) async fn follow_broker(self) {
+        let (shared, host) = (&*self.0, self.0.router.host());
+        let broker = shared.router.changes().wait_for_broker().await;
+        shared.router.changes().unsubscribe(&shared.backlog);
+        shared.has_broker.store(true, Ordering::Release);
+        let mut deliveries = broker.join(shared.purpose, shared.scope);
+        while let Some(delivery) = deliveries.recv().await {
+            // A member that left may have had logs in its backlog.
+            if delivery.is_reassigned && shared.scope == Scope::Owned {
+                shared.backlog.request_sweep();
+            }
+            shared.undelivered_since_us.store(delivery.published_us, Ordering::Release);
+            let mut failures = 0;
+            loop {
+                self.publish_gauges();
+                let result = Box::pin(self.deliver_records(&delivery.records)).await;
+                shared.error.send_replace(result.clone().err());
+                match result {
+                    Ok(true) => break,
+                    Ok(false) => host.sleep(ROUND_INTERVAL).await,
+                    Err(error) => self.wait_after_failure(&error, &mut failures).await,
+                }
+            }
+            shared.undelivered_since_us.store(0, Ordering::Release);
+            self.publish_gauges();
+            if !delivery.has_more {
+                host.sleep(ROUND_INTERVAL).await;
+            }
+            let _ = delivery.done.send(());
+        }
+    }
+
+    /// Delivers the events that continue at their cursors, and leaves other logs to the backlog. Returns `false` if the
+    /// consumer is paused.
+    async fn deliver_records(&self, records: &[Record]) -> Result<bool, ConsumerError> {
+        let shared = &*self.0;
+        let _round = shared.round.lock().await;
+        if shared.is_paused.load(Ordering::Acquire) {
+            return Ok(false);
+        }
+        let mut by_log: BTreeMap<&LogId, Vec<Option<&Event>>> = BTreeMap::new();
+        records.iter().for_each(|record| by_log.entry(&record.log).or_default().push(record.event.as_ref()));
+        let cursors = shared.sink.cursors(by_log.keys().map(|log| (*log).clone()).collect()).await?;
+        let mut batches = Vec::new();
+        for ((log, published), after) in by_log.into_iter().zip(cursors) {
+            let (events, is_complete) = continuation(after, &published);
+            if !is_complete {
+                shared.backlog.add(log, shared.router.host().now_us());
+            }
+            if let Some(tail) = events.last().map(|event| event.seq) {
+                batches.push(Batch { log: log.clone(), after, events, has_gap: false, tail });
+            }
+        }
+        self.deliver(batches, "broker").await?;
+        Ok(true)
+    }
+}
+
+/// Returns the events that follow a cursor without a gap, and whether no other new event was published.
+fn continuation(after: u64, published: &[Option<&Event>]) -> (Vec<Event>, bool) {
+    let (mut events, mut is_complete) = (Vec::new(), true);
+    for event in published {
+        let next = after + events.len() as u64 + 1;
+        match event {
+            Some(event) if event.seq < next => {}
+            Some(event) if event.seq == next => events.push((*event).clone()),
+            _ => is_complete = false,
+        }
+    }
+    (events, is_complete)
+}

@@ -1,0 +1,107 @@
+//! The sink that publishes events to Kafka.
+//!
+//! A record's key is `WORKSPACE/CONVERSATION`, so one log's events stay in order. Its value is the event in protobuf.
+//! An empty value stands for an event that is too large or has expired, and makes consumers read the store.
+
+use super::cursors::{Cursor, Cursors};
+use super::topics::{TIMEOUT, Topics};
+use actors_channel::consumer::changes::log_name;
+use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
+use actors_store::LogId;
+use futures::FutureExt;
+use futures::future::try_join_all;
+use prost::Message;
+use rdkafka::producer::{FutureProducer, FutureRecord};
+use std::sync::Arc;
+use tokio::sync::Mutex;
+
+/// Maximum size of a published event. Kafka's default limit for a record is 1 MiB.
+const EVENT_BYTES_MAX: usize = 512 * 1024;
+
+pub(super) struct Publisher {
+    topics: Topics,
+    cursors: Arc<Cursors>,
+    /// `None` at first and after a failure, which may have been the loss of the topics.
+    producer: Mutex<Option<FutureProducer>>,
+}
+
+impl Publisher {
+    pub(super) fn start(topics: Topics) -> Self {
+        Self { cursors: Cursors::follow(&topics), topics, producer: Mutex::new(None) }
+    }
+
+    async fn connect(&self) -> Result<FutureProducer, ConsumerError> {
+        self.topics.create().await?;
+        let mut client = self.topics.client();
+        client.set("enable.idempotence", "true").set("message.timeout.ms", TIMEOUT.as_millis().to_string());
+        // A delivery is limited by its size in bytes, and the next one waits for it.
+        client.set("queue.buffering.max.messages", "0").set("compression.type", "lz4");
+        client.create().map_err(|error| self.topics.error("create a producer", error))
+    }
+
+    /// Sends records, and waits until all in-sync replicas have them.
+    async fn send(
+        &self,
+        producer: &FutureProducer,
+        topic: &str,
+        records: Vec<(&str, Vec<u8>)>,
+    ) -> Result<(), ConsumerError> {
+        let mut receipts = Vec::new();
+        for (key, value) in records {
+            let queued = producer.send_result(FutureRecord::to(topic).key(key).payload(&value));
+            receipts.push(queued.map_err(|(error, _)| self.topics.error("publish", error))?);
+        }
+        let receipts = try_join_all(receipts).await.map_err(|error| self.topics.error("publish", error))?;
+        match receipts.into_iter().find_map(Result::err) {
+            Some((error, _)) => Err(self.topics.error("publish", error)),
+            None => Ok(()),
+        }
+    }
+
+    async fn publish(&self, producer: &FutureProducer, batches: &[Batch]) -> Result<(), ConsumerError> {
+        let names: Vec<String> = batches.iter().map(|batch| log_name(&batch.log)).collect();
+        let (mut events, mut cursors, now_us) = (Vec::new(), Vec::new(), self.topics.host.now_us());
+        for (batch, name) in batches.iter().zip(names.iter().map(String::as_str)) {
+            events.extend(batch.has_gap.then(|| (name, Vec::new())));
+            for event in &batch.events {
+                let fits = event.encoded_len() <= EVENT_BYTES_MAX;
+                events.push((name, if fits { event.encode_to_vec() } else { Vec::new() }));
+            }
+            let version = now_us.max(self.cursors.get(name).version.saturating_add(1));
+            cursors.push((name, Cursor { version, seq: batch.end() }));
+        }
+        self.send(producer, &self.topics.config.topic, events).await?;
+        let records = cursors.iter().map(|(name, cursor)| (*name, cursor.encode().into_bytes())).collect();
+        self.send(producer, &self.topics.cursor_topic(), records).await?;
+        cursors.into_iter().for_each(|(name, cursor)| self.cursors.update(name, cursor));
+        Ok(())
+    }
+}
+
+impl Sink for Publisher {
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        async move {
+            let loaded = self.topics.host.timeout(TIMEOUT, self.cursors.loaded()).await;
+            loaded.map_err(|_| self.topics.error("read the cursors", "no response in time"))?;
+            Ok(logs.iter().map(|log| self.cursors.get(&log_name(log)).seq).collect())
+        }
+        .boxed()
+    }
+
+    fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {
+        async move {
+            let mut kept = self.producer.lock().await;
+            let producer = match kept.take() {
+                Some(producer) => producer,
+                None => self.connect().await?,
+            };
+            let result = self.publish(&producer, &batches).await;
+            match result {
+                Ok(()) => *kept = Some(producer),
+                Err(_) => _ = self.topics.host.blocking(move || drop(producer)).await,
+            }
+            result
+        }
+        .boxed()
+    }
+}

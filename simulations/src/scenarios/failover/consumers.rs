@@ -1,0 +1,177 @@
+//! The consumers scenario. Users post, edit and delete while nodes crash and pause, and the store, the search index and
+//! the broker fail. The seed chooses between a shared index and one per node, and whether there is a broker.
+//!
+//! The scenario checks that:
+//! - a search right after an acknowledged change shows that change;
+//! - every index ends up with exactly the messages that exist, in their latest version, without being searched.
+
+use super::consumer_services::Services;
+use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::{
+    CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, POST_GAP_MS_MAX, USERS, post, retry_until_acked,
+};
+use crate::harness::deployment::lock;
+use crate::scenarios::Settings;
+use crate::world::World;
+use crate::world::machine::{Crash, Hardware};
+use crate::world::report::Violation;
+use actors_model::command::{Command, Operation};
+use actors_search::condition::Condition;
+use actors_search::index::{HITS_MAX, Index, Order, Request};
+use actors_search::service::{Search, Searchable};
+use actors_store::LogId;
+use cluster::host::Entropy;
+use proto::ts::Micros;
+use proto::v1::Content;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+const CHECK: &str = "consumers";
+/// Default duration, in virtual hours.
+const HOURS: f64 = 0.03;
+/// Maximum duration of a fault, and of the calm before it.
+const FAULT_MS_MAX: u64 = 8000;
+/// The word that only edited messages contain.
+const EDITED: &str = "edited";
+
+#[derive(Default)]
+struct History {
+    /// Whether each existing message has been edited, by conversation and timestamp.
+    messages: BTreeMap<(String, Micros), bool>,
+    writing: usize,
+    is_over: bool,
+}
+
+/// Runs the scenario for the configured time.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
+    let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world));
+    let clients = world.boot(world.machine("people", Hardware::default()));
+    fixture.boot_at_once(0..fixture.node_count());
+    for number in 0..fixture.node_count() {
+        let (booted, connected, services) = (fixture.clone(), fixture.clone(), services.clone());
+        clients.spawn("boots", async move { booted.keep_up(number).await });
+        clients.spawn("indexes", async move { services.keep_connected(&connected, number).await });
+    }
+    fixture.populate(USERS).await;
+    for person in 0..USERS {
+        let (fixture, history) = (fixture.clone(), history.clone());
+        lock(&history).writing += 1;
+        clients.spawn("writes", async move { write(&fixture, &history, person).await });
+    }
+    inject_faults(&fixture, &services, settings.span_or(HOURS)).await;
+    lock(&history).is_over = true;
+    let until = world.now() + CAUGHT_UP_WITHIN;
+    loop {
+        match check_indexes(&services, &history).await {
+            Err(_) if world.now() < until => world.sleep(10 * POLL_INTERVAL).await,
+            verdict => return verdict,
+        }
+    }
+}
+
+async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Duration) {
+    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
+    let until = world.now() + span;
+    while world.now() < until {
+        world.sleep(Duration::from_millis(rng.below(FAULT_MS_MAX))).await;
+        let duration = Duration::from_millis(rng.below(FAULT_MS_MAX));
+        let machine = fixture.machine(rng.below(fixture.node_count() as u64) as usize);
+        services.fail_for(rng.chance(1, 3).then_some(duration), rng.chance(1, 3).then_some(duration));
+        match rng.below(6) {
+            _ if !fixture.all_run() => {}
+            0 | 1 => {
+                world.crash(machine, if rng.chance(1, 2) { Crash::Process } else { Crash::Power });
+                world.count("consumers.crashes", 1);
+            }
+            2 => world.pause(machine, duration),
+            3 => fixture.restart_store(duration).await,
+            4 => Box::pin(reindex(fixture)).await,
+            _ => {}
+        }
+        world.sleep(duration).await;
+    }
+}
+
+/// Rebuilds the index as an operator would, who repeats the command until it has reached every node.
+async fn reindex(fixture: &FailoverCluster) {
+    loop {
+        if let Some((incarnation, node)) = fixture.node(0) {
+            let reply = fixture.world.while_alive(incarnation, node.operate("search.reindex", &Value::Null));
+            let reply = Box::pin(reply).await.and_then(Result::ok).unwrap_or_default();
+            let nodes = reply["nodes"].as_array().into_iter().flatten();
+            if nodes.filter(|node| node["state"] != "failed").count() == fixture.node_count() {
+                return fixture.world.count("consumers.reindexed", 1);
+            }
+        }
+        fixture.world.sleep(10 * POLL_INTERVAL).await;
+    }
+}
+
+async fn write(fixture: &FailoverCluster, history: &Mutex<History>, person: usize) {
+    let (logs, rng) = (fixture.logs(), fixture.world.entropy(&format!("writer/{person}")));
+    for number in (0..).take_while(|_| !lock(history).is_over) {
+        fixture.world.sleep(Duration::from_millis(rng.below(2 * POST_GAP_MS_MAX))).await;
+        let (log, word) = (&logs[rng.below(logs.len() as u64) as usize], format!("w{person}x{number}"));
+        let target_us = Box::pin(post(fixture, log, person, &word, &rng)).await.us;
+        fixture.world.count("messages", 1);
+        // A search makes the index catch up, which would hide lost notices. Only one conversation is searched.
+        let is_searched = *log == logs[0];
+        if is_searched {
+            Box::pin(expect_matches(fixture, log, &word, 1, &rng)).await;
+        }
+        let content = Content { text: EDITED.to_owned(), ..Content::default() };
+        let (change, is_edited) = match rng.below(5) {
+            0 => (Some(Operation::Delete { target_us }), None),
+            1 => (Some(Operation::Edit { target_us, content }), Some(true)),
+            _ => (None, Some(false)),
+        };
+        if let Some(change) = change {
+            let command = Command::by(&user(person), change).keyed(format!("change-{word}"));
+            Box::pin(retry_until_acked(fixture, log, command, &word, &rng)).await;
+            if is_searched {
+                Box::pin(expect_matches(fixture, log, &word, 0, &rng)).await;
+            }
+        }
+        lock(history).messages.extend(is_edited.map(|edited| ((log.channel.to_string(), target_us), edited)));
+    }
+    lock(history).writing -= 1;
+}
+
+/// Searches at any node. The search may fail, but it must not be wrong.
+async fn expect_matches(fixture: &FailoverCluster, log: &LogId, word: &str, total: usize, rng: &Entropy) {
+    let (number, incarnation, context) = fixture.any_node(rng).await;
+    let conversations = log.channel.conversation().cloned().into_iter().collect();
+    let scope = Searchable { context: &context, workspace: &log.workspace, conversations: &conversations };
+    let (search, condition) = (Search::of(&context), Condition::Phrase(vec![word.to_owned()]));
+    let found = Box::pin(search.find(&scope, &condition, Order::Newest, HITS_MAX));
+    let Some(Ok(found)) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, found).await else { return };
+    fixture.world.count("consumers.searches", 1);
+    if found.hits.total != total {
+        let detail = format!("n{number} found {word} {} times instead of {total}", found.hits.total);
+        fixture.world.violate(Violation::new(CHECK, detail));
+    }
+}
+
+async fn check_indexes(services: &Services, history: &Mutex<History>) -> Result<(), Violation> {
+    Violation::unless(lock(history).writing == 0, CHECK, || "a writer is still waiting".to_owned())?;
+    let messages = lock(history).messages.clone();
+    for (name, index) in services.indexes() {
+        let edited = Condition::Phrase(vec![EDITED.to_owned()]);
+        for (condition, is_edited) in [(edited.clone(), true), (edited.negated(), false)] {
+            let request =
+                Request { workspace: workspace(), condition, order: Order::Oldest, limit: usize::MAX };
+            let hits = index.search(request).await.unwrap_or_default().hits;
+            let found: BTreeSet<_> = hits.iter().map(|hit| (hit.channel.to_string(), hit.us)).collect();
+            let wanted = messages.iter().filter(|(_, edited)| **edited == is_edited);
+            let wanted: BTreeSet<_> = wanted.map(|(message, _)| message.clone()).collect();
+            let difference = found.symmetric_difference(&wanted).next();
+            Violation::unless(difference.is_none(), CHECK, || {
+                format!("the index of node {name} is wrong about {difference:?}")
+            })?;
+        }
+    }
+    Ok(())
+}

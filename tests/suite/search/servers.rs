@@ -1,0 +1,133 @@
+//! Search on real OpenSearch and Kafka servers, which each test starts on loopback with `tests/servers`.
+
+use super::recovery::Load;
+use super::{SearchFixture, contract, language};
+use crate::native::fixture::NodeFixture;
+use crate::stored_data::eventually;
+use anyhow::{Result, ensure};
+use cells_search::opensearch::OpenSearchIndex;
+use std::path::Path;
+use std::process::Stdio;
+use tests::harness::{ScratchDir, http, port::stable_port};
+use tokio::process::{Child, Command};
+
+/// A Java server. Dropping it kills the process.
+struct Server {
+    name: &'static str,
+    process: Option<Child>,
+    ports: [u16; 2],
+    folder: ScratchDir,
+}
+
+impl Server {
+    fn new(name: &'static str) -> Result<Self> {
+        Ok(Self { name, process: None, ports: [stable_port()?, stable_port()?], folder: ScratchDir::new()? })
+    }
+
+    fn address(&self) -> String {
+        format!("127.0.0.1:{}", self.ports[0])
+    }
+
+    fn url(&self) -> String {
+        format!("http://{}", self.address())
+    }
+
+    /// Starts the server on its data, without waiting for it.
+    fn start(&mut self) -> Result<()> {
+        let mut command =
+            Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("servers").join(self.name).join("run"));
+        command.arg(self.folder.path()).args(self.ports.map(|port| port.to_string())).kill_on_drop(true);
+        self.process =
+            Some(command.stdin(Stdio::null()).stdout(self.folder.log()?).stderr(self.folder.log()?).spawn()?);
+        Ok(())
+    }
+
+    async fn kill(&mut self) -> Result<()> {
+        Ok(self.process.take().expect("the server was started").kill().await?)
+    }
+
+    async fn until_healthy(&mut self) -> Result<()> {
+        let health = format!("{}/_cluster/health?wait_for_status=yellow&timeout=1s", self.url());
+        eventually("OpenSearch", async || {
+            let exit = self.process.as_mut().expect("the server was started").try_wait()?;
+            ensure!(exit.is_none(), "OpenSearch exited: {}", self.folder.log_tail(2000));
+            Ok(http::send("GET", &health, &[], Vec::new()).await.is_ok_and(|reply| reply.status == 200))
+        })
+        .await
+    }
+}
+
+#[tokio::test]
+async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
+    let mut search = Server::new("opensearch")?;
+    let url = search.url();
+    let fixture = SearchFixture::of(NodeFixture::with(&[("WAGGLE_SEARCH__URL", &url)]).await?).await?;
+    // The server is not running yet, so searches read the store.
+    Box::pin(language::populate(&fixture)).await?;
+    language::check_cases(&fixture).await?;
+    let status = fixture.control("status").await?.remove(0);
+    assert!(status["state"] == "retrying" && status["error"].to_string().contains(&url), "{status}");
+
+    search.start()?;
+    search.until_healthy().await?;
+    fixture.until_indexed(1, language::MESSAGES).await?;
+    let from_store = async || fixture.server.metric("waggle_searches_total{source=\"store\"}").await;
+    let before = from_store().await?;
+    language::check_cases(&fixture).await?;
+    assert!(before > 0.0 && from_store().await? == before, "the index answers once it is up");
+
+    assert_eq!(http::send("DELETE", &format!("{url}/waggle-1"), &[], Vec::new()).await?.status, 200);
+    language::check_cases(&fixture).await?;
+    fixture.until_indexed(1, language::MESSAGES).await?;
+
+    // The contract has a runtime of its own.
+    let check = || contract::check(|_| Box::new(OpenSearchIndex::new(&url, "contract", None).unwrap()));
+    std::thread::scope(|scope| drop(scope.spawn(check)));
+    Ok(())
+}
+
+/// Posts until the nodes' indexers receive an event from Kafka, as opposed to reading it from the store.
+async fn until_events_come_from_kafka(load: &mut Load) -> Result<()> {
+    let from_kafka = async |load: &Load| {
+        let mut total = 0.0;
+        for node in load.fixture.server.node.ready["nodes"].as_array().into_iter().flatten() {
+            let url = format!("{}metrics", node["base_url"].as_str().unwrap_or_default());
+            let page =
+                http::send("GET", &url, &[], Vec::new()).await.map(|page| page.text()).unwrap_or_default();
+            let series =
+                page.lines().filter(|line| line.contains("\"search\"") && line.contains("\"broker\""));
+            total += series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum::<f64>();
+        }
+        total
+    };
+    let before = from_kafka(load).await;
+    eventually("events from Kafka", async || {
+        load.write(1).await?;
+        Ok(from_kafka(load).await > before)
+    })
+    .await
+}
+
+#[tokio::test]
+async fn killing_a_node_the_broker_and_the_index_loses_nothing() -> Result<()> {
+    let (mut search, mut kafka) = (Server::new("opensearch")?, Server::new("kafka")?);
+    search.start()?;
+    kafka.start()?;
+    let (url, brokers) = (search.url(), kafka.address());
+    let mut load =
+        Box::pin(Load::start(&[("WAGGLE_SEARCH__URL", &url), ("WAGGLE_EVENTS__KAFKA", &brokers)])).await?;
+    search.until_healthy().await?;
+    Box::pin(until_events_come_from_kafka(&mut load)).await?;
+    load.write(20).await?;
+    kafka.kill().await?;
+    load.write(20).await?;
+    kafka.start()?;
+    search.kill().await?;
+    load.write(20).await?;
+    search.start()?;
+    load.kill_a_node().await?;
+    load.write(20).await?;
+    search.until_healthy().await?;
+    Box::pin(until_events_come_from_kafka(&mut load)).await?;
+    load.check().await
+}
