@@ -21,6 +21,15 @@ pub use crate::compat::host::*;
 /// A blocking closure, for disk I/O, compression or hashing of large inputs.
 pub type Blocking = Box<dyn FnOnce() + Send>;
 
+/// How long an average thread of each pool has been busy since the machine started.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct BusyTime {
+    /// The threads that run [`Machine::spawn`]'s tasks.
+    pub workers: Duration,
+    /// The shards.
+    pub shards: Duration,
+}
+
 /// The services that a machine provides. Its methods are called only from this machine's tasks.
 pub trait Machine: Send + Sync + 'static {
     /// Returns the wall clock in microseconds since 1970. It may jump in both directions.
@@ -41,6 +50,10 @@ pub trait Machine: Send + Sync + 'static {
     fn fail(&self, _label: &'static str) {}
     /// Marks a point at which the simulator may stop, delay or crash the node. Does nothing in production.
     fn fault(&self, _point: FaultPoint) {}
+    /// Returns how long the threads have been busy. It stays zero on a machine that does not measure it.
+    fn busy_time(&self) -> BusyTime {
+        BusyTime::default()
+    }
 }
 
 /// The handle that every actor gets. Cheap to clone.
@@ -110,6 +123,10 @@ impl Host {
         task: impl Future<Output = ()> + Send + 'static,
     ) {
         self.machine.spawn_on(shard, label, Box::pin(task));
+    }
+    /// Returns how long the threads have been busy.
+    pub fn busy_time(&self) -> BusyTime {
+        self.machine.busy_time()
     }
     /// Returns the number of shards.
     pub fn shards(&self) -> usize {

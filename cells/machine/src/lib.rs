@@ -5,7 +5,7 @@
 //! [`cluster::host::Host`].
 #![allow(clippy::disallowed_methods)] // this crate implements the `Host` that all other code must use
 
-use cluster::host::{Blocking, Entropy, Host, Machine as Seam};
+use cluster::host::{Blocking, BusyTime, Entropy, Host, Machine as Seam};
 use futures::{FutureExt, future::BoxFuture};
 use proto::ts::Micros;
 use std::{
@@ -203,6 +203,16 @@ impl Seam for OsHost {
     }
     fn shards(&self) -> usize {
         self.shards.len()
+    }
+    fn busy_time(&self) -> BusyTime {
+        let of = |runtime: &Handle| {
+            let metrics = runtime.metrics();
+            let threads = 0..metrics.num_workers();
+            let total: Duration = threads.map(|thread| metrics.worker_total_busy_duration(thread)).sum();
+            total / metrics.num_workers().max(1) as u32
+        };
+        let shards = self.shards.iter().map(of).sum::<Duration>() / self.shards.len().max(1) as u32;
+        BusyTime { workers: of(&self.main), shards }
     }
     fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
         let running = self.main.spawn_blocking(self.counted(work));

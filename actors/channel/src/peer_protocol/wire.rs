@@ -136,7 +136,7 @@ impl From<&PeerAnswer> for v1::PeerAnswer {
             }
             PeerAnswer::Lost => peer_answer::What::Lost(PeerLost {}),
         };
-        Self { what: Some(what) }
+        Self { what: Some(what), throttled: false }
     }
 }
 

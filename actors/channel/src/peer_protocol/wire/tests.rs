@@ -246,7 +246,9 @@ fn invalid_fields_produce_descriptive_errors() {
     };
     let answer = |row| {
         let what = Some(peer_answer::What::NotOwner(row));
-        PeerAnswer::decode(v1::PeerAnswer { what }.encode_to_vec().into()).map(debug_text).map_err(error_text)
+        PeerAnswer::decode(v1::PeerAnswer { what, throttled: false }.encode_to_vec().into())
+            .map(debug_text)
+            .map_err(error_text)
     };
     assert_eq!(call(None), Err("the call is missing, or of a kind unknown to this version".into()));
     let read = |log| call(Some(peer_call::What::Read(PeerRead { log, ..PeerRead::default() })));
