@@ -6,6 +6,7 @@
 //! - every decoder returns an error instead of panicking, whatever its input;
 //! - protobuf field numbers are never reused (a test compares the schema with `golden/descriptor.txt`).
 
+pub mod activity;
 pub mod close;
 pub mod frame;
 pub mod id;

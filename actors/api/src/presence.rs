@@ -1,4 +1,4 @@
-//! `users.getPresence`, `users.setPresence`. Presence derives from a user's connections and manual away setting.
+//! `users.getPresence`, `users.setPresence`. Presence derives from connections, activity and the manual away setting.
 
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, args, users};
@@ -9,7 +9,7 @@ use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::{json, rtm};
 use proto::v1::item_row::What;
-use proto::v1::{Away, ItemKind};
+use proto::v1::{Away, ItemKind, Presence};
 use serde_json::json;
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "presence_failed", missing: "not_away" };
@@ -25,7 +25,7 @@ pub async fn get(call: &Call) -> ApiResult {
         let manual = call.context.store.item(&log, ItemKind::Away, AWAY).await?.is_some();
         answer.extend(json::object(json!({
             "online": presence.is_connected,
-            "auto_away": false,
+            "auto_away": presence.is_connected && !manual && presence.presence == Presence::Away,
             "manual_away": manual,
         })));
     }

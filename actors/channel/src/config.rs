@@ -48,6 +48,9 @@ pub struct Config {
     pub follows_max: usize,
     /// Maximum number of users whose presence one connection may watch.
     pub watches_max: usize,
+    /// A user becomes away after this time without input, in ms, if all of their clients report activity. Values
+    /// below 10000 count as 10000. 0: idle users stay active.
+    pub idle_away_ms: u64,
     /// A new connection must send its first frame within this time, in ms.
     pub hello_timeout_ms: u64,
     /// Interval between pings on an idle connection, in ms. A connection that receives events is pinged at every
@@ -130,6 +133,7 @@ impl Default for Config {
             write_behind_bytes_max: 64 * 1024 * 1024,
             follows_max: 10_000,
             watches_max: 1000,
+            idle_away_ms: 600_000,
             hello_timeout_ms: 10_000,
             ping_interval_ms: 10_000,
             write_timeout_ms: 30_000,

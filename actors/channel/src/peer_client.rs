@@ -138,7 +138,15 @@ impl Peers {
         node: &NodeId,
         call: &PeerCall,
     ) -> impl Future<Output = Result<PeerAnswer, PeerCallError>> + Send + use<> {
-        let answer = self.0.rpc.call(node, Priority::Urgent, CHANNELS, call.encode(), RESPONSE_TIMEOUT);
+        self.call_encoded(node, call.encode())
+    }
+    /// Like [`Self::call`], for a call that is already encoded.
+    pub(crate) fn call_encoded(
+        &self,
+        node: &NodeId,
+        call: Bytes,
+    ) -> impl Future<Output = Result<PeerAnswer, PeerCallError>> + Send + use<> {
+        let answer = self.0.rpc.call(node, Priority::Urgent, CHANNELS, call, RESPONSE_TIMEOUT);
         async move { Ok(PeerAnswer::decode(answer.await?)?) }
     }
     /// Sends each subscribed gateway the tails that have advanced, and any pending request to resubscribe.

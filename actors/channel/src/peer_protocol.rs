@@ -19,7 +19,7 @@ use cluster::ownership::table::Owner;
 use prost::Message;
 use proto::id::UserId;
 use proto::refusal::Refusal;
-use proto::v1::{self, Presence};
+use proto::v1::{self, Presence, UserActivity};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -164,6 +164,29 @@ impl PeerCall {
     /// Decodes a call from this or another version. A call that fails to decode is not executed.
     pub fn decode(bytes: Bytes) -> Result<Self, PeerError> {
         v1::PeerCall::decode(bytes)?.try_into()
+    }
+    /// Like [`Self::encode`]. A subscription to a user's log also carries the user's activity.
+    pub fn encode_with_activity(&self, activity: UserActivity) -> Bytes {
+        let mut call = v1::PeerCall::from(self);
+        if let Some(v1::peer_call::What::Subscribe(subscribe)) = &mut call.what {
+            subscribe.set_activity(activity);
+        }
+        call.encode_to_vec().into()
+    }
+    /// Like [`Self::decode`], and also returns the activity that a subscription carries.
+    pub fn decode_with_activity(bytes: Bytes) -> Result<(Self, UserActivity), PeerError> {
+        let call = v1::PeerCall::decode(bytes)?;
+        let activity = match &call.what {
+            Some(v1::peer_call::What::Subscribe(subscribe)) => subscribe.activity(),
+            _ => UserActivity::Unknown,
+        };
+        Ok((call.try_into()?, activity))
+    }
+}
+
+impl From<PeerCall> for Bytes {
+    fn from(call: PeerCall) -> Self {
+        call.encode()
     }
 }
 

@@ -1,7 +1,8 @@
 //! User presence.
 //!
-//! Every session subscribes to its user's log, so the log's owner knows whether the user is connected. No heartbeat,
-//! event or row is needed. Watching gateways are notified of changes, and no state is held for unwatched users.
+//! Every session subscribes to its user's log, so the log's owner knows whether the user is connected. Each gateway's
+//! subscription also says whether the user is idle there. No heartbeat reaches the owner, and no event or row is
+//! needed. Watching gateways are notified of changes, and no state is held for unwatched users.
 //!
 //! This is the owner's side, which is pure. `actors_session::watches` is the gateway's side.
 
@@ -20,6 +21,11 @@ pub const AWAY: &str = "away";
 
 /// A disconnected user becomes away after this time. A user who reconnects sooner stays active throughout.
 const DISCONNECT_GRACE: Duration = Duration::from_secs(1);
+/// A user who was asked to change gateways, or whose gateway was lost, stays active this long. It covers the 5 s in
+/// which a client leaves a frozen gateway, and a reconnection.
+const MOVE_GRACE: Duration = Duration::from_secs(8);
+/// Minimum time between two changes of one user that a gateway receives. A change by hand is sent at once.
+const CHANGE_INTERVAL: Duration = Duration::from_secs(5);
 /// A user who was active under a previous owner stays active this long, so that their gateways can resubscribe.
 const TAKEOVER_GRACE: Duration = Duration::from_secs(5);
 /// Delay before a failed notification to a gateway is retried.
@@ -50,11 +56,18 @@ struct WatchingGateway {
     sink: GatewaySink,
     /// The last presence sent to the gateway.
     last_sent: Presence,
+    /// The time before which the gateway receives no further change.
+    quiet_until: Duration,
 }
 
 /// The presence state of a watched user. Times are on the host's monotonic clock.
 pub struct WatchedUser {
+    /// Whether the user has a connection that is not idle.
     is_connected: bool,
+    /// Whether the user is expected at another gateway when that connection ends.
+    is_moving: bool,
+    /// The time until which a user who is expected at another gateway still counts as active.
+    moving_until: Duration,
     /// The manual away status. While it is `None` (not read yet), no notifications are sent.
     is_away: Option<bool>,
     /// The time until which a disconnected user still counts as active.
@@ -72,6 +85,8 @@ impl WatchedUser {
         let (watchers, is_away, check_at) = Default::default();
         Self {
             is_connected,
+            is_moving: false,
+            moving_until: now,
             is_away,
             active_until: now,
             takeover_grace_until: now + TAKEOVER_GRACE,
@@ -85,7 +100,9 @@ impl WatchedUser {
         if known == Presence::Active && !self.is_connected {
             self.active_until = self.active_until.max(self.takeover_grace_until);
         }
-        self.watchers.insert(sink.name().clone(), WatchingGateway { sink, last_sent: known });
+        let earlier = self.watchers.get(sink.name()).filter(|_| known != Presence::Unknown);
+        let quiet_until = earlier.map_or(Duration::ZERO, |earlier| earlier.quiet_until);
+        self.watchers.insert(sink.name().clone(), WatchingGateway { sink, last_sent: known, quiet_until });
     }
     /// Removes a watching gateway.
     pub fn unwatch(&mut self, gateway: &str) {
@@ -96,27 +113,42 @@ impl WatchedUser {
         self.watchers.is_empty()
     }
 
-    /// Records whether any gateway has a session of the user.
+    /// Records whether any gateway has a session of the user that is not idle.
     pub fn set_connected(&mut self, is_connected: bool, now: Duration) {
         if self.is_connected && !is_connected {
             self.active_until = self.active_until.max(now + DISCONNECT_GRACE);
         }
+        if is_connected {
+            self.moving_until = now;
+        } else if self.is_connected && self.is_moving {
+            self.moving_until = now + MOVE_GRACE;
+        }
         self.is_connected = is_connected;
+    }
+    /// Records whether the user is expected at another gateway if they disconnect next.
+    pub(crate) fn set_moving(&mut self, is_moving: bool) {
+        self.is_moving = is_moving;
     }
     /// Records that the user has set or cleared the manual away status.
     pub fn set_manual_away(&mut self, is_away: bool) {
-        self.is_away = Some(is_away);
+        if self.is_away.replace(is_away) != Some(is_away) {
+            self.watchers.values_mut().for_each(|watcher| watcher.quiet_until = Duration::ZERO);
+        }
     }
     /// Records the away status read from the store, unless an event has set a newer one meanwhile.
     pub fn init_manual_away(&mut self, is_away: bool) {
         self.is_away.get_or_insert(is_away);
     }
 
+    fn grace_until(&self) -> Duration {
+        self.active_until.max(self.moving_until)
+    }
+
     /// Returns the user's current presence.
     pub fn presence(&self, now: Duration) -> Presence {
         match self.is_away {
             None => Presence::Unknown,
-            Some(false) if self.is_connected || now < self.active_until => Presence::Active,
+            Some(false) if self.is_connected || now < self.grace_until() => Presence::Active,
             Some(_) => Presence::Away,
         }
     }
@@ -128,11 +160,16 @@ impl WatchedUser {
         if presence == Presence::Unknown {
             return None;
         }
-        let is_leaving = !self.is_connected && now < self.active_until;
-        let mut due = is_leaving.then_some(self.active_until);
+        let is_leaving = !self.is_connected && now < self.grace_until();
+        let mut due = is_leaving.then_some(self.grace_until());
         for watcher in self.watchers.values_mut().filter(|watcher| watcher.last_sent != presence) {
-            if watcher.sink.presence(log, presence) {
-                watcher.last_sent = presence;
+            if now < watcher.quiet_until {
+                metrics::counter!("waggle_presence_deferred_total").increment(1);
+                due = Some(due.unwrap_or(Duration::MAX).min(watcher.quiet_until));
+            } else if watcher.sink.presence(log, presence) {
+                if std::mem::replace(&mut watcher.last_sent, presence) != Presence::Unknown {
+                    watcher.quiet_until = now + CHANGE_INTERVAL;
+                }
                 metrics::counter!("waggle_presence_told_total").increment(1);
             } else {
                 due = Some(due.unwrap_or(Duration::MAX).min(now + NOTIFY_RETRY_DELAY));

@@ -3,6 +3,7 @@
 //! The [`gateway`] admits connections. The [`relay`] receives each event once per node and passes it to each [`shard`]
 //! that needs it, and a [`session`] writes it to its client. This crate does not know about the Web API.
 
+mod activity;
 mod compat;
 pub mod gateway;
 pub mod peer_service;

@@ -14,6 +14,7 @@ use cluster::ownership::slots::Slot;
 use cluster::transport::rpc::{LinkedPeer, Service};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use proto::v1::UserActivity;
 use std::collections::BTreeSet;
 use tokio::sync::oneshot;
 
@@ -30,7 +31,12 @@ impl PeerService {
         Self { peers, router, relay }
     }
 
-    fn handle_call(&self, from: &NodeId, call: PeerCall) -> BoxFuture<'static, PeerAnswer> {
+    fn handle_call(
+        &self,
+        from: &NodeId,
+        call: PeerCall,
+        activity: UserActivity,
+    ) -> BoxFuture<'static, PeerAnswer> {
         let log = call.log();
         let slot = Router::slot(log);
         let router = self.router.clone();
@@ -78,7 +84,7 @@ impl PeerService {
             }
             .boxed(),
             PeerCall::Subscribe { log, boot, .. } => {
-                let sink = self.peers.gateway(from, boot);
+                let sink = self.peers.gateway(from, boot).with_activity(activity);
                 async move {
                     let tail = router.subscribe_local(&log, &sink).await;
                     tail.map_or_else(PeerAnswer::StoreError, PeerAnswer::Tail)
@@ -134,8 +140,8 @@ impl PeerService {
 
 impl Service for PeerService {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
-        let answer = match PeerCall::decode(body) {
-            Ok(call) => self.handle_call(from, call),
+        let answer = match PeerCall::decode_with_activity(body) {
+            Ok((call, activity)) => self.handle_call(from, call, activity),
             Err(error) => {
                 tracing::warn!(peer = %from, %error, "failed to decode a peer's call");
                 let refused =

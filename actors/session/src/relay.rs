@@ -206,10 +206,10 @@ impl Relay {
         }
         upstream.waiting.push(answer);
         if first {
-            let (router, myself, sink) = (self.router.clone(), self.myself.clone(), self.sink.clone());
+            let (router, myself, watches) = (self.router.clone(), self.myself.clone(), self.watches.clone());
             let generation = upstream.generation;
             self.host.spawn("relay subscribe", async move {
-                let owner_tail = router.subscribe(&log, &sink).await.ok();
+                let owner_tail = watches.activity().subscribe(&log).await.ok();
                 let tail = match owner_tail {
                     None => router.tail_if_unreachable(&log).await.and_then(Result::ok),
                     owner_tail => owner_tail,
@@ -242,10 +242,10 @@ impl Relay {
     }
 
     fn renew(&self, log: LogId, generation: u64) {
-        let (router, myself, sink) = (self.router.clone(), self.myself.clone(), self.sink.clone());
+        let (router, myself, watches) = (self.router.clone(), self.myself.clone(), self.watches.clone());
         let host = self.host.clone();
         self.host.spawn("relay renewal", async move {
-            let tail = router.subscribe(&log, &sink).await.ok();
+            let tail = watches.activity().subscribe(&log).await.ok();
             if tail.is_none() {
                 let is_unreachable = router.is_owner_unreachable(&log);
                 host.sleep(if is_unreachable { UNREACHABLE_RETRY_DELAY } else { RETRY_DELAY }).await;

@@ -15,6 +15,7 @@ mod degraded_read;
 mod events;
 mod handshake;
 mod in_flight;
+mod liveness;
 mod login;
 pub mod pings;
 mod presence;
@@ -22,6 +23,7 @@ mod requests;
 mod resume;
 mod write_behind;
 
+use crate::activity::ConnectionActivity;
 use crate::gateway::SessionPermit;
 use crate::shard::ShardMessage;
 use crate::watches::SessionWatches;
@@ -141,6 +143,7 @@ struct Session {
     last_typing: Option<(ChannelId, Duration)>,
     /// The users whose presence the client watches. `None` until the client asks for presence.
     watching: Option<Box<SessionWatches>>,
+    activity: ConnectionActivity,
     /// The workspace's write-behind setting. `None` for an RTM client, and on a node without a journal.
     write_behind: Option<Arc<Setting>>,
     pings: PingState,
@@ -181,6 +184,7 @@ pub fn run<S: FrameSocket>(
     let opening: BoxFuture<'static, _> = Box::pin(handshake::open(permit, socket, form, login));
     async move {
         if let Some((mut session, mut socket)) = opening.await {
+            session.activity.subscribed();
             let ending = session.run_loop(&mut socket).await;
             Box::pin(session.shut_down(socket, ending)).await;
         }
@@ -241,7 +245,7 @@ impl Session {
             mail.drain(..).for_each(|message| self.handle_message(message));
             shrink_after_burst(&mut mail, count);
             if self.has_deferred() {
-                Box::pin(self.run_deferred()).await;
+                Box::pin(self.run_deferred_showing_life(socket)).await;
             }
         }
     }

@@ -6,6 +6,7 @@
 //! May lose: intermediate states, if presence changes twice before a session reads it.
 //! Never does: wait for a session.
 
+use crate::activity::ActivityTracker;
 use crate::session::ToSession;
 use crate::session::mailbox::MailboxSender;
 use actors_channel::channel::subscribers::GatewaySink;
@@ -87,6 +88,7 @@ struct Shared {
     sink: GatewaySink,
     users: Mutex<BTreeMap<LogId, WatchEntry>>,
     next: AtomicU64,
+    activity: ActivityTracker,
 }
 
 /// All of a node's presence watches, keyed by user log. Cheap to clone.
@@ -96,7 +98,12 @@ pub struct PresenceWatches(Arc<Shared>);
 impl PresenceWatches {
     /// Creates an empty set of watches. Owners send their updates through `sink`.
     pub fn new(router: Router, sink: GatewaySink) -> Self {
-        Self(Arc::new(Shared { router, sink, users: Mutex::default(), next: AtomicU64::new(0) }))
+        let activity = ActivityTracker::new(router.clone(), sink.clone());
+        Self(Arc::new(Shared { router, sink, users: Mutex::default(), next: AtomicU64::new(0), activity }))
+    }
+    /// Returns the activity of this node's own users.
+    pub(crate) fn activity(&self) -> &ActivityTracker {
+        &self.0.activity
     }
     /// Creates the watch list for a session in this workspace. It is initially empty.
     pub fn session(&self, workspace: WorkspaceId, listener: MailboxSender) -> SessionWatches {

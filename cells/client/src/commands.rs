@@ -143,6 +143,7 @@ impl Client {
         }
         self.shared.outgoing.notify_one();
         self.shared.readable.notify_one();
+        self.shared.commanded.notify_one();
         answer.await.unwrap_or(Err(ClientError::Gone))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::state::Effect;
 use super::transport::{self, Stream};
-use super::{ClientError, Shared, backoff};
+use super::{ClientError, Shared, activity, backoff, watchdog};
 use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, StreamExt};
 use proto::close::Close;
@@ -44,9 +44,15 @@ struct ConnectionEnd {
 pub(super) async fn run(shared: Arc<Shared>) {
     let (mut attempt, jitter_seed) = (0, RandomState::new().hash_one(0));
     while shared.state().ended.is_none() {
-        let opened = tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(open(&shared))).await;
-        let (ending, failure) = match opened.unwrap_or_else(|elapsed| Err(failed(elapsed))) {
-            Ok(socket) => (run_connection(&shared, socket).await, "the server sent no welcome".to_owned()),
+        let Some(outcome) = watchdog::unless_frozen(&shared, Box::pin(connect_and_run(&shared))).await else {
+            // The watchdog's time limits already space these attempts, so there is no backoff.
+            offline(&shared);
+            shared.state().redirect = None;
+            attempt = 0;
+            continue;
+        };
+        let (ending, failure) = match outcome {
+            Ok(ending) => (ending, "the server sent no welcome".to_owned()),
             Err(OpenError::Refused(status)) => return end(&shared, ClientError::Handshake(status)),
             Err(OpenError::Failed(why)) => (ConnectionEnd::default(), why),
         };
@@ -70,6 +76,14 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let delay = backoff::delay(shared.options.backoff_base_ms, attempt, u64::from(named), jitter_seed);
         tokio::time::sleep(delay).await;
     }
+}
+
+/// Opens one connection and runs it until it ends.
+#[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
+async fn connect_and_run(shared: &Arc<Shared>) -> Result<ConnectionEnd, OpenError> {
+    let socket = tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(open(shared))).await.map_err(failed)??;
+    shared.state().watchdog.opened();
+    Ok(run_connection(shared, socket).await)
 }
 
 /// Ends the client and fails all waiting callers with the reason.
@@ -152,7 +166,9 @@ fn request(shared: &Shared) -> Option<Request> {
 /// Runs one connection, from the hello until it closes.
 async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionEnd {
     let options = &shared.options;
+    let activity = shared.state().activity.report();
     let hello = v1::Hello {
+        activity,
         token: if options.token_in_hello { options.token.clone() } else { String::new() },
         cursors: shared.state().receiver.cursors(),
         client: options.name.clone(),
@@ -167,6 +183,7 @@ async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionE
     tokio::select! {
         () = read(shared, stream, &mut ending) => {}
         () = write(shared, sink) => {}
+        () = activity::heartbeat(shared) => {}
         () = shared.cut.notified() => {}
     }
     ending

@@ -10,6 +10,7 @@
 //!
 #![doc = concat!("```no_run\n", include_str!("../examples/ping_bot.rs"), "```")]
 
+mod activity;
 mod backoff;
 mod builder;
 mod commands;
@@ -19,6 +20,7 @@ mod outbox;
 mod receiver;
 mod state;
 mod transport;
+mod watchdog;
 
 pub use builder::{ClientBuilder, ConnectError, Events, QUEUED_EVENTS_MAX};
 pub use key::KeyGenerator;
@@ -129,6 +131,10 @@ struct Shared {
     cut: Notify,
     /// Signals that a client whose queue of events was full may be able to read again.
     readable: Notify,
+    /// Signals that the program has queued a command.
+    commanded: Notify,
+    /// Signals that the program has reported activity.
+    input: Notify,
     tls: OnceLock<Arc<rustls::ClientConfig>>,
 }
 
@@ -172,6 +178,8 @@ impl Client {
             outgoing: Notify::new(),
             cut: Notify::new(),
             readable: Notify::new(),
+            commanded: Notify::new(),
+            input: Notify::new(),
             tls: tls.map(OnceLock::from).unwrap_or_default(),
         });
         tokio::spawn(connection::run(shared.clone()));

@@ -1,9 +1,12 @@
 //! Pending commands, as a pure state machine. It numbers them, limits those in flight, and resends them under the same
 //! key after a disconnection.
 
-use proto::v1::ClientFrame;
 use proto::v1::client_frame::Frame as Command;
+use proto::v1::{ClientFrame, Ping};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// The request id of a ping that checks whether the gateway is frozen. No command reaches this number.
+pub(super) const PROBE_ID: u64 = 1 << 62;
 
 /// A command and the caller that waits for its response.
 #[derive(Debug)]
@@ -56,9 +59,9 @@ fn has_key(command: &Command) -> bool {
 }
 
 impl<W> Outbox<W> {
-    /// Queues a command. Typing and presence subscriptions have no response.
+    /// Queues a command. Typing, activity and presence subscriptions have no response.
     pub(super) fn push(&mut self, command: Command, waiter: Option<W>) {
-        if matches!(command, Command::Typing(_) | Command::Watch(_)) {
+        if matches!(command, Command::Typing(_) | Command::Watch(_) | Command::Activity(_)) {
             self.fire_and_forget.push_back(command);
             return;
         }
@@ -66,10 +69,15 @@ impl<W> Outbox<W> {
         self.waiting.insert(self.last_id, PendingCommand { command, waiter });
         self.unsent.insert(self.last_id);
     }
+    /// Queues a ping ahead of all commands and outside the in-flight limit. Nobody waits for its response.
+    pub(super) fn push_probe(&mut self) {
+        self.fire_and_forget.push_front(Command::Ping(Ping::default()));
+    }
     /// Returns the next frame to send, oldest first, while fewer than `in_flight_max` commands are in flight.
     pub(super) fn next(&mut self, in_flight_max: usize) -> Option<ClientFrame> {
         if let Some(command) = self.fire_and_forget.pop_front() {
-            return Some(ClientFrame { id: 0, frame: Some(command) });
+            let id = if matches!(command, Command::Ping(_)) { PROBE_ID } else { 0 };
+            return Some(ClientFrame { id, frame: Some(command) });
         }
         if self.in_flight() >= in_flight_max {
             return None;
@@ -81,6 +89,10 @@ impl<W> Outbox<W> {
     /// Returns the number of commands that were sent and have no response yet.
     pub(super) fn in_flight(&self) -> usize {
         self.waiting.len() - self.unsent.len() - self.parked.len()
+    }
+    /// Returns whether a command with this id is waiting for its response.
+    pub(super) fn is_waiting(&self, re: u64) -> bool {
+        self.waiting.contains_key(&re)
     }
     /// Returns whether the client issued this command itself.
     pub(super) fn is_internal(&self, re: u64) -> bool {

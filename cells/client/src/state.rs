@@ -1,7 +1,9 @@
 //! A client's state, and how each server frame changes it. It uses no socket and no clock.
 
-use super::outbox::Outbox;
+use super::activity::ActivityState;
+use super::outbox::{Outbox, PROBE_ID};
 use super::receiver::{Receiver, ReceiverStep};
+use super::watchdog::Watchdog;
 use super::{ClientError, ClientOptions, ClientStats, QUEUED_EVENTS_MAX};
 use proto::v1;
 use proto::v1::client_frame::Frame as Command;
@@ -58,6 +60,10 @@ pub(super) struct ClientState {
     pub(super) online: bool,
     /// The reason the client ended, if it has.
     pub(super) ended: Option<ClientError>,
+    /// The user's activity, if the program reports it.
+    pub(super) activity: ActivityState,
+    /// Detects a frozen gateway.
+    pub(super) watchdog: Watchdog,
     keep_events: bool,
 }
 
@@ -84,6 +90,8 @@ impl ClientState {
             preferred_gateway: String::new(),
             online: false,
             ended: None,
+            activity: ActivityState::default(),
+            watchdog: Watchdog::default(),
             keep_events: options.keep_events,
         }
     }
@@ -101,7 +109,8 @@ impl ClientState {
     /// Handles one server frame.
     pub(super) fn handle_frame(&mut self, frame: v1::ServerFrame) -> Option<Effect> {
         let re = frame.re;
-        let steps = match frame.frame? {
+        self.watchdog.heard(self.outbox.is_waiting(re));
+        let steps = match frame.frame.filter(|_| re != PROBE_ID)? {
             Answer::Deliver(deliver) => self.receiver.deliver(&deliver.channel, deliver.events),
             Answer::Beacon(beacon) => {
                 let tails = beacon.tails.iter();
@@ -146,6 +155,7 @@ impl ClientState {
 
     fn on_welcome(&mut self, welcome: &v1::Welcome) {
         self.stats.welcomes += 1;
+        self.watchdog.welcomed();
         self.online = true;
         self.user.clone_from(&welcome.user);
         self.preferred_gateway.clone_from(&welcome.home);

@@ -46,7 +46,11 @@ impl ScriptedServer {
                 Message::Binary(bytes) if self.form == WireForm::Proto => &bytes[..],
                 _ => continue,
             };
-            return frame::decode_client(payload, self.form).expect("a client frame");
+            let frame = frame::decode_client(payload, self.form).expect("a client frame");
+            // On a loaded machine, the script may be slow enough for the watchdog to ping.
+            if frame.id != outbox::PROBE_ID {
+                return frame;
+            }
         }
     }
     async fn send(&mut self, re: u64, answer: Answer) {

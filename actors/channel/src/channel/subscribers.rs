@@ -2,6 +2,7 @@
 //!
 //! A beacon is a periodic announcement of the tails that have advanced. It lets a gateway detect missed events.
 
+mod activity;
 mod bridge;
 
 use crate::peer_client::Peer;
@@ -12,7 +13,7 @@ use actors_store::LogId;
 use bridge::BridgeState;
 use bytes::Bytes;
 use proto::id::UserId;
-use proto::v1::Presence;
+use proto::v1::{Presence, UserActivity};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::{
@@ -40,6 +41,8 @@ pub struct GatewaySink {
     bridge: Option<Arc<BridgeState>>,
     /// Counts the event copies that are put on the link to the gateway.
     copies: metrics::Counter,
+    /// In a subscription to a user's log: the state of the user's connections to the gateway.
+    activity: UserActivity,
 }
 
 #[derive(Clone, Debug)]
@@ -74,8 +77,16 @@ impl GatewaySink {
         Self { bridge, copies, ..Self::with_target(peer.node().as_str().into(), SinkTarget::Remote(peer)) }
     }
     fn with_target(name: Arc<str>, target: SinkTarget) -> Self {
-        let (pending_tails, is_closed) = Default::default();
-        Self { name, target, pending_tails, is_closed, bridge: None, copies: metrics::Counter::noop() }
+        let (pending_tails, is_closed, activity) = Default::default();
+        Self {
+            name,
+            target,
+            pending_tails,
+            is_closed,
+            bridge: None,
+            copies: metrics::Counter::noop(),
+            activity,
+        }
     }
     /// Returns the gateway's name.
     pub fn name(&self) -> &Arc<str> {
@@ -170,6 +181,7 @@ impl Subscribers {
     /// Adds a gateway that has its first subscriber. Idempotent.
     pub fn add(&self, sink: GatewaySink) {
         let mut sinks = self.sinks();
+        let sink = sink.inheriting_activity(&sinks);
         if !cluster::planted!(TwoCopies) {
             sinks.retain(|known| known.name != sink.name);
         }

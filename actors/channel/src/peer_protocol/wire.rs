@@ -60,6 +60,7 @@ impl From<&PeerCall> for v1::PeerCall {
                 epoch: *epoch,
                 hops: *hops,
                 boot: boot.0,
+                activity: v1::UserActivity::Unknown.into(),
             }),
             PeerCall::Watch { log, epoch, boot, known } => peer_call::What::Watch(PeerWatch {
                 log: Some(log.into()),
@@ -92,7 +93,7 @@ impl TryFrom<v1::PeerCall> for PeerCall {
                 let limit = usize::try_from(limit).unwrap_or(usize::MAX);
                 Self::Recall { log: decode_log(log)?, epoch, user: decode_user(&user)?, after, limit }
             }
-            peer_call::What::Subscribe(PeerSubscribe { log, epoch, hops, boot }) => {
+            peer_call::What::Subscribe(PeerSubscribe { log, epoch, hops, boot, activity: _ }) => {
                 Self::Subscribe { log: decode_log(log)?, epoch, hops, boot: BootId(boot) }
             }
             peer_call::What::Watch(watch) => {

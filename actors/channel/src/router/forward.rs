@@ -15,6 +15,7 @@ use crate::peer_client::{PeerCallError, Peers};
 use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_model::command::{Command, CommandResult, Reply, ReplyTo};
 use actors_store::{LogId, StoreError};
+use bytes::Bytes;
 use cluster::ownership::router::Route;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::table::Owner;
@@ -22,6 +23,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use proto::id::UserId;
 use proto::refusal::Refusal;
+use proto::v1::UserActivity;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
@@ -320,12 +322,15 @@ impl Router {
         log: &LogId,
         sink: &GatewaySink,
     ) -> Result<u64, StoreError> {
-        self.subscribe_at_owner(peers, log, || self.subscribe_local(log, sink).boxed()).await
+        self.subscribe_at_owner(peers, log, sink.activity(), || self.subscribe_local(log, sink).boxed()).await
     }
 
     /// Returns a log's tail from its owner. A remote owner is queried by subscribing again, which returns the tail.
     pub(super) async fn tail_anywhere(&self, peers: &Peers, log: &LogId) -> Result<u64, StoreError> {
-        match self.subscribe_at_owner(peers, log, || self.tail_local(log).boxed()).await {
+        match self
+            .subscribe_at_owner(peers, log, UserActivity::Unknown, || self.tail_local(log).boxed())
+            .await
+        {
             Err(error) => self.tail_if_unreachable(log).await.unwrap_or(Err(error)),
             result => result,
         }
@@ -335,19 +340,21 @@ impl Router {
         &'a self,
         peers: &Peers,
         log: &LogId,
+        activity: UserActivity,
         here: impl Fn() -> BoxFuture<'a, Result<u64, StoreError>>,
     ) -> Result<u64, StoreError> {
-        let request = |epoch| PeerCall::Subscribe { log: log.clone(), epoch, hops: 0, boot: peers.boot() };
+        let call = |epoch| PeerCall::Subscribe { log: log.clone(), epoch, hops: 0, boot: peers.boot() };
+        let request = |epoch| call(epoch).encode_with_activity(activity);
         let take = |answer| if let PeerAnswer::Tail(tail) = answer { Some(tail) } else { None };
         self.call_owner(peers, log, request, take, here).await
     }
 
     /// Calls the log's current owner and retries until it responds, the deadline expires, or it counts as unreachable.
-    pub(super) async fn call_owner<'a, T>(
+    pub(super) async fn call_owner<'a, T, C: Into<Bytes>>(
         &'a self,
         peers: &Peers,
         log: &LogId,
-        request: impl Fn(u64) -> PeerCall,
+        request: impl Fn(u64) -> C,
         take: impl Fn(PeerAnswer) -> Option<T>,
         here: impl Fn() -> BoxFuture<'a, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
@@ -359,7 +366,8 @@ impl Router {
                     Err(StoreError::Unavailable(_)) if !self.is_local(slot) => {}
                     answer => return answer,
                 },
-                Route::Remote { node, epoch } => match peers.call(&node, &request(epoch)).await {
+                Route::Remote { node, epoch } => match peers.call_encoded(&node, request(epoch).into()).await
+                {
                     Ok(PeerAnswer::StoreError(StoreError::Unavailable(_)))
                         if self.reaches_store(log).await => {}
                     Ok(PeerAnswer::StoreError(error)) => return Err(error),

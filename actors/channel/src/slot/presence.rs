@@ -13,15 +13,15 @@ async fn is_away(store: &dyn Store, log: &LogId) -> bool {
 }
 
 impl SlotState {
-    /// Replies with the user's presence. Reads the store only if the user is connected and the away status is not
-    /// cached.
+    /// Replies with the user's presence. Reads the store only if the user has a connection that is not idle, and the
+    /// away status is not cached.
     pub(super) fn query_presence(&mut self, log: LogId, reply: PresenceReply) {
         let (entry, now) = (self.channels.get(&log), self.args.pilot.host.monotonic());
         let is_connected = entry.is_some_and(|entry| !entry.subscribers.is_empty());
         let watched = entry.and_then(|entry| entry.watched.as_ref()).map(|watched| watched.presence(now));
         let presence = match watched.filter(|presence| *presence != Presence::Unknown) {
             Some(presence) => presence,
-            None if !is_connected => Presence::Away,
+            None if !entry.is_some_and(|entry| entry.subscribers.has_active_user()) => Presence::Away,
             None => {
                 let store = self.args.pilot.store.clone();
                 self.args.pilot.host.spawn("user standing", async move {
@@ -45,7 +45,8 @@ impl SlotState {
         let now = self.args.pilot.host.monotonic();
         let entry = self.entry(&log);
         let (is_connected, is_new) = (!entry.subscribers.is_empty(), entry.watched.is_none());
-        let watched = entry.watched.get_or_insert_with(|| Box::new(WatchedUser::new(is_connected, now)));
+        let is_active = entry.subscribers.has_active_user();
+        let watched = entry.watched.get_or_insert_with(|| Box::new(WatchedUser::new(is_active, now)));
         watched.watch(sink, known);
         let _ = reply.send(Ok(PresenceStatus { presence: Presence::Unknown, is_connected }));
         if !is_new {
@@ -66,7 +67,8 @@ impl SlotState {
         };
         let now = self.args.pilot.host.monotonic();
         change(watched);
-        watched.set_connected(!subscribers.is_empty(), now);
+        watched.set_connected(subscribers.has_active_user(), now);
+        watched.set_moving(subscribers.has_moving_user());
         if let Some(wait) = watched.notify_watchers(log, now) {
             let (host, myself, log) = (self.args.pilot.host.clone(), self.myself.clone(), log.clone());
             self.args.pilot.host.spawn("presence look", async move {
@@ -84,13 +86,13 @@ impl SlotState {
     }
 
     /// Removes a disconnected gateway as a watcher, and re-evaluates each watched user, who may have been connected
-    /// only there.
+    /// only there. Such a user is expected at another gateway.
     pub(super) fn remove_watcher(&mut self, gateway: &str) {
         let watched = self.channels.iter().filter(|(_, entry)| entry.watched.is_some());
         let watched: Vec<LogId> = watched.map(|(log, _)| log.clone()).collect();
         for log in watched {
             self.unwatch(&log, gateway);
-            self.update_presence(&log, |_| ());
+            self.update_presence(&log, |watched| watched.set_moving(true));
         }
     }
 }

@@ -294,6 +294,7 @@ impl Session {
 
     /// Sends `goodbye` to an RTM client. RTM cannot express a delay, so its clients disconnect on receipt.
     fn goodbye(&mut self) {
+        self.activity.moving();
         if self.form == WireForm::Rtm {
             self.out.push(frame::text(actors_slack::rtm::goodbye().as_bytes()));
         }

@@ -65,7 +65,7 @@ async fn admit<S: FrameSocket>(
             Err(refusal) => return Err(reject(socket, re, &refusal, form).await),
         },
     };
-    let mut session = Box::new(register_session(permit, form, login).await?);
+    let mut session = Box::new(register_session(permit, form, login, &hello).await?);
     if let Err(refusal) = session.follow_all(&hello).await {
         session.leave_shard().await;
         return Err(reject(socket, re, &refusal, form).await);
@@ -95,6 +95,7 @@ async fn register_session(
     mut permit: SessionPermit,
     form: WireForm,
     login: Login,
+    hello: &Hello,
 ) -> Result<Session, CloseCode> {
     let config = &permit.context().config;
     let mailbox = Mailbox::new(config.session_mailbox_max);
@@ -105,6 +106,7 @@ async fn register_session(
     let number = rx.await.map_err(|_| CloseCode::Restarting)?;
     permit.follow_home(&login.workspace, Connection::Session(mailbox.sender()));
     Ok(Session {
+        activity: super::presence::track_activity(&permit, &login, hello),
         permit,
         number,
         form,

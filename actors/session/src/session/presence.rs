@@ -1,16 +1,31 @@
 //! A session's presence subscriptions, and the presence updates that it sends to its client.
 
 use super::Session;
+use crate::activity::ConnectionActivity;
+use crate::gateway::SessionPermit;
 use crate::watches::SessionWatches;
+use actors_model::login::Login;
+use actors_services::context::Context;
 use actors_slack::native;
 use proto::frame::{self, WireForm};
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{Here, Presence};
+use proto::v1::{Activity, Hello, Here, Presence};
 use std::collections::BTreeSet;
 
+/// Adds a new connection to its user's activity.
+pub(super) fn track_activity(permit: &SessionPermit, login: &Login, hello: &Hello) -> ConnectionActivity {
+    let log = Context::user(&login.workspace, &login.user);
+    permit.watches().activity().connect(log, hello.activity, permit.context().config.idle_away_ms)
+}
+
 impl Session {
+    /// Handles the client's activity heartbeat.
+    pub(super) fn report_activity(&mut self, report: Activity) {
+        self.activity.report(report, self.permit.context().config.idle_away_ms);
+    }
+
     /// Replaces the set of watched users. Invalid user ids are ignored.
     pub(super) fn watch(&mut self, users: &[String]) -> Result<(), Refusal> {
         let users = self.parse_user_ids(users)?;

@@ -176,6 +176,7 @@ impl Session {
             Frame::Mark(mark) => self.mark(re, &mark.channel, mark.key, mark.target_us),
             Frame::Open(open) => self.open_direct(re, &open.users),
             Frame::Follow(follow) => self.queue_follow_request(re, follow.cursors),
+            Frame::Activity(report) => self.report_activity(report),
             Frame::Watch(watch) => {
                 if let Err(refusal) = self.watch(&watch.users) {
                     self.refuse(re, &refusal);
