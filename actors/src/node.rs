@@ -6,6 +6,7 @@
 //! May lose: sessions that remain when a shutdown times out; they resume from their cursors.
 //! Never does: open a socket, or claim a slot that another node may hold.
 
+mod activity;
 mod clock;
 pub mod clustered;
 mod drain;
@@ -15,7 +16,7 @@ mod inspect;
 mod search;
 mod takeover;
 pub(crate) mod timers;
-mod trace;
+pub mod trace;
 
 use actors_apps::AppDispatchers;
 use actors_apps::remote::{APP_CONNECTION_SERVICE, AppConnectionService};
@@ -336,6 +337,8 @@ fn register_services(handles: &ClusterHandles, stats: &NodeStats, gateway: &Gate
     let (rpc, router) = (&handles.board, gateway.context().router.clone());
     rpc.traffic().classify(&[APP_CONNECTION_SERVICE], "apps");
     rpc.register(NODE_STATS_SERVICE, Roles::ALL, Arc::new(stats.clone()));
+    activity::register(rpc, &router);
+    trace::sampled::register(rpc, &router);
     rpc.register(TRACE_SERVICE, Roles::ALL, Arc::new(TraceService { router }));
     if let Some(lines) = AppConnectionService::of(gateway) {
         rpc.register(APP_CONNECTION_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(lines));

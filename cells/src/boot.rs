@@ -104,6 +104,9 @@ pub enum BootError {
          Repair the disk, or move the file away to start without those posts"
     )]
     Journal(PathBuf, actors_store::StoreError),
+    /// A setting for traces is invalid.
+    #[error("cannot export traces: {0}")]
+    Traces(String),
     /// Another process took over this node's name.
     #[error(
         "another process took over this node's name during startup. This process has accepted no clients, \
@@ -180,7 +183,7 @@ impl RunningNode {
             files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
             let operator = directory.path().join(operator::SOCKET_FILE);
-            serve_operator_socket(&host, &operator, &started, handles.as_ref())?;
+            serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
             host.spawn_critical("name", step_down_on_name_loss(name_lost.clone(), started.clone()));
             node = Some(started);
@@ -333,6 +336,7 @@ async fn start_and_bootstrap(
             return Err(BootError::Replaced);
         }
     };
+    crate::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
     crate::events::start(&node, &config.events).map_err(BootError::Events)?;
     let is_gateway = config.node.has_role("gateway");
@@ -355,11 +359,13 @@ fn serve_operator_socket(
     host: &Host,
     path: &Path,
     node: &Node,
+    gateway: &Gateway,
     handles: Option<&ClusterMembership>,
 ) -> Result<(), BootError> {
     let socket = operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
     let certificates = handles.map(|handles| handles.certificates.clone());
     let operated = OperatorService { node: node.clone(), certificates };
+    gateway.open_console(operator::console::new(host, &operated));
     host.spawn_critical("operators", operator::serve(socket, host.clone(), operated));
     Ok(())
 }

@@ -54,6 +54,8 @@ pub struct Config {
     pub courier: crate::http_client::Config,
     /// Channels, sessions and user-facing limits.
     pub actors: actors_channel::config::Config,
+    /// The export of traces.
+    pub traces: crate::traces::Config,
     /// Logging to stderr.
     pub log: Log,
 }
@@ -303,6 +305,7 @@ impl Config {
         if self.cassandra.is_enabled() {
             self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
         }
+        self.traces.check().map_err(ConfigError::Senseless)?;
         let actors = &self.actors;
         for (name, url) in [("public_url", &actors.public_url), ("gateway_url", &actors.gateway_url)] {
             let is_own = name == "gateway_url" && url == OWN_URL;

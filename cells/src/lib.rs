@@ -18,6 +18,7 @@ pub mod search;
 mod store_copy;
 pub mod telemetry;
 mod text_file;
+pub mod traces;
 pub mod up;
 
 #[doc(hidden)]

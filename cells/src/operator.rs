@@ -6,6 +6,7 @@
 pub mod caller;
 pub mod certificates;
 pub mod client;
+pub(crate) mod console;
 mod dispatcher;
 mod remote;
 
@@ -216,12 +217,15 @@ async fn run(service: &OperatorService, request: &Request) -> Reply {
             }
             Reply { ok: true, result: Some(result), error: None, kind: None }
         }
-        Err(error @ (AdminError::UnknownVerb(_) | AdminError::Usage(_))) => {
-            Reply::refused(OperatorErrorKind::Usage, error)
-        }
-        Err(error @ AdminError::Refused(Refusal::Unknown)) => {
-            Reply::refused(OperatorErrorKind::Unknown, error)
-        }
-        Err(error) => Reply::refused(OperatorErrorKind::Refused, error),
+        Err(error) => failure(&error),
     }
+}
+
+fn failure(error: &AdminError) -> Reply {
+    let kind = match error {
+        AdminError::UnknownVerb(_) | AdminError::Usage(_) => OperatorErrorKind::Usage,
+        AdminError::Refused(Refusal::Unknown) => OperatorErrorKind::Unknown,
+        _ => OperatorErrorKind::Refused,
+    };
+    Reply::refused(kind, error)
 }

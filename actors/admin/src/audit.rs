@@ -8,6 +8,7 @@
 
 mod action;
 mod appender;
+pub mod console;
 pub mod policy;
 
 pub use action::{Action, Caller, Outcome};
@@ -50,14 +51,14 @@ impl AuditLog {
     pub async fn begin(&self, action: Action) -> Result<OpenEntry, StoreError> {
         let at_us = self.host.now_us();
         let text = action.entry(at_us, &Outcome::Unknown, &Value::Null).to_string();
-        let row = self.appender.write(Write { text, replaces: None }).await?;
+        let row = self.appender.write(Write { text, grant: String::new(), replaces: None }).await?;
         Ok(OpenEntry { action, at_us, row })
     }
 
     /// Adds the outcome to an entry. Of `result`, only the id of the affected object is stored.
     pub async fn finish(&self, entry: OpenEntry, outcome: Outcome, result: &Value) -> Result<(), StoreError> {
         let text = entry.action.entry(entry.at_us, &outcome, result).to_string();
-        self.appender.write(Write { text, replaces: Some(entry.row) }).await.map(drop)
+        self.appender.write(Write { text, grant: String::new(), replaces: Some(entry.row) }).await.map(drop)
     }
 
     /// Records an action that has already ended.
@@ -67,7 +68,7 @@ impl AuditLog {
 
     /// Stores a finished entry as it is, such as one from another store's audit log.
     pub async fn record_copied(&self, text: String) -> Result<(), StoreError> {
-        self.appender.write(Write { text, replaces: None }).await.map(drop)
+        self.appender.write(Write { text, grant: String::new(), replaces: None }).await.map(drop)
     }
 }
 

@@ -9,6 +9,7 @@ mod emoji;
 mod find;
 mod list;
 mod retention;
+mod show;
 pub mod sign_in;
 pub(crate) mod webhook;
 mod write_behind;
@@ -92,6 +93,10 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "app.create" => Box::pin(app::create(&admin)).await,
         "app.change" => Box::pin(app::change(&admin)).await,
         "app.install" => Box::pin(app::install(&admin)).await,
+        "workspace.show" => Box::pin(show::workspace(&admin)).await,
+        "channel.show" => Box::pin(show::channel(&admin)).await,
+        "user.show" => Box::pin(show::user(&admin)).await,
+        "console.revoke" => Box::pin(audit::console::revoke(&admin)).await,
         "audit.list" => audit::list(&admin).await,
         "app.list" => app::list(&admin).await,
         "webhook.create" => webhook::create(&admin).await,

@@ -28,7 +28,7 @@ pub(super) async fn users(admin: &AdminRequest<'_>) -> Result<Value, AdminError>
     Ok(response("users", rows.collect(), &page))
 }
 
-fn role(user: &UserRow) -> &'static str {
+pub(super) fn role(user: &UserRow) -> &'static str {
     let roles = [(user.bot, "bot"), (user.guest, "guest"), (user.admin, "admin")];
     roles.into_iter().find(|(has, _)| *has).map_or("member", |(_, role)| role)
 }

@@ -144,6 +144,7 @@ impl Router {
     /// Records the trace spans of a command that was received here at `asked_us` and is now acknowledged.
     pub fn record_request_spans(&self, log: &LogId, done: &CommandResult, received_us: Micros) {
         if done.seq > 0 {
+            self.0.trace_buffer.sample(log, done, received_us, self.host());
             let span = |stage, at_us| TraceSpan { us: done.us, seq: done.seq, hop: stage, at_us, count: 0 };
             self.0.trace_buffer.record(
                 log,

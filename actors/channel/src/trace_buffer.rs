@@ -5,13 +5,17 @@
 //! May lose: the oldest spans.
 //! Never does: store any message content.
 
+pub mod latency;
+pub mod recent;
+pub mod sampler;
+
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
 use proto::ts::Micros;
 use proto::v1::Event;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// Number of lock stripes. Each log maps to one stripe, so it does not contend with logs in the others.
 const STRIPES: usize = 8;
@@ -71,10 +75,17 @@ impl TraceSpan {
 #[derive(Debug, Clone)]
 pub struct TraceBuffer(Arc<Shared>);
 
+#[derive(Debug, Default)]
+struct Stripe {
+    /// The spans, each with the hash of its log id.
+    spans: VecDeque<(u64, TraceSpan)>,
+    latencies: latency::Latencies,
+}
+
 #[derive(Debug)]
 struct Shared {
-    /// The spans, each with the hash of its log id.
-    stripes: [Mutex<VecDeque<(u64, TraceSpan)>>; STRIPES],
+    stripes: [Mutex<Stripe>; STRIPES],
+    sampler: OnceLock<sampler::Sampler>,
     /// Maximum number of spans per stripe.
     stripe_max: usize,
     sequenced: AtomicU64,
@@ -92,6 +103,7 @@ impl TraceBuffer {
         let (ordered, handed) = Default::default();
         Self(Arc::new(Shared {
             stripes: Default::default(),
+            sampler: OnceLock::new(),
             stripe_max: spans_max / STRIPES,
             sequenced: ordered,
             enqueued: handed,
@@ -101,13 +113,19 @@ impl TraceBuffer {
     /// Records spans of a log's events.
     pub fn record(&self, log: &LogId, spans: impl IntoIterator<Item = TraceSpan>) {
         let log = log_hash(log);
-        let mut stripe = self.lock_stripe(log);
+        let mut guard = self.lock_stripe(log);
+        let Stripe { spans: stripe, latencies } = &mut *guard;
+        let first = stripe.len();
         for span in spans {
             match span.hop {
                 TraceStage::Ordered => _ = self.0.sequenced.fetch_add(1, Relaxed),
                 TraceStage::Handed => _ = self.0.enqueued.fetch_add(span.count.into(), Relaxed),
                 _ => {}
             }
+            // A batch's sequenced spans come first, in the order of their seqs.
+            let ordered = stripe.get(first).and_then(|(_, head)| span.seq.checked_sub(head.seq));
+            let ordered = ordered.and_then(|offset| stripe.get(first + offset as usize));
+            latencies.count(&span, ordered.map(|(_, ordered)| ordered.at_us));
             stripe.push_back((log, span));
         }
         let over = stripe.len().saturating_sub(self.0.stripe_max);
@@ -118,7 +136,7 @@ impl TraceBuffer {
     pub fn spans_of(&self, log: &LogId, us: Micros) -> Vec<TraceSpan> {
         let log = log_hash(log);
         let mut found: Vec<TraceSpan> = Vec::new();
-        for (_, span) in self.lock_stripe(log).iter().filter(|(of, _)| *of == log) {
+        for (_, span) in self.lock_stripe(log).spans.iter().filter(|(of, _)| *of == log) {
             let is_in_write =
                 |seq| span.seq.checked_sub(seq).is_some_and(|behind| behind < span.count.into());
             match found.first() {
@@ -141,7 +159,7 @@ impl TraceBuffer {
         self.0.enqueued.load(Relaxed)
     }
 
-    fn lock_stripe(&self, log: u64) -> MutexGuard<'_, VecDeque<(u64, TraceSpan)>> {
+    fn lock_stripe(&self, log: u64) -> MutexGuard<'_, Stripe> {
         self.0.stripes[(log % STRIPES as u64) as usize].lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

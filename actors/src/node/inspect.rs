@@ -189,6 +189,8 @@ impl Node {
                 }
                 None => Err(AdminError::Usage("cannot forget a member: this node is standalone".to_owned())),
             },
+            "cluster.latency" => Ok(Box::pin(self.latencies()).await),
+            "cluster.slots" => Ok(self.slot_owners()),
             "cluster.trace" => Ok(with("trace", self.trace(args).await?)),
             "search.status" | "search.pause" | "search.resume" | "search.reindex" => {
                 Box::pin(self.operate_search(verb)).await

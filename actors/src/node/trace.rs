@@ -1,5 +1,10 @@
 //! Traces a message: collects its spans from the cell's nodes and aligns them to one clock.
 
+pub mod sampled;
+pub mod spans;
+
+pub use actors_channel::trace_buffer::sampler::TraceParent;
+
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
 use actors_admin::AdminError;
@@ -107,6 +112,13 @@ struct NodeTrace {
 }
 
 impl NodeTrace {
+    fn hops(&self) -> impl Iterator<Item = spans::Hop> + '_ {
+        self.answer.hops.iter().map(|span| {
+            let at_us = span.at_us.saturating_sub_signed(self.clock.shift_us());
+            spans::Hop { node: self.node.to_string(), kind: span.hop(), at_us, count: span.count }
+        })
+    }
+
     fn json_spans(&self) -> impl Iterator<Item = Value> + '_ {
         self.answer.hops.iter().map(|span| {
             let at_us = i64::try_from(span.at_us).unwrap_or(i64::MAX).saturating_sub(self.clock.shift_us());
@@ -139,10 +151,11 @@ impl Node {
             let ClockOffset { ahead_us, uncertainty_us: unsure_us } = collected.clock;
             json!({ "node": collected.node.as_str(), "ahead_us": ahead_us, "unsure_us": unsure_us })
         };
+        let spans = spans::build(&collected.iter().flat_map(NodeTrace::hops).collect::<Vec<_>>());
         let others = collected.iter().filter(|collected| collected.node != self.me.id);
         Ok(json!({
             "workspace": workspace.as_str(), "channel": log.channel.to_string(), "ts": ts::format(us),
-            "hops": hops, "clocks": others.map(clock).collect::<Vec<_>>(), "silent": silent,
+            "hops": hops, "clocks": others.map(clock).collect::<Vec<_>>(), "silent": silent, "spans": spans,
         }))
     }
 

@@ -4,6 +4,7 @@ use crate::route::Route;
 use crate::upgrade::bearer;
 use crate::{Closing, Gateway, HttpResponse, count_refusal, full_body, multipart, page, uploads};
 use actors::dispatch;
+use actors::node::trace::TraceParent;
 use actors_api::{args, webhook};
 use actors_apps::response;
 use actors_model::idempotency::Args;
@@ -148,10 +149,13 @@ pub(super) async fn run_call(
         count_refusal("calls_max");
         return Ok(page::refusal(StatusCode::TOO_MANY_REQUESTS, "ratelimited", Some(1)));
     };
+    let parent =
+        request.headers().get("traceparent").and_then(|value| TraceParent::parse(value.to_str().ok()?));
     let args = arguments(gateway, request, &node.context, expected).await?;
     let limit = Duration::from_millis(gateway.0.config.call_timeout_ms);
     let late = "the call timed out; its outcome is unknown";
-    let answer = gateway.0.host.timeout(limit, handler(&node.context, args)).await;
+    let answer =
+        gateway.0.host.timeout(limit, TraceParent::scope(parent, handler(&node.context, args))).await;
     answer.map_err(|_| RequestRefusal::limit("internal_error", "call_timeout_ms", late.into()))
 }
 
@@ -218,7 +222,7 @@ fn separators_in(form: &[u8]) -> usize {
 }
 
 /// Reads the whole body, within the size and time limits.
-async fn read(gateway: &Gateway, body: Incoming) -> Result<Bytes, RequestRefusal> {
+pub(super) async fn read(gateway: &Gateway, body: Incoming) -> Result<Bytes, RequestRefusal> {
     let config = &gateway.0.config;
     let max = config.body_bytes_max;
     let too_large = || {

@@ -29,6 +29,8 @@ mod uploads;
 mod web;
 pub mod write_timeout;
 
+pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
+
 use actors::node::Node;
 use actors_services::files::blobs::BlobError;
 use admission::Admission;
@@ -104,6 +106,7 @@ struct Shared {
     tls: OnceLock<tls::Tls>,
     accounts: actors_accounts::Accounts,
     assets: web::assets::Assets,
+    console: OnceLock<Console>,
     metrics: Metrics,
     draining: CancellationToken,
     closed: CancellationToken,
@@ -144,6 +147,7 @@ impl Gateway {
             tls: OnceLock::new(),
             accounts: Default::default(),
             assets: Default::default(),
+            console: OnceLock::new(),
             metrics,
             draining,
             closed,

@@ -67,6 +67,7 @@ impl<'a> Route<'a> {
             ("signin", ticket) if !ticket.is_empty() => Self::SignIn(ticket),
             ("signin" | "invite" | "client" | "archives", _) => Self::Home,
             ("web", rest) => rest.strip_prefix("files/").map_or(Self::Web(rest), Self::WebFile),
+            ("console", "") => Self::Asset(crate::web::console::PAGE),
             ("connect", "") => Self::Connect,
             ("healthz", "") => Self::Health,
             ("readyz", "") => Self::Ready,

@@ -1,6 +1,7 @@
 //! The routes that the web client calls with its session cookie. The actors implement the accounts.
 
 pub(super) mod assets;
+pub(super) mod console;
 pub(super) mod cookie;
 
 use crate::{Gateway, HttpResponse, api, page};
@@ -22,6 +23,9 @@ pub(super) async fn call(
     request: Request<Incoming>,
     address: Option<IpAddr>,
 ) -> HttpResponse {
+    if let Some(action) = action.strip_prefix("console/") {
+        return Box::pin(console::call(gateway, action, request, address)).await;
+    }
     if gateway.node().is_none() {
         return failure(&Failure::named("service_unavailable"));
     }

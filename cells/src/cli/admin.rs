@@ -5,6 +5,7 @@ mod archive;
 mod audit;
 mod backup;
 mod cluster;
+mod console;
 mod list;
 mod store;
 mod store_copy;
@@ -41,6 +42,9 @@ enum AdminCommand {
     Workspace(Workspace),
     /// List the changes that operators have made, newest first.
     Audit(audit::Audit),
+    /// Sign operators in to the console in the browser.
+    #[command(subcommand)]
+    Console(console::Console),
     /// Manage users and bots.
     #[command(subcommand)]
     User(User),
@@ -415,6 +419,7 @@ impl AdminCommand {
                 ("token.list", json!({ "workspace": filter.workspace, "user": user }))
             }
             Self::Audit(audit) => return Err(SpecialCommand::Audit(audit)),
+            Self::Console(console) => console.request(),
             Self::App(app) => app.request(),
             Self::Webhook(Webhook::Create { workspace, channel, user }) => {
                 ("webhook.create", json!({ "workspace": workspace, "channel": channel, "user": user }))

@@ -14,6 +14,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("search", include_str!("../search.rs"), "Config"),
     ("outbound", include_str!("../http_client.rs"), "Config"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),
+    ("traces", include_str!("../traces.rs"), "Config"),
     ("log", include_str!("../config.rs"), "Log"),
 ];
 

@@ -1,6 +1,7 @@
 //! The one entry for local and remote operator requests. It records each change in the audit log before it runs.
 
-use super::{OperatorErrorKind, OperatorService, Reply, Request, run};
+use super::{OperatorErrorKind, OperatorService, Reply, Request, failure, run};
+use actors_admin::audit::console::ConsoleAccess;
 use actors_admin::audit::policy::{Recording, recording};
 use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
 use actors_store::StoreError;
@@ -45,8 +46,24 @@ impl Dispatcher {
     pub(super) async fn dispatch(&self, caller: &Caller, request: &Request) -> Reply {
         match recording(&request.verb, &request.args) {
             Recording::Never => self.query(request).await,
+            Recording::Always if request.verb == "console.link" => Box::pin(self.link(caller, request)).await,
             Recording::Always => self.change(caller, request).await,
             Recording::PerSeries => self.change_in_series(caller, request).await,
+        }
+    }
+
+    /// Creates a sign-in link for the console. The link is itself an audit entry.
+    async fn link(&self, caller: &Caller, request: &Request) -> Reply {
+        match ConsoleAccess::new(self.service.node.context.clone()).link(caller, &request.args).await {
+            Ok(result) => Reply { ok: true, result: Some(result), error: None, kind: None },
+            Err(error) => failure(&error),
+        }
+    }
+
+    /// Records a request that has changed nothing.
+    pub(super) async fn record_read(&self, caller: &Caller, request: &Request, reply: &Reply) {
+        if let Err(error) = self.audit.record(self.action(caller, request), outcome(reply)).await {
+            report_failure(request, &error);
         }
     }
 

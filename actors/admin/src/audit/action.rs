@@ -28,7 +28,7 @@ const TOKEN_BYTES_MIN: usize = 24;
 pub struct Caller {
     /// The name of the operator, of the operating system's user, or of the mechanism.
     pub who: String,
-    /// How the caller acted: `socket`, `tls`, `command` or `system`.
+    /// How the caller acted: `socket`, `tls`, `console`, `command` or `system`.
     pub via: &'static str,
     /// The caller's process or network address.
     pub from: String,

@@ -25,6 +25,8 @@ const RESENDS_MAX: u32 = 6;
 /// A new entry, or a new text for a stored one.
 pub(super) struct Write {
     pub(super) text: String,
+    /// The console's link or session that the entry holds, or empty.
+    pub(super) grant: String,
     pub(super) replaces: Option<MessageRow>,
 }
 
@@ -118,7 +120,11 @@ impl Appender {
         let (mut events, mut rows) = (Vec::new(), Vec::new());
         for (offset, (write, _)) in (0..room).zip(batch) {
             let (seq, us) = (head.tail + 1 + offset, first_us + offset);
-            let content = Some(Content { text: write.text.clone(), ..Content::default() });
+            let content = Some(Content {
+                text: write.text.clone(),
+                metadata: write.grant.clone(),
+                ..Content::default()
+            });
             let (body, mut row) = match &write.replaces {
                 None => (
                     Body::Posted(Posted { content: content.clone(), ..Posted::default() }),

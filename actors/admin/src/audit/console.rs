@@ -1,0 +1,205 @@
+//! The sign-in links and sessions of the operator console.
+//!
+//! Each is a *grant* that is attached to the audit entry of its creation. Every node can therefore check it whichever
+//! other nodes are down, and no grant exists without an entry. A key is the entry's timestamp and a secret. The entry
+//! holds only the secret's hash, in a field that the list of entries omits.
+
+use super::appender::Write;
+use super::{Action, AuditLog, Caller, Outcome, log_id};
+use crate::{AdminError, AdminRequest};
+use actors_services::auth;
+use actors_services::context::Context;
+use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
+use proto::ts::Micros;
+use proto::v1::event::Body;
+use proto::v1::{Content, Event, MessageRow};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// A link must be used within this time.
+pub const LINK_TTL: Duration = Duration::from_secs(15 * 60);
+/// A session ends this long after the sign-in.
+pub const SESSION_TTL: Duration = Duration::from_secs(12 * 3600);
+/// Number of random bytes in a key.
+const SECRET_BYTES: usize = 32;
+/// Maximum length of an operator's name, in characters.
+const NAME_CHARS_MAX: usize = 64;
+
+/// The right of one operator to sign in, or to use the console.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Grant {
+    /// The operator's name.
+    pub who: String,
+    /// When the grant expires.
+    pub ends_us: Micros,
+    hash: String,
+    /// For a session, the timestamp of its link's entry. `None` for a link.
+    link_us: Option<Micros>,
+}
+
+impl Grant {
+    fn of(content: Option<&Content>) -> Option<Self> {
+        let fields: Value = serde_json::from_str(&content?.metadata).ok()?;
+        let (who, hash) = (fields["who"].as_str()?.to_owned(), fields["hash"].as_str()?.to_owned());
+        Some(Self { who, hash, ends_us: fields["ends_us"].as_u64()?, link_us: fields["link_us"].as_u64() })
+    }
+
+    fn stored(&self) -> String {
+        json!({ "who": self.who, "hash": self.hash, "ends_us": self.ends_us, "link_us": self.link_us })
+            .to_string()
+    }
+}
+
+/// Issues, checks and ends grants on one node. Cheap to clone.
+#[derive(Clone)]
+pub struct ConsoleAccess {
+    context: Context,
+    audit: AuditLog,
+}
+
+impl ConsoleAccess {
+    /// Creates the access. Does not read the store.
+    pub fn new(context: Context) -> Self {
+        Self { audit: AuditLog::new(context.host.clone(), context.store.clone()), context }
+    }
+
+    /// Handles `console.link`. A local caller may name the operator, because people often share the node's account.
+    pub async fn link(&self, caller: &Caller, args: &Value) -> Result<Value, AdminError> {
+        let name = AdminRequest { context: &self.context, args }.optional("name")?;
+        let who = if name.is_empty() { caller.who.clone() } else { name };
+        if who != caller.who && caller.via != "socket" {
+            let why = format!(
+                "a remote operator gets links only for the name in the certificate, {:?}",
+                caller.who
+            );
+            return Err(AdminError::Usage(why));
+        }
+        if who.trim().is_empty() || who.chars().count() > NAME_CHARS_MAX || who.contains(char::is_control) {
+            return Err(AdminError::Usage(format!(
+                "name must have 1 to {NAME_CHARS_MAX} printable characters"
+            )));
+        }
+        let action = self.action(caller.clone(), "console.link", &json!({ "name": who }));
+        let (key, _) = self.issue(&action, &who, None).await?;
+        // Browsers do not send the fragment, so the key reaches no access log, and a link preview does not use it up.
+        let url = format!("{}console/#/signin/{key}", self.context.config.public_url);
+        Ok(json!({ "url": url, "name": who, "expires_in": LINK_TTL.as_secs() }))
+    }
+
+    /// Uses up a link and returns a session's key. Returns `None` if the link is unknown, used, revoked or expired.
+    pub async fn sign_in(&self, link_key: &str, from: &str) -> Result<Option<String>, StoreError> {
+        let Some((link, grant)) = self.find(link_key).await?.filter(|(_, grant)| grant.link_us.is_none())
+        else {
+            return Ok(None);
+        };
+        if self.first_use(&link).await?.is_some() {
+            return Ok(None);
+        }
+        let action = self.action(caller(&grant, from), "console.sign_in", &Value::Null);
+        let (key, row) = self.issue(&action, &grant.who, Some(link.us)).await?;
+        // Several nodes may have passed the check at once. The order of the log decides between them.
+        if self.first_use(&link).await? == Some(row.us) {
+            return Ok(Some(key));
+        }
+        let refused = Outcome::Refused("the link was already used".to_owned());
+        let text = action.entry(row.us, &refused, &Value::Null).to_string();
+        self.audit.appender.write(Write { text, grant: String::new(), replaces: Some(row) }).await?;
+        Ok(None)
+    }
+
+    /// Returns the session with this key, unless it has ended.
+    pub async fn session(&self, key: &str) -> Result<Option<Grant>, StoreError> {
+        Ok(self.find(key).await?.map(|(_, grant)| grant).filter(|grant| grant.link_us.is_some()))
+    }
+
+    /// Ends a session on all nodes.
+    pub async fn sign_out(&self, key: &str, from: &str) -> Result<(), StoreError> {
+        let Some((row, grant)) = self.find(key).await? else { return Ok(()) };
+        self.end(row).await?;
+        self.audit
+            .record(self.action(caller(&grant, from), "console.sign_out", &Value::Null), Outcome::Done)
+            .await
+    }
+
+    fn action(&self, caller: Caller, verb: &str, args: &Value) -> Action {
+        Action::new(caller, self.context.router.me().as_str(), verb, args)
+    }
+
+    /// Records an action together with a new grant. Returns the grant's key and the entry.
+    async fn issue(
+        &self,
+        action: &Action,
+        who: &str,
+        link_us: Option<Micros>,
+    ) -> Result<(String, MessageRow), StoreError> {
+        let (now_us, secret) = (self.context.host.now_us(), auth::secret::<SECRET_BYTES>(&self.context));
+        let ttl = if link_us.is_some() { SESSION_TTL } else { LINK_TTL };
+        let ends_us = now_us + ttl.as_micros() as Micros;
+        let grant = Grant { who: who.to_owned(), ends_us, hash: auth::hash(&secret), link_us }.stored();
+        let text = action.entry(now_us, &Outcome::Done, &Value::Null).to_string();
+        let row = self.audit.appender.write(Write { text, grant, replaces: None }).await?;
+        Ok((format!("{}-{secret}", row.us), row))
+    }
+
+    /// Returns the unexpired grant with this key, and its entry.
+    async fn find(&self, key: &str) -> Result<Option<(MessageRow, Grant)>, StoreError> {
+        let parts = key.split_once('-').and_then(|(us, secret)| Some((us.parse::<i64>().ok()?, secret)));
+        let Some((us, secret)) = parts else { return Ok(None) };
+        let Some(row) = self.context.store.message(&log_id(), us.cast_unsigned()).await? else {
+            return Ok(None);
+        };
+        let is_valid =
+            |grant: &Grant| grant.hash == auth::hash(secret) && self.context.host.now_us() < grant.ends_us;
+        Ok(Grant::of(row.content.as_ref()).filter(is_valid).map(|grant| (row, grant)))
+    }
+
+    /// Returns the timestamp of the first sign-in with a link. It reads only the entries since the link's creation.
+    async fn first_use(&self, link: &MessageRow) -> Result<Option<Micros>, StoreError> {
+        let uses_link = |event: &&Event| match &event.body {
+            Some(Body::Posted(posted)) => {
+                Grant::of(posted.content.as_ref()).is_some_and(|grant| grant.link_us == Some(link.us))
+            }
+            _ => false,
+        };
+        let mut after = link.seq;
+        loop {
+            let page = self.context.store.log(&log_id(), after, READ_ROWS_MAX).await?;
+            match (page.events.iter().find(uses_link), page.events.last()) {
+                (None, Some(last)) if last.seq < page.tail => after = last.seq,
+                (found, _) => return Ok(found.map(|event| event.us)),
+            }
+        }
+    }
+
+    /// Removes the grant from an entry.
+    async fn end(&self, row: MessageRow) -> Result<(), StoreError> {
+        let text = row.content.as_ref().map(|content| content.text.clone()).unwrap_or_default();
+        self.audit.appender.write(Write { text, grant: String::new(), replaces: Some(row) }).await.map(drop)
+    }
+}
+
+/// Returns the caller under which the actions of a grant's holder are recorded.
+pub fn caller(grant: &Grant, from: &str) -> Caller {
+    Caller { who: grant.who.clone(), via: "console", from: from.to_owned() }
+}
+
+/// Handles `console.revoke`: ends the links and sessions of the operator `name`, or of all operators.
+pub(crate) async fn revoke(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
+    let (access, name) = (ConsoleAccess::new(admin.context.clone()), admin.optional("name")?);
+    let now_us = admin.context.host.now_us();
+    let (mut from_us, mut sessions) = (now_us.saturating_sub(SESSION_TTL.as_micros() as Micros), 0_u64);
+    loop {
+        let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
+        let rows = admin.context.store.messages(&log_id(), range).await?;
+        let Some(last) = rows.last() else { return Ok(json!({ "sessions_ended": sessions })) };
+        from_us = last.us + 1;
+        for row in rows {
+            let Some(grant) = Grant::of(row.content.as_ref()) else { continue };
+            if grant.ends_us > now_us && (name.is_empty() || grant.who == name) {
+                access.end(row).await?;
+                sessions += u64::from(grant.link_us.is_some());
+            }
+        }
+    }
+}
