@@ -7,9 +7,11 @@ pub(crate) mod export;
 pub(crate) mod import;
 mod layout;
 mod reader;
+mod scan;
 
 pub use export::export;
 pub use import::{check_import, import};
+pub use scan::scan;
 
 use crate::operator::Request;
 use crate::operator::client::{OperatorClientError, send_request};

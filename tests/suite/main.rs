@@ -3,6 +3,7 @@
 mod accounts;
 mod archive;
 mod cassandra;
+mod conformance;
 mod core;
 mod disk;
 mod fold;
@@ -12,6 +13,7 @@ mod mock_server;
 mod names;
 mod native;
 mod outbound;
+mod parsers;
 mod released;
 mod search;
 mod serve;

@@ -56,6 +56,12 @@ pub(super) async fn run(admin: &AdminRequest<'_>, verb: &str) -> Option<Result<V
     })
 }
 
+/// Converts an archive's message as an import with the default limits does, for the fuzz targets and property tests.
+#[doc(hidden)]
+pub fn convert_archive_message(message: &Value) -> Result<proto::v1::Posted, &'static str> {
+    message::posted(message, false, &actors_channel::config::Config::default())
+}
+
 /// The outcome counts of one batch.
 #[derive(Debug, Default)]
 struct ImportCounts {

@@ -24,6 +24,7 @@ use actors_services::context::Context;
 use actors_services::create_conversation::NewConversation;
 use actors_services::{auth, create_conversation};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+pub use archive::convert_archive_message;
 pub use bootstrap::{Bootstrap, bootstrap};
 use cluster::ownership::slots::BLOCKS;
 

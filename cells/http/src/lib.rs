@@ -17,6 +17,7 @@ pub mod socket;
 pub mod api;
 mod cors;
 mod downloads;
+mod echo;
 mod http;
 mod multipart;
 mod oauth;

@@ -24,7 +24,7 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tungstenite::{
     Error, Message,
     error::{CapacityError, ProtocolError},
-    protocol::{CloseFrame, WebSocketContext, frame::Utf8Bytes},
+    protocol::{CloseFrame, WebSocketContext, frame::Utf8Bytes, frame::coding::CloseCode},
 };
 
 /// Maximum number of frames per vectored write. Linux accepts 1,024, but more than 64 gains nothing.
@@ -53,6 +53,8 @@ pub struct Socket<S> {
     /// Whether tungstenite may have a pending reply to a ping or a close.
     control_pending: bool,
     controls: ControlFrameCounter,
+    /// The close code that RFC 6455 prescribes, if the peer has violated it. It replaces the session's code.
+    violation: Option<u16>,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
@@ -68,6 +70,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
             mid_frame: false,
             control_pending: false,
             controls,
+            violation: None,
         }
     }
 
@@ -125,6 +128,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
             Error::Capacity(CapacityError::MessageTooLong { .. }) => SocketError::TooLarge,
             Error::Utf8(_) => SocketError::NotUtf8,
             other => SocketError::Protocol(other.to_string()),
+        };
+        self.violation = match error {
+            SocketError::NotUtf8 => Some(CloseCode::Invalid.into()),
+            SocketError::Protocol(_) => Some(CloseCode::Protocol.into()),
+            SocketError::TooLarge | SocketError::Io(_) => None,
         };
         self.refused(error)
     }
@@ -190,6 +198,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
 
     /// Sends a close frame and waits for the peer's reply. The caller applies the timeout.
     async fn close_handshake(&mut self, code: u16, reason: &str) {
+        let code = self.violation.unwrap_or(code);
         let frame = CloseFrame { code: code.into(), reason: Utf8Bytes::from(shorten(reason)) };
         let mut wire_frame = Some(frame);
         let sent = poll_fn(|cx| {

@@ -160,6 +160,9 @@ impl PendingUpgrade {
                 Ok(stream) => {
                     let socket = Box::new(Socket::new(stream, &already_read, limits));
                     match kind {
+                        _ if crate::echo::is_on(&permit) => {
+                            host.spawn_on(shard, "echo", crate::echo::run(permit, socket));
+                        }
                         SocketKind::Session(form, login) => {
                             host.spawn_on(shard, "session", session::run(permit, socket, form, login));
                         }
