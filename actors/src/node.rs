@@ -12,6 +12,7 @@ mod drain;
 mod gray;
 mod hot_spots;
 mod inspect;
+mod regions;
 mod search;
 mod takeover;
 pub(crate) mod timers;

@@ -9,6 +9,7 @@ mod journal;
 mod name_check;
 mod peer_tracker;
 mod ready;
+mod remote_region;
 pub(crate) mod sign_in;
 
 use crate::http_client::HyperHttpClient;
@@ -151,11 +152,7 @@ impl RunningNode {
             cell: CellId::parse(&config.node.cell)?,
         };
         let roles = Roles::named(config.node.roles.iter().map(String::as_str));
-        let shares_url = config.actors.public_url != own_url;
-        let handles = match config.cluster.is_clustered() {
-            true => Some(cluster_mode::join(&host, &me, roles, &config.cluster, shares_url).await?),
-            false => None,
-        };
+        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, roles, &config, &own_url)).await?;
         let has = |role| config.node.has_role(role);
         let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
@@ -315,6 +312,7 @@ async fn start_and_bootstrap(
     // A node that has lost its name cannot reach any peer, so it would wait forever.
     let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, handles));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
+    node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;

@@ -5,6 +5,7 @@
 
 mod aliases;
 mod cluster;
+mod regions;
 
 pub use cluster::Cluster;
 
@@ -64,6 +65,8 @@ pub struct Node {
     pub name: String,
     /// The cell that this node belongs to.
     pub cell: String,
+    /// The region that this node's cell belongs to.
+    pub region: String,
     /// Roles of this node: gateway (accepts clients), channels (owns channels), store (persists data).
     pub roles: Vec<String>,
     /// Data directory.
@@ -125,6 +128,7 @@ impl Default for Node {
         Self {
             name: "node-1".into(),
             cell: "cell-1".into(),
+            region: ::cluster::region::DEFAULT_REGION.into(),
             roles: ROLES.map(String::from).into(),
             data: "waggle-data".into(),
             bootstrap: Bootstrap::Demo,
@@ -297,6 +301,7 @@ impl Config {
                 ROLES.join(", ")
             ));
         }
+        self.regions().map_err(ConfigError::Senseless)?;
         self.cluster.check(&self.node, self.cassandra.is_enabled()).map_err(ConfigError::Senseless)?;
         if self.cassandra.is_enabled() {
             self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;

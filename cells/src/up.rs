@@ -6,24 +6,25 @@
 //! Never does: restart a node, or stop a process that it did not start.
 
 mod child;
+mod delay_proxy;
 mod load_balancer;
 mod plan;
+mod regions;
 mod topology;
 
 use crate::boot::{DataDirectory, DirectoryError, NodeReady, ReadyInfo};
 use crate::operator;
 use crate::telemetry::Telemetry;
-use cells_http::listener;
 use child::{ChildError, NodeProcess};
 use cluster::host::Host;
 use futures::future::{OptionFuture, join_all, try_join_all};
-use load_balancer::LoadBalancer;
 use plan::{CONFIG_FILE, ClusterPlan, PlanError};
 pub use plan::{NODES_MAX, UpOptions};
+use regions::LocalRegions;
+pub use regions::RegionReady;
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::Arc,
     time::Duration,
 };
 use tokio_util::sync::CancellationToken;
@@ -74,7 +75,8 @@ pub struct LocalCluster {
     /// The store node. `None` if the nodes use a database.
     store: Option<NodeProcess>,
     nodes: Vec<NodeProcess>,
-    /// Stops the load balancer.
+    regions: LocalRegions,
+    /// Stops the load balancers.
     balancer_stop: CancellationToken,
     drain: Duration,
     /// The data directory lock. It is the last field, so it is released last.
@@ -110,13 +112,18 @@ fn free_address(host: &Host) -> io::Result<String> {
     (0..SEED_ATTEMPTS_MAX).find_map(bind).ok_or_else(|| io::ErrorKind::AddrInUse.into())
 }
 
+/// Returns the processes' entries in the ready line.
+fn ready_of(nodes: &[NodeProcess], store: Option<&NodeProcess>) -> Vec<NodeReady> {
+    nodes.iter().chain(store).map(|child| child.ready.clone()).collect()
+}
+
 impl LocalCluster {
     /// Starts a cluster of one cell. Returns when all nodes are ready.
     pub async fn start(host: Host, options: UpOptions, telemetry: &Telemetry) -> Result<Self, UpError> {
         Self::start_with(host, options, Topology::default(), telemetry).await
     }
 
-    /// Starts the store, then the nodes of all cells. Returns when all are ready.
+    /// Starts the store, then the nodes of the home region, then those of the others. Returns when all are ready.
     pub async fn start_with(
         host: Host,
         options: UpOptions,
@@ -124,14 +131,13 @@ impl LocalCluster {
         telemetry: &Telemetry,
     ) -> Result<Self, UpError> {
         let directory = DataDirectory::lock(&options.data)?;
-        let failed = |error| UpError::Listen(options.listen.clone(), error);
-        let listener = listener::bind(&options.listen).await.map_err(failed)?;
-        let public = crate::boot::url(listener.local_addr().map_err(failed)?);
+        let mut regions = LocalRegions::bind(&host, &options, &topology).await?;
         if let Some(database) = &topology.database {
             // Create the keyspace and report problems once, instead of in every node.
             Box::pin(cells_store_cassandra::connect(&host, database)).await?;
         }
-        let plan = ClusterPlan::make(directory.path(), &options, topology, &public, host.now_us())?;
+        let plan =
+            ClusterPlan::make(directory.path(), &options, topology, regions.addresses(), host.now_us())?;
 
         wait_for_previous_cluster(&host, directory.path(), options.drain + EXIT_GRACE).await?;
         let start = |node| NodeProcess::start(&host, node, &options.log_format, telemetry);
@@ -140,25 +146,27 @@ impl LocalCluster {
             Some(store) => store.ready.address.clone().unwrap_or_default(),
             None => free_address(&host).map_err(|error| UpError::Listen("127.0.0.1".to_owned(), error))?,
         };
-        let starting = plan.nodes(&seed)?.into_iter().map(start);
-        let nodes: Vec<NodeProcess> = try_join_all(starting).await?;
-        let all: Vec<NodeReady> = nodes.iter().chain(&store).map(|child| child.ready.clone()).collect();
+        let mut nodes: Vec<NodeProcess> = try_join_all(plan.nodes(&seed)?.into_iter().map(start)).await?;
+        let home = ready_of(&nodes, store.as_ref());
+        regions.connect_proxies(&home);
+        nodes.extend(try_join_all(plan.remote_nodes(&home)?.into_iter().map(start)).await?);
+        let all = ready_of(&nodes, store.as_ref());
+        regions.connect_proxies(&all);
         plan.persist_addresses(&all)?;
 
         let operator = directory.path().join(operator::SOCKET_FILE);
         let socket = operator::bind(&operator).map_err(|e| UpError::Operator(operator.clone(), e))?;
-        let balancer = Arc::new(LoadBalancer::new(&host, &all[..nodes.len()]));
-        balancer.probe_all().await;
         let balancer_stop = CancellationToken::new();
-        for (label, serving) in balancer.serve(listener, socket) {
-            let ends = balancer_stop.clone();
-            host.spawn(label, async move {
-                ends.run_until_cancelled(serving).await;
-            });
-        }
-        let ready = ReadyInfo::of_nodes(public, operator.display().to_string(), all);
+        regions.serve(&host, &all, socket, &balancer_stop).await;
+        let ready =
+            ReadyInfo::of_nodes(regions.ready[0].base_url.clone(), operator.display().to_string(), all);
         let drain = options.drain + EXIT_GRACE;
-        Ok(Self { ready, host, store, nodes, balancer_stop, drain, _directory: directory })
+        Ok(Self { ready, host, store, nodes, regions, balancer_stop, drain, _directory: directory })
+    }
+
+    /// Returns the regions, the home region first.
+    pub fn regions(&self) -> &[RegionReady] {
+        &self.regions.ready
     }
 
     /// Logs each child process that exits. Never completes.

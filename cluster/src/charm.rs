@@ -18,6 +18,7 @@ pub mod moves;
 mod observation;
 pub mod peer_report;
 mod plan_cache;
+mod regions;
 mod stuck_members;
 mod table_poller;
 mod view_handle;
@@ -181,6 +182,7 @@ impl Charm {
         let (departure, is_leaving) = (DrainHandle(departs), false);
         let (nodes, cells) = (CellView::starting(members.clone()), [(me.id.clone(), me.cell.clone())]);
         let view = ClusterView::new(Arc::new(nodes), Arc::default(), cells.into());
+        let view = view.with_regions(board.regions().map());
         let layout =
             LayoutSync { host: host.clone(), claims: claims.clone(), known: report_service.layout().clone() };
         let members = Arc::new(members);

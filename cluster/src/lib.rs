@@ -15,6 +15,7 @@ pub mod ownership;
 pub mod placement;
 #[cfg(planted)]
 pub mod planted;
+pub mod region;
 pub mod transport;
 
 #[doc(hidden)]

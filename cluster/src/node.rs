@@ -69,6 +69,10 @@ name_type!(
     /// A cell's configured name.
     CellId
 );
+name_type!(
+    /// A region's configured name.
+    RegionId
+);
 
 /// The id of one incarnation of a node. It is random and new at every start, which distinguishes the rows of earlier
 /// incarnations from those of the current one.

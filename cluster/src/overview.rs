@@ -1,6 +1,7 @@
 //! The operator's overview of a cell, as one node sees it: its nodes, their slots, and the reasons for each placement.
 
 pub mod cells;
+pub mod regions;
 
 use crate::charm::moves::{MoveHistory, SlotMove};
 use crate::membership::gossip::Member;
@@ -111,7 +112,7 @@ impl Overview {
         let owned = self.owned();
         let known =
             self.cell.members.iter().chain(self.seats.keys()).chain(owned.keys()).chain([&self.me.id]);
-        let known: BTreeSet<&NodeId> = known.collect();
+        let known: BTreeSet<&NodeId> = known.chain(self.cell.lives.keys()).collect();
         let line = |node: &NodeId| NodeSummary {
             node: node.clone(),
             state: self.state(node),

@@ -4,7 +4,7 @@
 //! Both choices use rendezvous hashing (Thaler and Ravishankar, "Using name-based mappings to increase hit rates",
 //! 1998), so all nodes that see the same gateways choose the same one without a table.
 
-use crate::node::{CellId, NodeId};
+use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::SlotTable;
@@ -32,7 +32,23 @@ pub fn preferred_gateway<'a>(
 
 /// Returns the advertised gateways that no drain excludes from serving the workspace whose log is in this slot.
 pub fn available_gateways(cluster: &ClusterView, slot: Slot) -> impl Iterator<Item = &NodeId> {
-    cluster.nodes().gateways.keys().filter(move |node| !cluster.is_drained_for(node, slot))
+    cluster
+        .nodes()
+        .gateways
+        .keys()
+        .filter(move |node| !cluster.is_drained_for(node, slot) && !cluster.refuses_clients(node))
+}
+
+/// Returns the region whose gateways serve the clients that ask `me`: its own, unless drains leave no gateway there.
+pub fn serving_region<'a>(cluster: &'a ClusterView, me: &NodeId, slot: Slot) -> &'a RegionId {
+    let (regions, settings) = (cluster.regions(), cluster.regions().settings());
+    let is_drained = cluster.is_drained_for(me, slot) || cluster.refuses_clients(me);
+    let has_gateway =
+        || available_gateways(cluster, slot).any(|node| *regions.region_of(node) == settings.region);
+    match is_drained && !has_gateway() {
+        true => cluster.next_region(&settings.region, &settings.next).unwrap_or(&settings.region),
+        false => &settings.region,
+    }
 }
 
 /// Returns the cell whose gateways serve the workspace whose log is in this slot, or `None` if the workspace's cell

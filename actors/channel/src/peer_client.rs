@@ -5,15 +5,19 @@
 //! May lose: one-way messages; a gateway resubscribes after its link was down.
 //! Never does: resend a call; the router decides that.
 
+mod breaker;
+
 use crate::bridge_service::{BRIDGE, forward_bytes};
 use crate::channel::subscribers::GatewaySink;
 use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
+use crate::router::catch_up::CatchUpLimits;
 use actors_store::peer_codec::PeerError;
+use breaker::BridgeBreaker;
 use bytes::Bytes;
 use cluster::gray::evidence::EvidenceRecorder;
 use cluster::node::{BootId, CellId, NodeId};
 use cluster::ownership::slots::Slot;
-use cluster::transport::link::Priority;
+use cluster::transport::link::{LinkError, Priority};
 use cluster::transport::rpc::{CallError, Rpc};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -32,6 +36,8 @@ const LATE_SECONDS_MIN: u32 = 3;
 pub struct Peer {
     node: NodeId,
     rpc: Rpc,
+    /// Present in the sink of a gateway in another region.
+    breaker: Option<Arc<BridgeBreaker>>,
 }
 
 impl fmt::Debug for Peer {
@@ -47,6 +53,9 @@ impl Peer {
     }
     /// Sends a one-way message. Returns false if the queue is full or there is no link.
     pub fn notify(&self, notice: &PeerNotice) -> bool {
+        if matches!(notice, PeerNotice::Typed(..)) && self.is_breaker_open() {
+            return false;
+        }
         // Use the priority of calls, so that an unsubscribe cannot arrive after a later subscribe.
         let is_end = matches!(notice, PeerNotice::Unsubscribe(..) | PeerNotice::Unwatch(..));
         let class = if is_end { Priority::Urgent } else { Priority::Normal };
@@ -54,11 +63,24 @@ impl Peer {
     }
     /// Sends events that are already encoded. Returns false if they could not be queued.
     pub fn deliver(&self, events: Bytes) -> bool {
-        self.rpc.notify(&self.node, Priority::Normal, CHANNELS, events).is_ok()
+        self.send_events(CHANNELS, || events)
     }
     /// Like [`Self::deliver`], and asks the node to pass the events on to these gateways of its cell.
     pub(crate) fn forward<'a>(&self, gateways: impl Iterator<Item = &'a NodeId>, events: Bytes) -> bool {
-        self.rpc.notify(&self.node, Priority::Normal, BRIDGE, forward_bytes(gateways, events)).is_ok()
+        self.send_events(BRIDGE, || forward_bytes(gateways, events))
+    }
+    fn send_events(&self, service: u32, body: impl FnOnce() -> Bytes) -> bool {
+        if self.is_breaker_open() {
+            return false;
+        }
+        let sent = self.rpc.notify(&self.node, Priority::Normal, service, body());
+        if let (Err(LinkError::Full), Some(breaker)) = (sent, &self.breaker) {
+            breaker.open(&self.node);
+        }
+        sent.is_ok()
+    }
+    fn is_breaker_open(&self) -> bool {
+        self.breaker.as_ref().is_some_and(|breaker| breaker.is_open())
     }
     /// Returns the node's cell if it is connected and in another cell than this node.
     pub(crate) fn other_cell(&self) -> Option<CellId> {
@@ -102,6 +124,10 @@ struct Shared {
     boot: BootId,
     /// The remote gateways that subscribe here.
     gateways: Mutex<BTreeMap<NodeId, SubscribedGateway>>,
+    /// The circuit breakers of the cells in other regions.
+    breakers: Mutex<BTreeMap<CellId, Arc<BridgeBreaker>>>,
+    /// Present if this node is outside the home region.
+    catch_up: Option<CatchUpLimits>,
 }
 
 /// One incarnation of a subscribed gateway.
@@ -122,7 +148,22 @@ impl Drop for SubscribedGateway {
 impl Peers {
     /// Creates a client for the peers that this RPC layer reaches.
     pub fn new(rpc: Rpc, boot: BootId) -> Self {
-        Self(Arc::new(Shared { rpc, boot, gateways: Mutex::default() }))
+        let catch_up = rpc.regions().map().settings().location().is_remote.then(CatchUpLimits::default);
+        Self(Arc::new(Shared { rpc, boot, gateways: Mutex::default(), breakers: Mutex::default(), catch_up }))
+    }
+    /// Returns the limits on catching up, if this node is outside the home region.
+    pub(crate) fn catch_up_limits(&self) -> Option<&CatchUpLimits> {
+        self.0.catch_up.as_ref()
+    }
+    fn breakers(&self) -> MutexGuard<'_, BTreeMap<CellId, Arc<BridgeBreaker>>> {
+        self.0.breakers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+    /// Returns the breaker of a gateway's cell, if the gateway is outside the home region.
+    fn breaker_of(&self, gateway: &NodeId) -> Option<Arc<BridgeBreaker>> {
+        let (_, cell) = self.0.rpc.regions().map().remote_nodes().get(gateway).cloned()?;
+        Some(
+            self.breakers().entry(cell.clone()).or_insert_with(|| Arc::new(BridgeBreaker::new(cell))).clone(),
+        )
     }
     /// Returns this node's incarnation.
     pub fn boot(&self) -> BootId {
@@ -130,7 +171,7 @@ impl Peers {
     }
     /// Returns a handle to a node.
     pub fn peer(&self, node: &NodeId) -> Peer {
-        Peer { node: node.clone(), rpc: self.0.rpc.clone() }
+        Peer { node: node.clone(), rpc: self.0.rpc.clone(), breaker: None }
     }
     /// Calls an owner. The call is queued before this returns, after earlier calls to that node.
     pub fn call(
@@ -147,6 +188,8 @@ impl Peers {
             sink.beacon();
             sink.after_beacon();
         }
+        let breakers: Vec<_> = self.breakers().values().cloned().collect();
+        breakers.iter().for_each(|breaker| breaker.probe(&self.0.rpc));
         self.send_resubscribe_requests();
     }
     /// Returns the sinks of all subscribed gateways.
@@ -182,7 +225,7 @@ impl Peers {
         match gateways.get(node) {
             Some(known) if known.boot == boot => known.sink.clone(),
             _ => {
-                let sink = GatewaySink::remote(self.peer(node));
+                let sink = GatewaySink::remote(Peer { breaker: self.breaker_of(node), ..self.peer(node) });
                 let subscribed = SubscribedGateway { boot, sink: sink.clone(), resubscribe: BTreeSet::new() };
                 gateways.insert(node.clone(), subscribed);
                 sink

@@ -2,6 +2,7 @@
 //! requests that are lost.
 
 pub mod activation;
+pub mod catch_up;
 mod deadline;
 mod evidence;
 mod forward;

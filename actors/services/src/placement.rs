@@ -7,7 +7,7 @@ use cluster::charm::CellViewHandle;
 use cluster::node::CellId;
 use cluster::ownership::router::Router as Routes;
 use cluster::ownership::slots::Slot;
-use cluster::placement::{available_gateways, gateway_cell, preferred_gateway};
+use cluster::placement::{available_gateways, gateway_cell, preferred_gateway, serving_region};
 use proto::id::{UserId, WorkspaceId};
 use std::sync::Arc;
 
@@ -64,15 +64,23 @@ impl Placement {
         let known = known.map(|(view, routes)| (view.cluster(), routes.table().now().clone(), routes.me()));
         move |slot| {
             let (cluster, table, me) = known.as_ref()?;
-            let cell = gateway_cell(cluster, table, slot)?.clone();
+            // Clients in a remote region stay where they are when their channels move within the home region.
+            let is_remote = cluster.regions().is_remote(&me.id);
+            let cell = if is_remote { &me.cell } else { gateway_cell(cluster, table, slot)? }.clone();
             Some(Home { includes_this_node: cell == me.cell && !cluster.is_drained_for(&me.id, slot), cell })
         }
     }
 
-    /// Returns whether this node is fully drained, by itself or with its cell.
+    /// Returns whether this node is fully drained, by itself or with its cell or region.
     pub fn is_drained(&self) -> bool {
         let known = self.cell.as_ref().zip(self.routes.as_ref());
-        known.is_some_and(|(view, routes)| view.cluster().is_drained(&routes.me().id))
+        known.is_some_and(|(view, routes)| view.cluster().refuses_clients(&routes.me().id))
+    }
+
+    /// Returns the configured regions to which this node sends its clients while its own is drained.
+    pub fn next_regions(&self) -> Vec<String> {
+        let Some(view) = &self.cell else { return Vec::new() };
+        view.cluster().regions().settings().next.iter().map(ToString::to_string).collect()
     }
 
     /// Returns the version of the cells and drains that this placement follows. It is 0 on a standalone node.
@@ -81,13 +89,20 @@ impl Placement {
     }
 
     /// Returns the WebSocket URL of a path on the user's preferred gateway, or `None` if no gateway is available.
-    /// The gateway is in the workspace's home cell, if that has one.
+    /// The gateway is in this node's region, unless that is drained. In the home region it is in the workspace's home
+    /// cell, if that has one. In another region all of a workspace's gateways share a cell.
     pub fn preferred_url(&self, workspace: &WorkspaceId, user: &UserId, path: &str) -> Option<String> {
         let (cluster, slot) = (self.cell.as_ref()?.cluster(), Self::slot_of(workspace));
-        let home = self.home_of(slot).map(|home| home.cell);
-        let gateways = available_gateways(&cluster, slot)
-            .filter(|node| home.is_none() || cluster.cell_of(node) == home.as_ref());
+        let (regions, routes) = (cluster.regions(), self.routes.as_ref());
+        let region = routes.map_or(regions.home(), |routes| serving_region(&cluster, &routes.me().id, slot));
+        let in_region =
+            || available_gateways(&cluster, slot).filter(|node| regions.region_of(node) == region);
         let key = (workspace.as_str().as_bytes(), user.as_str().as_bytes());
+        let home = match region == regions.home() {
+            true => routes.and_then(|routes| gateway_cell(&cluster, &routes.table().now(), slot).cloned()),
+            false => preferred_gateway(in_region(), key, 1).and_then(|node| cluster.cell_of(node).cloned()),
+        };
+        let gateways = in_region().filter(|node| home.is_none() || cluster.cell_of(node) == home.as_ref());
         let node = preferred_gateway(gateways, key, self.config.gateways_per_workspace)?;
         socket_url(cluster.nodes().gateways.get(node)?, path)
     }

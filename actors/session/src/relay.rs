@@ -13,9 +13,10 @@ use crate::watches::PresenceWatches;
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::relay_message::{FollowReply, RelayMessage};
 use actors_channel::router::Router;
+use actors_channel::router::catch_up::CatchUp;
 use actors_channel::trace_buffer::{TraceSpan, TraceStage};
 use actors_slack::delivery::Delivery;
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::LogId;
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use order::{OrderOutcome, ReorderBuffer};
@@ -161,7 +162,8 @@ impl Relay {
             let (router, myself, log) = (self.router.clone(), self.myself.clone(), log.clone());
             let host = self.host.clone();
             self.host.spawn("relay repair", async move {
-                let read = router.read(&log, after, READ_ROWS_MAX).await;
+                let permit = router.catch_up_permit(&log, CatchUp::Repair).await;
+                let read = router.read(&log, after, permit.events_max()).await;
                 if read.is_err() {
                     host.sleep(RETRY_DELAY).await;
                 }
@@ -245,6 +247,7 @@ impl Relay {
         let (router, myself, sink) = (self.router.clone(), self.myself.clone(), self.sink.clone());
         let host = self.host.clone();
         self.host.spawn("relay renewal", async move {
+            let _permit = router.catch_up_permit(&log, CatchUp::Subscription).await;
             let tail = router.subscribe(&log, &sink).await.ok();
             if tail.is_none() {
                 let is_unreachable = router.is_owner_unreachable(&log);

@@ -210,7 +210,8 @@ fn is_cell_isolated(cluster: &ClusterView, context: &Context) -> bool {
         return false;
     }
     let cells = cluster.cells().into_iter().filter(|(cell, _)| Some(*cell) != cluster.cell_of(me));
-    let others: Vec<&NodeId> = cells.flat_map(|(_, nodes)| nodes).collect();
+    let others: Vec<&NodeId> =
+        cells.flat_map(|(_, nodes)| nodes).filter(|node| !cluster.regions().is_remote(node)).collect();
     others.iter().any(|node| !cluster.is_drained(node))
         && !others.iter().any(|node| nodes.lives.contains_key(*node))
 }

@@ -49,6 +49,9 @@ impl Node {
         }
         // Plan first, because slots start to move as soon as the order is stored.
         let mut answer = self.planned_moves(&preview, is_drain);
+        if let Some(target) = &target {
+            self.describe_region_order(target, &preview, &mut answer).await;
+        }
         let is_dry_run = args["dry_run"] == true;
         let cluster = if is_dry_run { preview } else { self.store_order(view, order).await? };
         answer["dry_run"] = is_dry_run.into();
@@ -66,7 +69,8 @@ impl Node {
         if verb == "cluster.rebalance" {
             return Ok(Order::Rebalance);
         }
-        let name = args["target"].as_str().ok_or_else(|| usage("target must name a cell or a node"))?;
+        let name =
+            args["target"].as_str().ok_or_else(|| usage("target must name a region, a cell or a node"))?;
         let (target, origin) = (cluster.target(name).map_err(rejected)?, DrainOrigin::Operator);
         if verb == "cluster.undrain" {
             return Ok(Order::Undrain { target, origin });
@@ -85,7 +89,7 @@ impl Node {
         let peers = access.rpc.peers().into_keys().filter(|peer| access.rpc.roles(peer).has(Role::Gateway));
         let gateways: Vec<NodeId> =
             peers.chain(self.endpoint.is_open().then(|| self.me.id.clone())).collect();
-        if gateways.is_empty() || gateways.iter().any(|gateway| !after.is_drained(gateway)) {
+        if gateways.is_empty() || gateways.iter().any(|gateway| !after.refuses_clients(gateway)) {
             return Ok(());
         }
         Err(AdminError::Usage(format!(

@@ -88,7 +88,7 @@ fn stored_orders(layout: &Layout) -> StoredOrders {
         match (target, drain.origin) {
             (DrainTarget::Cell(cell), DrainOrigin::Automatic) => orders.automatic = Some(cell.clone()),
             (DrainTarget::Cell(_), DrainOrigin::Operator) => orders.has_operator_drain = true,
-            (DrainTarget::Node(_), _) => {}
+            (DrainTarget::Node(_) | DrainTarget::Region(_), _) => {}
         }
     }
     orders

@@ -129,6 +129,11 @@ impl NodeStats {
             handed,
             layout_version,
             connections_moving,
+            next_regions: self
+                .gateway
+                .iter()
+                .flat_map(|gateway| gateway.context().placement.next_regions())
+                .collect(),
             now_us: self.host.now_us(),
             disk_full: self.store.is_disk_full(),
             journal_percent: queues.map_or(0, WriteBehind::percent_full),
@@ -156,7 +161,10 @@ impl Node {
         let asked = || json!({ "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str() });
         let with = |key: &str, value: Value| {
             let mut answer = asked();
-            answer["cells"] = json!(self.overview().cells());
+            let overview = self.overview();
+            answer["cells"] = json!(overview.cells());
+            answer["region"] = json!(overview.region());
+            answer["regions"] = json!(overview.regions());
             answer[key] = value;
             answer
         };
@@ -208,7 +216,10 @@ impl Node {
             Some(access) => access.view.cluster(),
             None => {
                 let cells = [(self.me.id.clone(), self.me.cell.clone())].into();
-                Arc::new(ClusterView::new(Arc::new(CellView::alone(&self.me)), Arc::default(), cells))
+                Arc::new(
+                    ClusterView::new(Arc::new(CellView::alone(&self.me)), Arc::default(), cells)
+                        .with_regions(self.regions()),
+                )
             }
         };
         let overview = Overview {
@@ -247,6 +258,7 @@ impl Node {
                  reads still work"
             )
         });
+        let disks = disks.chain(self.unknown_next_regions(&stats));
         let journals = stats
             .iter()
             .filter_map(|(node, (stats, _))| write_behind::health_issue(node, stats.journal_percent));

@@ -3,6 +3,7 @@
 use super::credential_reloader::{CredentialReloader, CredentialSource};
 use super::name_check::{NameCheck, NameStatus};
 use super::peer_tracker;
+use super::remote_region::{self, NoDatagrams, RemoteDialler};
 use crate::config;
 use crate::operator::certificates::CertificateChecker;
 use cells_transport::credentials::CertificateError;
@@ -11,9 +12,11 @@ use cells_transport::links::StreamLinks;
 use cells_transport::links::tls::TlsTransport;
 use cells_transport::links::udp::UdpDatagrams;
 use cluster::host::Host;
-use cluster::membership::gossip::Gossip;
+use cluster::membership::gossip::{Datagrams, Gossip};
 use cluster::membership::swim::{Address, AddressError, Identity, Swim, SwimConfig};
 use cluster::node::{BootId, CellId, Node, NodeId};
+use cluster::region::directory::Directory;
+use cluster::region::{RegionSettings, RegionTracker};
 use cluster::transport::link::LinkConfig;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::Rpc;
@@ -63,6 +66,9 @@ pub enum JoinError {
         /// The cell in the configuration.
         wanted: CellId,
     },
+    /// The settings about regions are invalid, or contradict those of the cluster.
+    #[error("{0}")]
+    Region(String),
     /// The certificate contains no node name.
     #[error(transparent)]
     Unnamed(#[from] CertificateError),
@@ -117,12 +123,28 @@ pub(super) struct ClusterMembership {
     pub(super) shares_url: bool,
 }
 
-/// Joins the cluster.
-pub(super) async fn join(
+/// Joins the cluster, unless the node is standalone. `own_url` is the URL of the node's own listener.
+pub(super) async fn join_if_clustered(
+    host: &Host,
+    me: &Node,
+    roles: Roles,
+    config: &config::Config,
+    own_url: &str,
+) -> Result<Option<ClusterMembership>, JoinError> {
+    if !config.cluster.is_clustered() {
+        return Ok(None);
+    }
+    let (regions, shares_url) =
+        (config.regions().map_err(JoinError::Region)?, config.actors.public_url != own_url);
+    join(host, me, roles, &config.cluster, regions, shares_url).await.map(Some)
+}
+
+async fn join(
     host: &Host,
     me: &Node,
     roles: Roles,
     config: &config::Cluster,
+    regions: RegionSettings,
     shares_url: bool,
 ) -> Result<ClusterMembership, JoinError> {
     let source = CredentialSource {
@@ -138,9 +160,14 @@ pub(super) async fn join(
         advertised => Address::parse(advertised)?,
     };
     let transport = TlsTransport::new(host, tcp, &loaded.credentials)?;
-    let links = Arc::new(StreamLinks::start(host, me.clone(), LinkConfig::default(), transport));
+    let (location, is_remote) = (Some(regions.location()), regions.location().is_remote);
+    let links =
+        Arc::new(StreamLinks::start_in_region(host, me.clone(), location, LinkConfig::default(), transport));
     let others = config.seeds.iter().filter(|seed| **seed != *address.as_str());
     check_name_is_free(host, me, &links, others.cloned().collect()).await?;
+    let home_seeds =
+        if is_remote { remote_region::find_seeds(&links, &config.seeds).await } else { Vec::new() };
+    remote_region::check_seeds(me, &regions, &home_seeds)?;
     let identity = Identity {
         node: me.id.clone(),
         boot: me.boot,
@@ -151,8 +178,18 @@ pub(super) async fn join(
     };
     let seeds = config.seeds.iter().map(Address::parse).collect::<Result<_, _>>()?;
     let swim = Swim::new(identity, seeds, SwimConfig::default(), host.entropy());
-    let gossip = Gossip::start(host, swim, &loaded.keys, Arc::new(udp));
-    let (rpc, name_lost) = (Rpc::start(host, links.clone()), CancellationToken::new());
+    let datagrams: Arc<dyn Datagrams> = if is_remote { Arc::new(NoDatagrams) } else { Arc::new(udp) };
+    let gossip = Gossip::start(host, swim, &loaded.keys, datagrams);
+    let rpc = Rpc::start_in_region(host, links.clone(), RegionTracker::new(me, regions));
+    let name_lost = CancellationToken::new();
+    let from_afar =
+        if config.advertise_remote.is_empty() { address.as_str() } else { &config.advertise_remote };
+    let directory = Directory::register(&rpc, &me.id, address.to_string(), from_afar.to_owned());
+    if is_remote {
+        let (links, rpc, seeds) = (links.clone(), rpc.clone(), config.seeds.clone());
+        let dialler = RemoteDialler { host: host.clone(), links, rpc, directory, seeds };
+        host.spawn_critical("remote region", dialler.run(home_seeds));
+    }
     let reloader = CredentialReloader::new(host, source, stamps, links.clone(), gossip.clone());
     host.spawn_critical("renewal", reloader.run());
     let (host_in, links_in, rpc_in) = (host.clone(), links.clone(), rpc.clone());

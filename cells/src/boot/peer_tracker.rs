@@ -12,14 +12,18 @@ const PEER_EXPIRY: Duration = Duration::from_secs(60);
 
 /// Known peers, each with the time since which it has been absent. Performs no I/O.
 #[derive(Default)]
-struct PeerTracker(BTreeMap<NodeId, Option<Duration>>);
+pub(super) struct PeerTracker(BTreeMap<NodeId, Option<Duration>>);
 
 impl PeerTracker {
-    fn record(&mut self, peer: &NodeId) {
+    pub(super) fn record(&mut self, peer: &NodeId) {
         self.0.insert(peer.clone(), None);
     }
     /// Removes and returns the peers that have been absent for `PEER_EXPIRY`.
-    fn remove_expired(&mut self, now: Duration, is_present: impl Fn(&NodeId) -> bool) -> Vec<NodeId> {
+    pub(super) fn remove_expired(
+        &mut self,
+        now: Duration,
+        is_present: impl Fn(&NodeId) -> bool,
+    ) -> Vec<NodeId> {
         let is_forgotten = |peer: &NodeId, absent_since: &mut Option<Duration>| {
             *absent_since = (!is_present(peer)).then(|| absent_since.unwrap_or(now));
             absent_since.is_some_and(|since| now.saturating_sub(since) >= PEER_EXPIRY)

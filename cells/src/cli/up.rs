@@ -1,6 +1,6 @@
 //! `waggle up`: runs a local cluster until it receives a stop signal.
 
-use super::announce::announce;
+use super::announce::announce_regions;
 use super::exit;
 use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
@@ -23,6 +23,13 @@ pub(super) struct Up {
     /// Number of nodes in each cell, not counting the store node.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: u16,
+    /// Number of regions, named region-1, region-2 and so on. The first has the cells and the store. Each other has one
+    /// cell of gateways, and its own load balancer on the next port [default: one region].
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
+    regions: Option<u16>,
+    /// Round-trip time that a proxy adds to the links between regions, at most 300.
+    #[arg(long, value_name = "MS", requires = "regions", value_parser = clap::value_parser!(u64).range(..=300))]
+    region_rtt_ms: Option<u64>,
     /// Data directory, with one subdirectory per node [default: $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "DIR")]
     data: Option<String>,
@@ -35,11 +42,21 @@ pub(super) struct Up {
 
 impl Up {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let mut topology = Topology { cells: self.cells.map(usize::from), database: None };
+        let mut topology = Topology {
+            cells: self.cells.map(usize::from),
+            database: None,
+            regions: self.regions.map(usize::from),
+            region_round_trip: Duration::from_millis(self.region_rtt_ms.unwrap_or_default()),
+        };
         let count = topology.node_count(self.nodes.into());
         if count > NODES_MAX {
+            let remote = if self.regions.is_some() {
+                ", counting one cell for each region after the first"
+            } else {
+                ""
+            };
             eprintln!(
-                "waggle: cannot start {count} nodes: --cells times --nodes must be at most {NODES_MAX}"
+                "waggle: cannot start {count} nodes: --cells times --nodes must be at most {NODES_MAX}{remote}"
             );
             return Ok(ExitCode::from(exit::USAGE));
         }
@@ -82,7 +99,8 @@ fn up(options: UpOptions, topology: Topology, telemetry: &Telemetry) -> anyhow::
             cluster = Cluster::start_with(host, options, topology, telemetry) => cluster?,
             () = stop.requested() => return Ok(true), // child processes already started exit with this one
         };
-        announce(&cluster.ready, sign_in::of_local_cluster(&cluster.ready).as_deref(), telemetry);
+        let link = sign_in::of_local_cluster(&cluster.ready);
+        announce_regions(&cluster.ready, cluster.regions(), link.as_deref(), telemetry);
         tokio::select! {
             () = cluster.watch() => {}
             () = stop.requested() => {}

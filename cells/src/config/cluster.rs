@@ -23,6 +23,14 @@ pub struct Cluster {
     pub members: Vec<String>,
     /// Name of the store node. Empty: this node.
     pub store: String,
+    /// The region that holds the channels and the store. Empty: this node's region. A node of another
+    /// region is only a gateway, and its seeds are nodes of the home region.
+    pub home_region: String,
+    /// The regions to which this node sends its clients while its own is drained, best first. The home
+    /// region and then all others follow.
+    pub next_regions: Vec<String>,
+    /// Host and port at which nodes of other regions reach this one. Empty: the advertised address.
+    pub advertise_remote: String,
 }
 
 impl Default for Cluster {
@@ -34,6 +42,9 @@ impl Default for Cluster {
             seeds: Vec::new(),
             members: Vec::new(),
             store: String::new(),
+            home_region: String::new(),
+            next_regions: Vec::new(),
+            advertise_remote: String::new(),
         }
     }
 }

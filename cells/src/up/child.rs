@@ -15,7 +15,7 @@ const READY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum length of a line read from a node, in bytes.
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 /// Environment variables that are not passed to the children, because `waggle up` chooses these settings.
-const OVERRIDDEN_VARIABLES: [&str; 11] = [
+const OVERRIDDEN_VARIABLES: [&str; 12] = [
     "WAGGLE_NODE__DATA",
     "WAGGLE_NODE__NAME",
     "WAGGLE_NODE__ROLES",
@@ -23,6 +23,7 @@ const OVERRIDDEN_VARIABLES: [&str; 11] = [
     "WAGGLE_CLUSTER__CREDENTIALS",
     "WAGGLE_CLUSTER__LISTEN",
     "WAGGLE_CLUSTER__ADVERTISE",
+    "WAGGLE_CLUSTER__ADVERTISE_REMOTE",
     "WAGGLE_CLUSTER__SEEDS",
     "WAGGLE_CLUSTER__MEMBERS",
     "WAGGLE_CLUSTER__STORE",

@@ -54,32 +54,28 @@ pub(super) struct LoadBalancer {
 }
 
 impl LoadBalancer {
-    /// Creates a load balancer for these nodes.
-    pub(super) fn new(host: &Host, nodes: &[NodeReady]) -> Self {
-        let place = |node: &NodeReady| {
-            Backend::new(
-                &node.node,
-                &host_and_port(&node.base_url).unwrap_or_default(),
-                node.operator.as_ref(),
-            )
-        };
+    /// Creates a load balancer for the nodes of each region, its own first.
+    pub(super) fn new(host: &Host, regions: &[Vec<NodeReady>]) -> Self {
+        let mut backends = Vec::new();
+        for (tier, nodes) in regions.iter().enumerate() {
+            for node in nodes {
+                let address = host_and_port(&node.base_url).unwrap_or_default();
+                let mut backend = Backend::new(&node.node, &address, node.operator.as_ref());
+                backend.tier = tier;
+                backends.push(backend);
+            }
+        }
         let (round_robin, connection_permits) =
             (AtomicUsize::new(0), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
         let retry_buffer = Arc::new(Semaphore::new(RETRY_BUFFER_BYTES_MAX));
-        Self {
-            host: host.clone(),
-            backends: nodes.iter().map(place).collect(),
-            round_robin,
-            connection_permits,
-            retry_buffer,
-        }
+        Self { host: host.clone(), backends, round_robin, connection_permits, retry_buffer }
     }
 
     /// Returns the load balancer's tasks: probing nodes, accepting clients, and accepting operators.
     pub(super) fn serve(
         self: Arc<Self>,
         clients: TcpListener,
-        operators: UnixListener,
+        operators: Option<UnixListener>,
     ) -> [(&'static str, BoxFuture<'static, ()>); 3] {
         let (looking, serving) = (self.clone(), self.clone());
         let health_checks = async move {
@@ -94,6 +90,7 @@ impl LoadBalancer {
             }
         };
         let operators = async move {
+            let Some(operators) = operators else { return };
             loop {
                 match operators.accept().await {
                     Ok((operator, _)) => self.clone().proxy_operator(operator),
@@ -180,6 +177,8 @@ impl LoadBalancer {
     /// connections, and an operator's request cannot be retried. If no node responds in time, any node is used.
     async fn connect_operator(&self) -> Option<(&Backend, UnixStream)> {
         let mut candidates = self.candidates(BalancePolicy::RoundRobin);
+        // Only nodes of the home region can store orders.
+        candidates.retain(|backend| backend.tier == 0);
         for at in 0..candidates.len() {
             let probe = self.host.timeout(PROBE_TIMEOUT, request_readiness(&candidates[at].address));
             if matches!(probe.await, Ok(Ok(_))) {

@@ -1,7 +1,7 @@
 //! Writes the credentials and configuration of each node in a local cluster. With these files, an operator can restart
 //! a node manually.
 
-use super::topology::{STORE_CELL, Topology};
+use super::topology::{LocalNode, STORE_CELL, Topology, region_name};
 use crate::boot::NodeReady;
 use crate::config::{Bootstrap, OWN_URL, ROLES};
 use cells_transport::credentials::folder;
@@ -10,6 +10,7 @@ use cluster::node::{CellId, NameError, NodeId};
 use hyper::Uri;
 use proto::ts::Micros;
 use std::{
+    collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
     time::Duration,
@@ -19,7 +20,7 @@ use toml::{Table, Value};
 /// Maximum number of nodes on one machine.
 pub const NODES_MAX: usize = 32;
 /// Name of the process that hosts the store.
-const STORE: &str = "store";
+pub(super) const STORE: &str = "store";
 /// Name of the first of the other nodes.
 const FIRST_NODE: &str = "node-1";
 /// The folder for file contents, shared by all nodes.
@@ -81,12 +82,20 @@ pub(super) struct NodeSpec {
     pub(super) sets: Vec<String>,
 }
 
+/// The addresses of the regions.
+pub(super) struct RegionAddresses {
+    /// The URL of each region's load balancer.
+    pub(super) public_urls: Vec<String>,
+    /// The address of each node's proxy, if the links between regions are delayed.
+    pub(super) proxies: BTreeMap<String, String>,
+}
+
 /// The files of a local cluster.
 pub(super) struct ClusterPlan {
     root: PathBuf,
     options: UpOptions,
     topology: Topology,
-    public_url: String,
+    addresses: RegionAddresses,
 }
 
 impl ClusterPlan {
@@ -95,28 +104,23 @@ impl ClusterPlan {
         root: &Path,
         options: &UpOptions,
         topology: Topology,
-        public_url: &str,
+        addresses: RegionAddresses,
         now: Micros,
     ) -> Result<Self, PlanError> {
         let (alone, moved) = (root.join(STANDALONE_STORE_FILE), root.join(STORE).join(STANDALONE_STORE_FILE));
         if alone.exists() && topology.database.is_none() {
             return Err(PlanError::Alone(alone, moved));
         }
-        let plan = Self {
-            root: root.to_owned(),
-            options: options.clone(),
-            topology,
-            public_url: public_url.to_owned(),
-        };
+        let plan = Self { root: root.to_owned(), options: options.clone(), topology, addresses };
         let credentials = plan.credentials();
         if !credentials.join(AUTHORITY_FILE).exists() {
             folder::create_ca(&credentials, now)?;
         }
-        for name in plan.names().chain(plan.store().map(|store| store.name)) {
+        for name in plan.names(false).chain(plan.names(true)).chain(plan.store().map(|store| store.name)) {
             for file in [credentials.join(format!("{name}.pem")), credentials.join(format!("{name}.key"))] {
                 remove_if_exists(&file)?;
             }
-            let roles: Vec<String> = roles(&name).map(str::to_owned).collect();
+            let roles: Vec<String> = plan.roles(&name).map(str::to_owned).collect();
             let cell =
                 plan.cell(&name).filter(|_| name != STORE).map(|cell| CellId::parse(&cell)).transpose()?;
             folder::create_node_credentials_in_cell(
@@ -137,36 +141,89 @@ impl ClusterPlan {
     fn credentials(&self) -> PathBuf {
         self.root.join("credentials")
     }
-    fn names(&self) -> impl Iterator<Item = String> {
-        self.topology.nodes(self.options.nodes).map(|(name, _)| name)
+    /// Returns the names of the nodes outside the home region, or of those in it.
+    fn names(&self, is_remote: bool) -> impl Iterator<Item = String> {
+        let nodes = self.topology.nodes(self.options.nodes);
+        nodes.filter(move |node| (node.region > 0) == is_remote).map(|node| node.name)
+    }
+    fn node(&self, name: &str) -> Option<LocalNode> {
+        self.topology.nodes(self.options.nodes).find(|node| node.name == name)
+    }
+    /// Returns the index of a process's region.
+    fn region(&self, name: &str) -> usize {
+        self.node(name).map_or(0, |node| node.region)
+    }
+    /// Returns a process's roles: the store node has only the store role, a node outside the home region only the
+    /// gateway role, and the others have gateway and channels.
+    fn roles(&self, name: &str) -> impl Iterator<Item = &'static str> + use<> {
+        let (is_store, is_remote) = (name == STORE, self.region(name) > 0);
+        ROLES
+            .into_iter()
+            .filter(move |role| (*role == STORE) == is_store && (!is_remote || *role == "gateway"))
     }
     /// Returns a process's cell, or `None` if no cells were requested.
     fn cell(&self, name: &str) -> Option<String> {
         match name {
-            STORE => self.topology.cells.map(|_| STORE_CELL.to_owned()),
-            _ => self.topology.nodes(self.options.nodes).find(|(node, _)| node == name)?.1,
+            STORE => self.topology.names_cells().then(|| STORE_CELL.to_owned()),
+            _ => self.node(name)?.cell,
         }
     }
     fn spec(&self, name: &str) -> NodeSpec {
         let (name, file) = (name.to_owned(), self.root.join(name).join(CONFIG_FILE));
         // The cell comes last, so that it overrides the environment and the settings for all nodes.
         let cell = self.cell(&name).map(|cell| format!("node.cell={cell}"));
-        NodeSpec { name, file, sets: self.options.sets.iter().cloned().chain(cell).collect() }
+        let regions = self.topology.regions.map(|_| {
+            let (own, home) = (region_name(self.region(&name)), region_name(0));
+            [format!("node.region={own}"), format!("cluster.home_region={home}")]
+        });
+        let sets =
+            self.options.sets.iter().cloned().chain(cell).chain(regions.into_iter().flatten()).collect();
+        NodeSpec { name, file, sets }
     }
 
     /// Returns the arguments for the store node, which starts first. There is none if the nodes use a database.
     pub(super) fn store(&self) -> Option<NodeSpec> {
         self.topology.database.is_none().then(|| self.spec(STORE))
     }
-    /// Writes the other nodes' configurations with this seed address, and returns their arguments.
+    /// Writes the configurations of the home region's nodes with this seed address, and returns their arguments.
     pub(super) fn nodes(&self, seed: &str) -> Result<Vec<NodeSpec>, PlanError> {
-        self.names().map(|name| self.write(&name, None, &[seed]).map(|()| self.spec(&name))).collect()
+        self.names(false).map(|name| self.write(&name, None, &[seed]).map(|()| self.spec(&name))).collect()
+    }
+    /// Writes the configurations of the other regions' gateways, and returns their arguments.
+    pub(super) fn remote_nodes(&self, home: &[NodeReady]) -> Result<Vec<NodeSpec>, PlanError> {
+        let write =
+            |name: String| self.write(&name, None, &self.seeds(&name, home)).map(|()| self.spec(&name));
+        self.names(true).map(write).collect()
+    }
+    /// Returns the addresses at which a node reaches those of `nodes` that are in the home region.
+    fn seeds<'a>(&'a self, name: &str, nodes: &'a [NodeReady]) -> Vec<&'a str> {
+        let address = |seed: &'a NodeReady| {
+            let proxy = self.addresses.proxies.get(&seed.node).filter(|_| self.region(name) > 0);
+            proxy.or(seed.address.as_ref()).map(String::as_str)
+        };
+        nodes.iter().filter(|seed| self.region(&seed.node) == 0).filter_map(address).collect()
     }
     /// Rewrites all configurations with the actual addresses. A manually restarted node then keeps its ports and finds
     /// its peers.
     pub(super) fn persist_addresses(&self, all: &[NodeReady]) -> Result<(), PlanError> {
-        let addresses: Vec<&str> = all.iter().filter_map(|node| node.address.as_deref()).collect();
-        all.iter().try_for_each(|node| self.write(&node.node, Some(node), &addresses))
+        all.iter().try_for_each(|node| self.write(&node.node, Some(node), &self.seeds(&node.node, all)))
+    }
+
+    /// Adds a node's settings about regions, if regions were requested. Each region's clients go to the one after it.
+    fn add_region_settings(&self, name: &str, table: &mut Table) {
+        let (Some(count), region) = (self.topology.regions, self.region(name)) else { return };
+        let proxy = self.addresses.proxies.get(name).cloned().unwrap_or_default();
+        let settings = [
+            ("node", "region", Value::from(region_name(region))),
+            ("cluster", "home_region", Value::from(region_name(0))),
+            ("cluster", "next_regions", Value::from(vec![region_name((region + 1) % count.max(1))])),
+            ("cluster", "advertise_remote", Value::from(proxy)),
+        ];
+        for (section, key, value) in settings {
+            if let Some(Value::Table(section)) = table.get_mut(section) {
+                section.insert(key.to_owned(), value);
+            }
+        }
     }
 
     /// Writes a node's configuration. Uses the ports in `found` if given, and port 0 otherwise.
@@ -186,13 +243,13 @@ impl ClusterPlan {
         let address = found.and_then(|found| found.address.as_deref()).or(seed).unwrap_or("127.0.0.1:0");
         let listen = found.and_then(|found| host_and_port(&found.base_url));
         let listen = listen.as_deref().unwrap_or("127.0.0.1:0");
-        let mut actors = vec![("public_url", text(&self.public_url))];
+        let mut actors = vec![("public_url", text(&self.addresses.public_urls[self.region(name)]))];
         if name != STORE {
             actors.push(("gateway_url", text(OWN_URL)));
         }
         let mut node = vec![
             ("name", text(name)),
-            ("roles", list(roles(name).map(str::to_owned).collect())),
+            ("roles", list(self.roles(name).map(str::to_owned).collect())),
             ("data", path(&folder)),
             ("bootstrap", text(bootstrap)),
         ];
@@ -205,7 +262,7 @@ impl ClusterPlan {
                     ("credentials", path(&self.credentials())),
                     ("listen", text(address)),
                     ("seeds", list(seeds.iter().map(|seed| (*seed).to_owned()).collect())),
-                    ("members", list(self.names().collect())),
+                    ("members", list(self.names(false).collect())),
                     ("store", text(if database.is_some() { "" } else { STORE })),
                 ],
             ),
@@ -218,6 +275,7 @@ impl ClusterPlan {
             let settings: Table = settings.into_iter().map(|(key, value)| (key.to_owned(), value)).collect();
             table.insert(section.to_owned(), Value::Table(settings));
         }
+        self.add_region_settings(name, &mut table);
         let file = folder.join(CONFIG_FILE);
         table.extend(database.map(|database| ("cassandra".to_owned(), database_section(database))));
         let written = fs::create_dir_all(&folder).and_then(|()| fs::write(&file, table.to_string()));
@@ -248,12 +306,6 @@ fn database_section(database: &cells_store_cassandra::Config) -> Value {
         *file = std::path::absolute(&*file).unwrap_or_default().display().to_string().into();
     }
     Value::try_from(database).expect("the settings came from TOML values")
-}
-
-/// Returns a process's roles: the store node has only the store role, and the others have the rest.
-fn roles(name: &str) -> impl Iterator<Item = &'static str> {
-    let is_store = name == STORE;
-    ROLES.into_iter().filter(move |role| (*role == STORE) == is_store)
 }
 
 fn remove_if_exists(file: &Path) -> Result<(), PlanError> {

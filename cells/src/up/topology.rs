@@ -1,4 +1,6 @@
-//! The division of a local cluster into cells.
+//! The division of a local cluster into regions and cells.
+
+use std::time::Duration;
 
 /// The cell name of the store's process in a cluster of several cells. No node that owns slots has it.
 pub(super) const STORE_CELL: &str = "store";
@@ -11,19 +13,50 @@ pub struct Topology {
     pub cells: Option<usize>,
     /// The database that all nodes connect to. If it is set, the cluster has no store node.
     pub database: Option<cells_store_cassandra::Config>,
+    /// The number of regions. The first has the cells, and each other has one further cell of gateways.
+    pub regions: Option<usize>,
+    /// The round-trip time that is added to the links between regions.
+    pub region_round_trip: Duration,
+}
+
+/// A node of a local cluster, other than the store node.
+pub(super) struct LocalNode {
+    pub(super) name: String,
+    /// Absent if neither cells nor regions were requested.
+    pub(super) cell: Option<String>,
+    /// The index of its region. The home region has 0.
+    pub(super) region: usize,
+}
+
+/// Returns the name of the region with this index.
+pub(super) fn region_name(index: usize) -> String {
+    format!("region-{}", index + 1)
 }
 
 impl Topology {
     /// Returns the number of nodes in all cells, not counting the store node.
     pub fn node_count(&self, nodes_per_cell: usize) -> usize {
-        self.cells.unwrap_or(1) * nodes_per_cell
+        (self.cells.unwrap_or(1) + self.region_count() - 1) * nodes_per_cell
     }
 
-    /// Returns each node's name, and its cell if cells were requested. Nodes are numbered across all cells.
-    pub(super) fn nodes(&self, nodes_per_cell: usize) -> impl Iterator<Item = (String, Option<String>)> {
+    pub(super) fn region_count(&self) -> usize {
+        self.regions.unwrap_or(1).max(1)
+    }
+
+    /// Returns whether the nodes' cells have names of their own.
+    pub(super) fn names_cells(&self) -> bool {
+        self.cells.is_some() || self.regions.is_some()
+    }
+
+    /// Returns the nodes. They are numbered across all cells, and the cells across all regions.
+    pub(super) fn nodes(&self, nodes_per_cell: usize) -> impl Iterator<Item = LocalNode> {
         (0..self.node_count(nodes_per_cell)).map(move |index| {
-            let cell = self.cells.map(|_| format!("cell-{}", index / nodes_per_cell + 1));
-            (format!("node-{}", index + 1), cell)
+            let cell = index / nodes_per_cell + 1;
+            LocalNode {
+                name: format!("node-{}", index + 1),
+                cell: self.names_cells().then(|| format!("cell-{cell}")),
+                region: cell.saturating_sub(self.cells.unwrap_or(1)),
+            }
         })
     }
 }
@@ -35,10 +68,16 @@ mod tests {
     #[test]
     fn nodes_fill_one_cell_after_another() {
         let names = |topology: Topology| -> Vec<String> {
-            topology.nodes(2).map(|(node, cell)| format!("{node} {}", cell.unwrap_or_default())).collect()
+            topology.nodes(2).map(|node| format!("{} {}", node.name, node.cell.unwrap_or_default())).collect()
         };
         assert_eq!(names(Topology::default()), ["node-1 ", "node-2 "]);
         let expected = ["node-1 cell-1", "node-2 cell-1", "node-3 cell-2", "node-4 cell-2"];
-        assert_eq!(names(Topology { cells: Some(2), database: None }), expected);
+        assert_eq!(names(Topology { cells: Some(2), ..Topology::default() }), expected);
+    }
+
+    #[test]
+    fn each_remote_region_has_one_cell() {
+        let topology = Topology { cells: Some(2), regions: Some(3), ..Topology::default() };
+        assert_eq!(topology.nodes(1).map(|node| node.region).collect::<Vec<_>>(), [0, 0, 1, 2]);
     }
 }

@@ -11,6 +11,7 @@ mod connection;
 mod duplicate_name;
 pub mod operators;
 mod peers;
+mod regions;
 pub mod tls;
 pub mod udp;
 
@@ -18,6 +19,7 @@ use crate::credentials::CertificateError;
 use bytes::Bytes;
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, Node, NodeId};
+use cluster::region::Location;
 use cluster::transport::link::codec::CodecError;
 use cluster::transport::link::hello::{HelloError, Incarnation};
 use cluster::transport::link::inbox::LinkInbox;
@@ -228,6 +230,8 @@ struct Shared<T: Transport> {
     transport: T,
     host: Host,
     node: Node,
+    /// Absent if the node was started without a region.
+    location: Option<Location>,
     started_us: Micros,
     config: LinkConfig,
     state: Mutex<State<T::Address>>,
@@ -246,6 +250,17 @@ struct State<A> {
 impl<T: Transport> StreamLinks<T> {
     /// Starts accepting peers as this incarnation of the node.
     pub fn start(host: &Host, node: Node, config: LinkConfig, transport: T) -> Self {
+        Self::start_in_region(host, node, None, config, transport)
+    }
+
+    /// Like [`Self::start`], for a node that tells its peers its location.
+    pub fn start_in_region(
+        host: &Host,
+        node: Node,
+        location: Option<Location>,
+        config: LinkConfig,
+        transport: T,
+    ) -> Self {
         let state = State {
             inbox: LinkInbox::default(),
             connections: BTreeMap::new(),
@@ -256,6 +271,7 @@ impl<T: Transport> StreamLinks<T> {
             transport,
             host: host.clone(),
             node,
+            location,
             started_us: host.now_us(),
             config,
             state: Mutex::new(state),
@@ -345,7 +361,7 @@ impl<T: Transport> Shared<T> {
     }
 
     fn hello(&self) -> LinkHello {
-        hello::hello(&self.node, self.started_us)
+        hello::with_location(hello::hello(&self.node, self.started_us), self.location.as_ref())
     }
 
     fn close(&self) {
@@ -357,12 +373,19 @@ impl<T: Transport> Shared<T> {
 
     /// Registers a connection to this incarnation of a peer. Returns the connection's number and its writer's wake-up
     /// signal.
-    fn up(&self, peer: &NodeId, incarnation: Incarnation, cell: CellId, roles: Roles) -> (u64, Arc<Notify>) {
+    fn up(
+        &self,
+        peer: &NodeId,
+        incarnation: Incarnation,
+        cell: CellId,
+        location: Option<Location>,
+        roles: Roles,
+    ) -> (u64, Arc<Notify>) {
         let mut state = self.state();
         state.connections_made += 1;
         let (number, wake) = (state.connections_made, Arc::new(Notify::new()));
-        let lane = LinkState::new(self.config, self.now());
-        let connection = Connection { number, incarnation, cell, lane, wake: wake.clone() };
+        let lane = LinkState::new(self.config_for(location.as_ref()), self.now());
+        let connection = Connection { number, incarnation, cell, location, lane, wake: wake.clone() };
         if let Some(replaced) = state.connections.insert(peer.clone(), connection) {
             replaced.wake.notify_one();
         }
@@ -453,6 +476,12 @@ impl<T: Transport> Links for StreamLinks<T> {
 
     fn cells(&self, peer: &NodeId) -> Option<(CellId, CellId)> {
         Some((self.0.node.cell.clone(), self.0.state().connections.get(peer)?.cell.clone()))
+    }
+
+    fn location(&self, peer: &NodeId) -> Option<(Location, CellId)> {
+        let state = self.0.state();
+        let connection = state.connections.get(peer)?;
+        Some((connection.location.clone()?, connection.cell.clone()))
     }
 }
 

@@ -33,6 +33,11 @@ impl CellMap {
         self.0.insert(me.id.clone(), me.cell.clone());
     }
 
+    /// Adds the cells of connected nodes that neither gossip nor the layout knows.
+    pub(super) fn add_linked(&mut self, cells: impl Iterator<Item = (NodeId, CellId)>) {
+        self.0.extend(cells);
+    }
+
     pub(super) fn cells(&self) -> &BTreeMap<NodeId, CellId> {
         &self.0
     }

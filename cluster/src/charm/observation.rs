@@ -21,6 +21,7 @@ impl Charm {
         let (links, layout) = (self.rpc.peers(), self.layout.known.now());
         let gateways = links.keys().filter(|peer| self.rpc.roles(peer).has(Role::Gateway));
         self.cell_map.update((&self.me, &self.members), gateways, (&self.gossip.view(), &layout));
+        let (regions, near) = self.observe_regions(&links);
         let reports_by = |roles| {
             let mut reports = self.reports.reports_by(roles);
             reports.retain(|speaker, _| links.contains_key(speaker));
@@ -35,13 +36,23 @@ impl Charm {
         let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
         let store_takes = self.store_health.latency();
         let late = self.rpc.take_late();
-        self.record_evidence(&late, loop_lag);
-        let bad = self.link_quality.tick(self.host.monotonic(), late, &links);
-        let mut good = health::healthy_links(&self.me.id, (&links, &bad), &by_all);
+        if !regions.is_remote(&self.me.id) {
+            self.record_evidence(&late, loop_lag);
+        }
+        let bad = self.link_quality.tick(self.host.monotonic(), late, &near);
+        let mut good = health::healthy_links(&self.me.id, (&near, &bad), &by_all);
+        good.extend(
+            links
+                .iter()
+                .filter(|(peer, _)| regions.is_distant(peer))
+                .map(|(peer, boot)| (peer.clone(), *boot)),
+        );
         good.extend(self.excused_links(&links, &layout));
         let storeless = self.store_health.unreachable_for(self.host.monotonic());
         let storeless_since = storeless.map(|(_, since)| since);
-        let reason = self.assess_health((loop_lag, store_takes), &good, (&reports, &by_gateways));
+        let mut by_home_gateways = by_gateways.clone();
+        by_home_gateways.retain(|gateway, _| !regions.is_remote(gateway));
+        let reason = self.assess_health((loop_lag, store_takes), &good, (&reports, &by_home_gateways));
         let ailing = health::self_reported(reason.as_ref().map(|reason| (&self.me.id, reason)), &by_all);
         let stuck = self.stuck_members.tick(self.host.monotonic(), (&self.members, &links), &reports);
         let mut cell = CellView {
@@ -66,11 +77,15 @@ impl Charm {
         self.observe_gateways(&mut cell, &gateway, reason.as_ref(), (&by_gateways, &layout));
         // A peer without a link to a stuck node cannot distinguish it from one that only this peer cannot reach.
         let gone: BTreeSet<NodeId> = cell.gone.keys().chain(&cell.stuck).cloned().collect();
-        let reaches = cell.lives.keys().filter(|peer| !bad.contains(*peer)).cloned().collect();
+        let is_reached = |peer: &&NodeId| !bad.contains(*peer) && !regions.is_remote(peer);
+        let reaches = cell.lives.keys().filter(is_reached).cloned().collect();
         let missed = self.ever_linked.intersection(&gone).cloned().collect();
         let is_leaving = self.is_leaving;
         (
-            self.view.load().next(Arc::new(cell), layout, self.cell_map.cells().clone()),
+            self.view
+                .load()
+                .next(Arc::new(cell), layout, self.cell_map.cells().clone())
+                .with_regions(regions),
             PeerReport { gone, missed, is_leaving, ailing, reaches, gateway, store_takes, storeless_since },
         )
     }

@@ -1,7 +1,8 @@
 //! The operator's overview of a cluster of cells: each cell's nodes and share, the drains, and the risk of a cell loss.
 
+use super::regions::{self, RegionSummary};
 use super::{NodeState, NodeSummary, Overview, RingShare, SlotSummary};
-use crate::node::{CellId, NodeId};
+use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::layout::{Drain, DrainOrigin, DrainTarget};
 use crate::ownership::slots::{SLOTS_PER_BLOCK, Slot};
@@ -23,6 +24,8 @@ pub struct InCell<T> {
     pub row: T,
     /// The node's cell, if it is known.
     pub cell: Option<CellId>,
+    /// The node's region.
+    pub region: RegionId,
     /// The drained share of the node's work: 100 for a drained node, and otherwise the percentage of its cell.
     pub drain_percent: u8,
 }
@@ -33,6 +36,8 @@ pub struct InCell<T> {
 pub struct CellSummary {
     /// The cell's name.
     pub cell: CellId,
+    /// The cell's region.
+    pub region: RegionId,
     /// The number of its nodes.
     pub nodes: usize,
     /// The number of its nodes that are up.
@@ -73,8 +78,19 @@ impl ClusterOverview {
 
     fn in_cell<T>(&self, node: &NodeId, row: T) -> InCell<T> {
         let of_cell = self.cluster.cell_of(node).map_or(0, |cell| self.cluster.layout().percent(cell));
-        let drain_percent = if self.cluster.is_drained(node) { 100 } else { of_cell };
-        InCell { row, cell: self.cell_of(node).cloned(), drain_percent }
+        let drain_percent = if self.cluster.refuses_clients(node) { 100 } else { of_cell };
+        let region = self.cluster.regions().region_of(node).clone();
+        InCell { row, cell: self.cell_of(node).cloned(), region, drain_percent }
+    }
+
+    /// Returns the observing node's region.
+    pub fn region(&self) -> &RegionId {
+        &self.cluster.regions().settings().region
+    }
+
+    /// Returns all regions, the home region first.
+    pub fn regions(&self) -> Vec<RegionSummary> {
+        regions::summaries(&self.cluster, &self.overview.me.id)
     }
 
     /// Returns all known nodes.
@@ -95,6 +111,7 @@ impl ClusterOverview {
         let homes: Vec<&CellId> = blocks.filter_map(|slot| self.cluster.home_of(slot)).collect();
         let summary = |(cell, nodes): (&CellId, Vec<&NodeId>)| CellSummary {
             cell: cell.clone(),
+            region: self.cluster.regions().region_of(nodes[0]).clone(),
             nodes: nodes.len(),
             up: nodes.iter().filter(|node| self.overview.state(node) == NodeState::Up).count(),
             slots: nodes.iter().filter_map(|node| owned.get(*node)).sum(),
@@ -116,6 +133,7 @@ impl ClusterOverview {
         }
         let applies = |target: &DrainTarget| match target {
             DrainTarget::Node(node) => summary.owner.as_ref() == Some(node),
+            DrainTarget::Region(_) => false,
             DrainTarget::Cell(cell) => {
                 let nodes = self.cluster.cells().remove(cell).unwrap_or_default();
                 nodes.iter().all(|node| self.cluster.is_drained_for(node, slot))
@@ -137,6 +155,7 @@ impl ClusterOverview {
                 issues.push(format!("{cell} is down and owns {slots} slots: 0 of its {nodes} nodes are up"));
             }
         }
+        issues.extend(regions::health_issues(&self.cluster, &self.overview.me.id));
         for (target, drain) in self.cluster.layout().drains() {
             let left = match self.cluster.slots_left(target, &self.overview.table) {
                 0 => String::new(),

@@ -2,6 +2,8 @@
 //!
 //! With one cell and no drain, every decision here equals that of [`claimant`](super::claimant).
 
+mod regions;
+
 use crate::node::{CellId, Node, NodeId};
 use crate::ownership::claimant::{CellView, ClaimPlan};
 use crate::ownership::claims::Claim;
@@ -13,6 +15,7 @@ use crate::ownership::ring::Ring;
 use crate::ownership::ring::cells::CellCapacity;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::{Owner, SlotTable};
+use crate::region::RegionMap;
 use proto::ts::Micros;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -37,12 +40,13 @@ pub struct ClusterView {
     cells: BTreeMap<NodeId, CellId>,
     has_several_cells: bool,
     ring: Arc<Ring>,
+    regions: Arc<RegionMap>,
 }
 
 impl ClusterView {
     /// Creates a view. `cells` holds the cell of each member and gateway, as far as it is known.
     pub fn new(nodes: Arc<CellView>, layout: Arc<Layout>, cells: BTreeMap<NodeId, CellId>) -> Self {
-        Self::build(nodes, layout, cells, None)
+        Self::build(nodes, layout, cells, None, Arc::default())
     }
 
     /// Creates the view of nodes that are all in one unnamed cell, without drains.
@@ -55,7 +59,7 @@ impl ClusterView {
         let is_same = Arc::ptr_eq(&layout, &self.layout)
             && (&cells, &nodes.members) == (&self.cells, &self.nodes.members)
             && nodes.slot_candidates().eq(self.nodes.slot_candidates());
-        Self::build(nodes, layout, cells, is_same.then(|| self.ring.clone()))
+        Self::build(nodes, layout, cells, is_same.then(|| self.ring.clone()), self.regions.clone())
     }
 
     /// Returns the same nodes under another layout.
@@ -68,6 +72,7 @@ impl ClusterView {
         layout: Arc<Layout>,
         cells: BTreeMap<NodeId, CellId>,
         ring: Option<Arc<Ring>>,
+        regions: Arc<RegionMap>,
     ) -> Self {
         let of_members: BTreeSet<&CellId> = nodes.members.iter().filter_map(|node| cells.get(node)).collect();
         let has_several_cells = of_members.len() > 1;
@@ -76,7 +81,7 @@ impl ClusterView {
                 RingInputs { members: &nodes.members, layout: &layout, cells: &cells, has_several_cells };
             Arc::new(inputs.ring(nodes.slot_candidates().collect()))
         });
-        Self { nodes, layout, cells, has_several_cells, ring }
+        Self { nodes, layout, cells, has_several_cells, ring, regions }
     }
 
     /// Returns the state of the nodes.
@@ -110,18 +115,28 @@ impl ClusterView {
         self.cell_of(self.ring.owner(slot)?)
     }
 
-    /// Resolves the name of a cell or node that is known or drained. A cell wins over a node of the same name.
+    /// Resolves a name that is known or drained. A cell wins over a node of the same name, and both over a region.
     pub fn target(&self, name: &str) -> Result<DrainTarget, OrderRefused> {
         let cells = self.cells.values().cloned().map(DrainTarget::Cell);
         let nodes = self.nodes.members.iter().chain(self.cells.keys()).cloned().map(DrainTarget::Node);
-        let known = cells.chain(nodes).chain(self.layout.drains().keys().cloned());
+        let regions = self.regions.names().into_iter().cloned().map(DrainTarget::Region);
+        let known = cells.chain(nodes).chain(regions).chain(self.layout.drains().keys().cloned());
         let named = known.filter(|target| target.to_string() == name).min();
         named.ok_or_else(|| OrderRefused::Unknown { name: name.to_owned() })
     }
     /// Returns the state against which orders are checked.
     pub fn order_context(&self, now_us: Micros) -> OrderContext {
         let available = self.nodes.slot_candidates().cloned().collect();
-        OrderContext { members: self.nodes.members.clone(), available, cells: self.cells.clone(), now_us }
+        let reachable = self.reachable_regions();
+        let regions =
+            self.regions.names().into_iter().map(|name| (name.clone(), reachable.contains(name))).collect();
+        OrderContext {
+            members: self.nodes.members.clone(),
+            available,
+            cells: self.cells.clone(),
+            regions,
+            now_us,
+        }
     }
 
     /// Returns whether the node is drained completely, on its own or with its cell.
@@ -139,6 +154,7 @@ impl ClusterView {
         let is_target = |node: &NodeId| match target {
             DrainTarget::Cell(cell) => self.cell_of(node) == Some(cell),
             DrainTarget::Node(drained) => drained == node,
+            DrainTarget::Region(_) => false,
         };
         let is_left = |slot: &Slot| {
             let owner = table.owner(*slot).map(|owner| &owner.node.id);

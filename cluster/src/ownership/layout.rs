@@ -5,7 +5,7 @@
 
 mod order;
 
-use crate::node::{CellId, NodeId};
+use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::ring::cells::home_cell;
 use crate::ownership::slots::BLOCKS;
 pub use order::{Order, OrderContext, OrderError, OrderRefused};
@@ -31,6 +31,8 @@ pub enum DrainTarget {
     Cell(CellId),
     /// One node.
     Node(NodeId),
+    /// The gateways of a region. Only their clients move.
+    Region(RegionId),
 }
 
 impl fmt::Display for DrainTarget {
@@ -38,6 +40,7 @@ impl fmt::Display for DrainTarget {
         match self {
             Self::Cell(cell) => cell.fmt(f),
             Self::Node(node) => node.fmt(f),
+            Self::Region(region) => region.fmt(f),
         }
     }
 }
@@ -104,6 +107,7 @@ impl Layout {
         let drain = |(target, drain): (&DrainTarget, &Drain)| LayoutDrain {
             target: target.to_string(),
             is_node: matches!(target, DrainTarget::Node(_)),
+            is_region: matches!(target, DrainTarget::Region(_)),
             percent: drain.percent.into(),
             is_automatic: drain.origin == DrainOrigin::Automatic,
             by: drain.by.clone(),
@@ -168,7 +172,7 @@ impl Layout {
         let cells: BTreeSet<&CellId> = self.cells.values().collect();
         let blocks = |(target, drain): (&DrainTarget, &Drain)| match target {
             DrainTarget::Cell(cell) => Some((cell.clone(), drained_blocks(cell, drain.percent, &cells))),
-            DrainTarget::Node(_) => None,
+            DrainTarget::Node(_) | DrainTarget::Region(_) => None,
         };
         self.drained_blocks = self.drains.iter().filter_map(blocks).collect();
         self
@@ -178,6 +182,7 @@ impl Layout {
 fn parse_drain(row: &LayoutDrain) -> Option<(DrainTarget, Drain)> {
     let target = match row.is_node {
         true => DrainTarget::Node(NodeId::parse(&row.target).ok()?),
+        false if row.is_region => DrainTarget::Region(RegionId::parse(&row.target).ok()?),
         false => DrainTarget::Cell(CellId::parse(&row.target).ok()?),
     };
     let origin = if row.is_automatic { DrainOrigin::Automatic } else { DrainOrigin::Operator };

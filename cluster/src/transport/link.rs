@@ -19,6 +19,7 @@ mod rtt;
 pub mod state;
 
 use crate::node::{BootId, CellId, NodeId};
+use crate::region::Location;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use roles::Roles;
@@ -67,7 +68,16 @@ pub struct LinkConfig {
 /// The credits that a frame costs in addition to its payload bytes, so that empty frames are not free.
 pub const FRAME_CREDITS: u64 = 64;
 
+/// The number of heartbeats that a link between regions may miss. Retransmitting a lost packet takes several round
+/// trips. A longer silence would delay token revocations beyond five seconds.
+const DISTANT_MISSES_MAX: u32 = 14;
+
 impl LinkConfig {
+    /// Returns these limits for a link between regions, which tolerates a longer silence.
+    #[must_use]
+    pub fn between_regions(self) -> Self {
+        Self { misses_max: self.misses_max.max(DISTANT_MISSES_MAX), ..self }
+    }
     /// Returns the credits that a payload costs.
     pub fn credits(payload: &Bytes) -> u64 {
         payload.len() as u64 + FRAME_CREDITS
@@ -205,6 +215,10 @@ pub trait Links: Send + Sync + 'static {
     }
     /// Returns the cell of this node and that of a connected peer. `None` if the transport cannot tell.
     fn cells(&self, _peer: &NodeId) -> Option<(CellId, CellId)> {
+        None
+    }
+    /// Returns the location and cell of a connected peer. `None` if the peer has named no region.
+    fn location(&self, _peer: &NodeId) -> Option<(Location, CellId)> {
         None
     }
 }

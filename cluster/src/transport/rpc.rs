@@ -13,6 +13,7 @@ pub mod traffic;
 use crate::gray::evidence::EvidenceRecorder;
 use crate::host::Host;
 use crate::node::{BootId, NodeId};
+use crate::region::RegionTracker;
 use crate::transport::link::roles::Roles;
 use crate::transport::link::{LinkError, LinkEvent, Links, Priority};
 use breaker::Breakers;
@@ -105,6 +106,7 @@ struct Shared {
     breakers: Breakers,
     traffic: CellTraffic,
     evidence: Arc<EvidenceRecorder>,
+    regions: RegionTracker,
 }
 
 /// The registered services and the connected peers.
@@ -140,11 +142,25 @@ pub struct Rpc(Arc<Shared>);
 impl Rpc {
     /// Starts RPC over `links`, which must have no other reader. It runs until the links close.
     pub fn start(host: &Host, links: Arc<dyn Links>) -> Self {
+        Self::start_in_region(host, links, RegionTracker::default())
+    }
+
+    /// Like [`Self::start`], for a node that has settings about regions.
+    pub fn start_in_region(host: &Host, links: Arc<dyn Links>, regions: RegionTracker) -> Self {
         let numbers = AtomicU64::new(host.entropy().next_u64() >> 1);
         let (waiting, registry, breakers, traffic) = Default::default();
         let evidence = Arc::new(EvidenceRecorder::new(host.clone()));
-        let shared =
-            Shared { host: host.clone(), links, numbers, waiting, registry, breakers, traffic, evidence };
+        let shared = Shared {
+            host: host.clone(),
+            links,
+            numbers,
+            waiting,
+            registry,
+            breakers,
+            traffic,
+            evidence,
+            regions,
+        };
         let rpc = Self(Arc::new(shared));
         let hearing = LinkReader { rpc: rpc.clone(), peers: BTreeMap::new() };
         host.spawn_critical("switchboard", hearing.run());
@@ -177,6 +193,11 @@ impl Rpc {
     /// Returns the recorder of this node's evidence about gray cells.
     pub fn evidence(&self) -> &Arc<EvidenceRecorder> {
         &self.0.evidence
+    }
+
+    /// Returns the tracker of the peers' regions.
+    pub fn regions(&self) -> &RegionTracker {
+        &self.0.regions
     }
 
     /// See [`Links::refuses`].
@@ -361,6 +382,7 @@ impl LinkReader {
                         (Default::default(), Arc::new(Semaphore::new(CONCURRENT_CALLS_MAX)));
                     self.peers.insert(peer.clone(), Peer { assembly, permits, roles });
                     self.rpc.0.traffic.set_link(&peer, self.rpc.0.links.cells(&peer));
+                    self.rpc.0.regions.link_up(&peer, self.rpc.0.links.location(&peer));
                     let (mut registry, linked) = (self.rpc.registry(), LinkedPeer { boot, roles });
                     registry.services.values().for_each(|offer| offer.service.peer(&peer, Some(linked)));
                     registry.lost.entry(peer.clone()).and_modify(|loss| loss.is_back = true);
@@ -370,6 +392,7 @@ impl LinkReader {
                 LinkEvent::Down { peer, .. } => {
                     self.peers.remove(&peer);
                     self.rpc.0.traffic.set_link(&peer, None);
+                    self.rpc.0.regions.link_down(&peer, self.rpc.0.host.monotonic());
                     self.rpc.fail_pending_calls(&peer);
                     let mut registry = self.rpc.registry();
                     registry.up.remove(&peer);

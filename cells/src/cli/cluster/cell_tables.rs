@@ -12,6 +12,10 @@ pub(super) fn node_table(head: &[&str], nodes: &[Value], row: impl Fn(&Value) ->
         head.insert(1, "CELL");
         rows.iter_mut().zip(nodes).for_each(|(row, node)| row.insert(1, cell(&node["cell"])));
     }
+    if nodes.iter().any(|node| node["region"] != nodes[0]["region"]) {
+        head.insert(1, "REGION");
+        rows.iter_mut().zip(nodes).for_each(|(row, node)| row.insert(1, cell(&node["region"])));
+    }
     if nodes.iter().any(|node| drained(node) != "-") {
         head.push("DRAINED");
         rows.iter_mut().zip(nodes).for_each(|(row, node)| row.push(drained(node)));
@@ -27,14 +31,30 @@ pub(super) fn has_several(result: &Value) -> bool {
 /// Formats the summary of the cells, to follow a table of nodes.
 pub(super) fn summary(result: &Value) -> String {
     if !has_several(result) {
-        return String::new();
+        return regions(result);
     }
     let row = |row: &Value| {
         let numbers = ["cell", "nodes", "up", "slots", "blocks"].map(|key| cell(&row[key]));
         numbers.into_iter().chain([drained(row)]).collect()
     };
     let head = ["CELL", "NODES", "UP", "SLOTS", "BLOCKS", "DRAINED"];
-    format!("\n\n{}", table(&head, list(&result["cells"]).iter().map(row).collect()))
+    format!("\n\n{}{}", table(&head, list(&result["cells"]).iter().map(row).collect()), regions(result))
+}
+
+/// Formats the summary of the regions, if there are several.
+fn regions(result: &Value) -> String {
+    let regions = list(&result["regions"]);
+    let row = |row: &Value| {
+        let role = if row["is_home"] == true { "home" } else { "remote" };
+        let cells: Vec<String> = list(&row["cells"]).iter().map(cell).collect();
+        let [name, nodes, up] = ["region", "nodes", "up"].map(|key| cell(&row[key]));
+        vec![name, role.to_owned(), cells.join(","), nodes, up, drained(row)]
+    };
+    let head = ["REGION", "ROLE", "CELLS", "NODES", "UP", "DRAINED"];
+    match regions.len() {
+        0 | 1 => String::new(),
+        _ => format!("\n\n{}", table(&head, regions.iter().map(row).collect())),
+    }
 }
 
 fn drained(row: &Value) -> String {

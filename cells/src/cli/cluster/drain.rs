@@ -13,10 +13,11 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 /// A subcommand that moves work between nodes.
 #[derive(Debug, Subcommand)]
 pub(super) enum MoveCommand {
-    /// Move the channels and clients of a cell or node to the others. The drain lasts until `undrain`.
+    /// Move the channels and clients of a cell or node to the others, or the clients of a region to the next one. The
+    /// drain lasts until `undrain`.
     Drain {
-        /// The name of a cell or node.
-        #[arg(value_name = "CELL|NODE")]
+        /// The name of a region, cell or node.
+        #[arg(value_name = "REGION|CELL|NODE")]
         target: String,
         /// The share of a cell's blocks to move, from 1 to 100. Repeat the command to raise it.
         #[arg(long, value_name = "P", default_value_t = 100, allow_negative_numbers = true,
@@ -25,10 +26,10 @@ pub(super) enum MoveCommand {
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// End the drain of a cell or node, and move its share of the work back.
+    /// End the drain of a region, cell or node, and move its share of the work back.
     Undrain {
-        /// The name of a drained cell or node.
-        #[arg(value_name = "CELL|NODE")]
+        /// The name of a drained region, cell or node.
+        #[arg(value_name = "REGION|CELL|NODE")]
         target: String,
         #[command(flatten)]
         options: MoveOptions,
@@ -73,7 +74,8 @@ impl MoveCommand {
         if !is_json && order["slots"] != 0 {
             output::print(format!("{}\n", moves(&order)).as_bytes())?;
         }
-        let mut summary = format!("dry run: {} slots would move; nothing was changed", order["slots"]);
+        let mut summary =
+            format!("dry run: {} would move{}; nothing was changed", work(&order), destination(&order));
         if !options.dry_run {
             let wait = Wait { node, drained, order: &order, timeout: Duration::from_secs(options.timeout) };
             match wait.run() {
@@ -105,7 +107,14 @@ impl MoveCommand {
             Self::Undrain { .. } => format!("{target} is no longer drained"),
             Self::Rebalance(_) => "the ring is balanced".to_owned(),
         };
-        let mut text = format!("{state}: {} slots moved in {:.1} s", order["slots"], took.as_secs_f64());
+        let mut text = match (self, order["is_region"] == true) {
+            (Self::Undrain { .. }, true) => {
+                format!("{state}: clients return when they reconnect at its address")
+            }
+            _ => {
+                format!("{state}: {} moved{} in {:.1} s", work(order), destination(order), took.as_secs_f64())
+            }
+        };
         let silent: Vec<String> = ["unreachable", "behind"]
             .iter()
             .flat_map(|key| list(&left[key]))
@@ -123,6 +132,18 @@ impl MoveCommand {
         }
         text
     }
+}
+
+/// Names what an order moves: a region's connections, or slots.
+fn work(order: &Value) -> String {
+    match order["connections"].as_u64() {
+        Some(connections) => format!("{connections} connections"),
+        None => format!("{} slots", order["slots"]),
+    }
+}
+
+fn destination(order: &Value) -> String {
+    order["next"].as_str().map(|region| format!(" to {region}")).unwrap_or_default()
 }
 
 /// Formats the planned moves, one row per pair of nodes.

@@ -11,6 +11,8 @@ pub(super) struct Backend {
     name: String,
     pub(super) address: String,
     pub(super) operator: PathBuf,
+    /// 0 for a node of the load balancer's own region. Ready nodes of a lower tier are preferred.
+    pub(super) tier: usize,
     pub(super) is_ready: AtomicBool,
     /// The number of consecutive probes without a response.
     pub(super) misses: watch::Sender<u32>,
@@ -40,6 +42,7 @@ impl Backend {
             name: name.into(),
             address: address.into(),
             operator: operator.into(),
+            tier: 0,
             is_ready: AtomicBool::new(false),
             misses: watch::Sender::new(0),
             connections: AtomicUsize::new(0),
@@ -84,7 +87,7 @@ impl BalancePolicy {
                 Self::RoundRobin => 0,
                 Self::LeastConnections => backend.connections.load(Ordering::Relaxed),
             };
-            (!backend.is_ready.load(Ordering::Relaxed), load)
+            (!backend.is_ready.load(Ordering::Relaxed), backend.tier, load)
         });
         backends
     }

@@ -2,11 +2,12 @@
 
 use super::{HandshakeError, PeerIdentity, PeerStream, Shared, Transport};
 use cluster::node::{CellId, Node, NodeId};
+use cluster::region::Location;
 use cluster::transport::link::codec::{Decoder, encode};
 use cluster::transport::link::hello::Incarnation;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::link::state::{LinkState, ProtocolViolation};
-use cluster::transport::link::{DownReason, hello};
+use cluster::transport::link::{DownReason, LinkConfig, hello};
 use futures::future::{Either, select};
 use proto::v1::{LinkBatch, LinkHello};
 use std::{io, pin::pin, sync::Arc};
@@ -25,6 +26,7 @@ pub(super) struct Connection {
     pub(super) number: u64,
     pub(super) incarnation: Incarnation,
     pub(super) cell: CellId,
+    pub(super) location: Option<Location>,
     pub(super) lane: LinkState,
     pub(super) wake: Arc<Notify>,
 }
@@ -43,6 +45,7 @@ pub(super) struct EstablishedStream<S> {
     peer: NodeId,
     incarnation: Incarnation,
     cell: CellId,
+    location: Option<Location>,
     roles: Roles,
     stream: S,
     decoder: Decoder,
@@ -60,7 +63,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
         send_hello(&mut stream, &shared.hello()).await?;
         receive_hello(&mut stream, &mut decoder).await
     };
-    let remote_hello = shared.host.timeout(shared.config.silence_max(), hellos).await;
+    let remote_hello = shared.host.timeout(shared.config_for(None).silence_max(), hellos).await;
     let remote_hello = remote_hello.unwrap_or(Err(HandshakeError::Silent))?;
     let peer = hello::peer(&remote_hello)?;
     let (proved, roles) = match met.proved {
@@ -83,15 +86,25 @@ pub(super) async fn exchange_hellos<T: Transport>(
     if let Some(later) = shared.other_incarnation(&peer).filter(|other| *other > incarnation) {
         return Err(HandshakeError::Outlived { peer: peer.id, boot: incarnation.boot, later: later.boot });
     }
-    Ok(Some(EstablishedStream { peer: peer.id, incarnation, cell: peer.cell, roles, stream, decoder }))
+    let location = hello::location(&remote_hello);
+    Ok(Some(EstablishedStream {
+        peer: peer.id,
+        incarnation,
+        cell: peer.cell,
+        location,
+        roles,
+        stream,
+        decoder,
+    }))
 }
 
 /// Sends and receives batches until the connection ends.
 pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: EstablishedStream<T::Stream>) {
-    let EstablishedStream { peer, incarnation, cell, roles, stream, decoder } = greeted;
-    let (number, wake) = shared.up(&peer, incarnation, cell, roles);
+    let EstablishedStream { peer, incarnation, cell, location, roles, stream, decoder } = greeted;
+    let (config, is_distant) = (shared.config_for(location.as_ref()), shared.is_distant(location.as_ref()));
+    let (number, wake) = shared.up(&peer, incarnation, cell, location, roles);
     let (read, write) = split(stream);
-    let driver = ConnectionDriver { shared, peer: &peer, number };
+    let driver = ConnectionDriver { shared, peer: &peer, number, config, is_distant };
     let reading = pin!(driver.read(read, decoder));
     let writing = pin!(driver.write(write, &wake));
     let (Either::Left((reason, _)) | Either::Right((reason, _))) = select(reading, writing).await;
@@ -152,6 +165,9 @@ struct ConnectionDriver<'a, T: Transport> {
     shared: &'a Shared<T>,
     peer: &'a NodeId,
     number: u64,
+    config: LinkConfig,
+    /// Whether the link crosses between regions. Its round trips are long by design, so they never count as late.
+    is_distant: bool,
 }
 
 impl<T: Transport> ConnectionDriver<'_, T> {
@@ -178,7 +194,7 @@ impl<T: Transport> ConnectionDriver<'_, T> {
         let taken = self.shared.with(self.peer, self.number, |connection, inbox| {
             let frames = connection.lane.take(batch, now)?;
             frames.into_iter().for_each(|(class, payload)| inbox.frame(self.peer, class, payload));
-            if connection.lane.take_late() {
+            if connection.lane.take_late() && !self.is_distant {
                 inbox.late(self.peer);
             }
             // The batch may have granted flow-control credit.
@@ -194,7 +210,7 @@ impl<T: Transport> ConnectionDriver<'_, T> {
     }
 
     async fn write(&self, mut stream: WriteHalf<T::Stream>, wake: &Notify) -> DownReason {
-        let (host, config) = (&self.shared.host, &self.shared.config);
+        let (host, config) = (&self.shared.host, &self.config);
         loop {
             let now = self.shared.now();
             let next = self.shared.with(self.peer, self.number, |connection, _| {

@@ -10,11 +10,13 @@ use std::time::Duration;
 
 /// Timeout for a query, after which the result is unknown. A starting node waits for it.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+/// The same for a node outside the home region. A query takes about three round trips.
+const REMOTE_QUERY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A queried peer that has sent its hello. Its answer about the name follows on the stream.
 pub(super) struct PendingQuery<S> {
     proved: Option<PeerIdentity>,
-    hello: LinkHello,
+    pub(super) hello: LinkHello,
     pub(super) stream: S,
     decoder: Decoder,
 }
@@ -54,6 +56,10 @@ impl<T: Transport> StreamLinks<T> {
 }
 
 impl<T: Transport> Shared<T> {
+    pub(super) fn query_timeout(&self) -> Duration {
+        if self.is_distant(None) { REMOTE_QUERY_TIMEOUT } else { QUERY_TIMEOUT }
+    }
+
     /// See [`StreamLinks::ask_holder`].
     pub(super) async fn query_name_holder(
         &self,
@@ -63,7 +69,7 @@ impl<T: Transport> Shared<T> {
             let PendingQuery { mut stream, mut decoder, .. } = self.start_query(address).await?;
             Ok(hello::holder(&receive_hello(&mut stream, &mut decoder).await?))
         };
-        self.host.timeout(QUERY_TIMEOUT, asking).await.unwrap_or(Err(HandshakeError::Silent))
+        self.host.timeout(self.query_timeout(), asking).await.unwrap_or(Err(HandshakeError::Silent))
     }
 
     /// Connects, sends a hello marked as a query, and receives the peer's hello.

@@ -51,6 +51,15 @@ impl<A> State<A> {
 impl<T: Transport> StreamLinks<T> {
     /// Maintains a link to a peer at this address, until the peer is removed or added with another address.
     pub fn meet(&self, peer: &NodeId, address: T::Address) {
+        self.maintain(peer, address, self.0.dials(peer));
+    }
+
+    /// Like [`Self::meet`], for a peer that does not know this node's address. This node dials, whatever the names.
+    pub fn dial(&self, peer: &NodeId, address: T::Address) {
+        self.maintain(peer, address, true);
+    }
+
+    fn maintain(&self, peer: &NodeId, address: T::Address, is_dialler: bool) {
         let mut state = self.0.state();
         let known = state.peers.get(peer).is_some_and(|known| known.address == address);
         if *peer == self.0.node.id || known || self.0.closing.is_cancelled() {
@@ -65,7 +74,7 @@ impl<T: Transport> StreamLinks<T> {
         drop(state);
         let connector = PeerConnector { shared: self.0.clone(), peer: peer.clone(), address, wake };
         self.0.host.spawn_critical("links peer", async move {
-            match connector.shared.dials(&connector.peer) {
+            match is_dialler {
                 true => cancel.run_until_cancelled(connector.dial()).await,
                 false => cancel.run_until_cancelled(connector.probe()).await,
             };

@@ -1,7 +1,7 @@
 //! Orders that change the layout, and the reasons for which they are refused.
 
 use super::{Drain, DrainOrigin, DrainTarget, FULL, Layout};
-use crate::node::{CellId, NodeId};
+use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::claims::ClaimsError;
 use proto::ts::Micros;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +45,8 @@ pub struct OrderContext {
     pub available: BTreeSet<NodeId>,
     /// The cell of each known member and gateway.
     pub cells: BTreeMap<NodeId, CellId>,
+    /// The known regions, each with whether it is reachable.
+    pub regions: BTreeMap<RegionId, bool>,
     /// The current time.
     pub now_us: Micros,
 }
@@ -52,8 +54,8 @@ pub struct OrderContext {
 /// The reason why an order is refused. The layout is unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum OrderRefused {
-    /// No cell or node has the name.
-    #[error("there is no cell or node named {name:?}; `waggle cluster status` lists them")]
+    /// No region, cell or node has the name.
+    #[error("there is no region, cell or node named {name:?}; `waggle cluster status` lists them")]
     Unknown {
         /// The name.
         name: String,
@@ -69,6 +71,12 @@ pub enum OrderRefused {
     PartialNode {
         /// The node.
         node: NodeId,
+    },
+    /// A region is drained as a whole.
+    #[error("cannot drain a part of region {region}: leave out the percentage, or name one of its cells")]
+    PartialRegion {
+        /// The region.
+        region: RegionId,
     },
     /// The drain is already in force.
     #[error("{target} is already drained to {percent} %; `waggle cluster undrain {target}` ends that drain")]
@@ -101,7 +109,7 @@ pub enum OrderRefused {
     #[error(
         "cannot drain {target}: it is the last {} that can take work, because the others are drained, down or \
          absent; undrain or start another first",
-        if matches!(.target, DrainTarget::Cell(_)) { "cell" } else { "node" }
+        kind(.target)
     )]
     Last {
         /// The cell or node.
@@ -120,12 +128,20 @@ pub enum OrderRefused {
     TooMany,
 }
 
+fn kind(target: &DrainTarget) -> &'static str {
+    match target {
+        DrainTarget::Cell(_) => "cell",
+        DrainTarget::Node(_) => "node",
+        DrainTarget::Region(_) => "region",
+    }
+}
+
 impl OrderRefused {
     /// Returns a stable name for the reason.
     pub fn code(&self) -> &'static str {
         match self {
             Self::Unknown { .. } => "unknown_target",
-            Self::Percent { .. } | Self::PartialNode { .. } => "bad_percent",
+            Self::Percent { .. } | Self::PartialNode { .. } | Self::PartialRegion { .. } => "bad_percent",
             Self::AlreadyDrained { .. } => "already_drained",
             Self::NotDrained { .. } => "not_drained",
             Self::Conflict { .. } | Self::Exempt { .. } => "conflicting_drain",
@@ -200,7 +216,14 @@ impl Layout {
             let cell = self.cells.get(node);
             !self.is_drained(node, cell) && cell.is_none_or(|cell| self.percent(cell) == 0)
         };
-        match context.available.iter().any(takes_all) || crate::planted!(LastCellDrained) {
+        let takes_clients = |(region, is_reachable): (&RegionId, &bool)| {
+            *is_reachable && self.drain(&DrainTarget::Region(region.clone())).is_none()
+        };
+        let has_successor = match target {
+            DrainTarget::Region(_) => context.regions.iter().any(takes_clients),
+            _ => context.available.iter().any(takes_all),
+        };
+        match has_successor || crate::planted!(LastCellDrained) {
             true => Ok(()),
             false => Err(OrderRefused::Last { target: target.clone() }),
         }
@@ -270,6 +293,9 @@ impl Layout {
 fn checked_percent(target: &DrainTarget, percent: u32) -> Result<u8, OrderRefused> {
     match (target, u8::try_from(percent)) {
         (DrainTarget::Node(node), Ok(1..FULL)) => Err(OrderRefused::PartialNode { node: node.clone() }),
+        (DrainTarget::Region(region), Ok(1..FULL)) => {
+            Err(OrderRefused::PartialRegion { region: region.clone() })
+        }
         (_, Ok(percent @ 1..=FULL)) => Ok(percent),
         _ => Err(OrderRefused::Percent { percent }),
     }
@@ -279,6 +305,7 @@ fn check_known(target: &DrainTarget, context: &OrderContext) -> Result<(), Order
     let is_known = match target {
         DrainTarget::Cell(cell) => context.cells.values().any(|known| known == cell),
         DrainTarget::Node(node) => context.members.contains(node) || context.cells.contains_key(node),
+        DrainTarget::Region(region) => context.regions.contains_key(region),
     };
     if is_known { Ok(()) } else { Err(OrderRefused::Unknown { name: target.to_string() }) }
 }

@@ -17,7 +17,7 @@ fn context(nodes: &str) -> OrderContext {
     let cell = |node: &str| (id(node), CellId::parse(&node[..1]).unwrap());
     let cells: BTreeMap<NodeId, CellId> = nodes.split(' ').map(cell).collect();
     let members: BTreeSet<NodeId> = cells.keys().cloned().collect();
-    OrderContext { available: members.clone(), members, cells, now_us: 7 }
+    OrderContext { available: members.clone(), members, cells, now_us: 7, ..OrderContext::default() }
 }
 
 fn drain(name: &str, percent: u32, origin: DrainOrigin) -> Order {

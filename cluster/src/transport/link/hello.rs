@@ -1,6 +1,7 @@
 //! The first message of a connection. It names the sending node, its incarnation and its link protocol version.
 
 use crate::node::{BootId, CellId, NameError, Node, NodeId};
+use crate::region::{Location, RegionId};
 use proto::{ts::Micros, v1::LinkHello};
 
 /// The link protocol version of this build.
@@ -31,6 +32,17 @@ pub fn hello(node: &Node, started_us: Micros) -> LinkHello {
     let Node { id, boot, cell } = node;
     let (version, node, boot, cell) = (LINK_PROTOCOL_VERSION, id.to_string(), boot.0, cell.to_string());
     LinkHello { version, node, boot, cell, started_us, ..LinkHello::default() }
+}
+
+/// Adds the sender's location, if it has one.
+pub fn with_location(hello: LinkHello, location: Option<&Location>) -> LinkHello {
+    let Some(Location { region, is_remote }) = location else { return hello };
+    LinkHello { region: region.to_string(), is_remote: *is_remote, ..hello }
+}
+
+/// Returns the location that a peer names.
+pub fn location(hello: &LinkHello) -> Option<Location> {
+    Some(Location { region: RegionId::parse(&hello.region).ok()?, is_remote: hello.is_remote })
 }
 
 /// Adds the reply to a peer's name check: another running incarnation with the peer's name, if there is one.
@@ -70,6 +82,18 @@ mod tests {
         assert_eq!(peer(&later).unwrap_err().to_string(), words);
         let unnamed = LinkHello { node: String::new(), ..sent };
         assert!(matches!(peer(&unnamed), Err(HelloError::Name(_))));
+    }
+
+    #[test]
+    fn longest_hello_fits_the_limit_of_the_first_release() {
+        let name = "n".repeat(crate::node::NAME_BYTES_MAX);
+        let (id, cell) = (NodeId::parse(&name).unwrap(), CellId::parse(&name).unwrap());
+        let here = Location { region: RegionId::parse(&name).unwrap(), is_remote: true };
+        let sent = hello(&Node { id, boot: BootId(u64::MAX), cell }, u64::MAX);
+        let holder = Incarnation { started_us: u64::MAX, boot: BootId(u64::MAX) };
+        let sent = LinkHello { asks: true, ..with_holder(with_location(sent, Some(&here)), Some(holder)) };
+        assert!(prost::Message::encoded_len(&sent) <= crate::transport::link::codec::HELLO_BYTES_MAX);
+        assert_eq!(location(&sent), Some(here));
     }
 
     #[test]
