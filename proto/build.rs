@@ -11,6 +11,7 @@ use std::{env, fs, path::PathBuf};
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let files = [
         "content.proto",
+        "directory.proto",
         "event.proto",
         "item.proto",
         "session.proto",

@@ -173,6 +173,7 @@ impl Node {
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
         let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
+        actors_services::edge_cache::EdgeCache::of(&context);
         let (shards, relay) = start_relay(&context, me.id.as_str());
         let gateway = Gateway::new(context.clone(), shards, relay.watches.clone(), me.id.as_str(), me.boot.0);
         let gossip = handles.as_ref().map(|handles| handles.gossip.clone());

@@ -10,7 +10,6 @@ mod first_screen;
 mod hasher;
 mod invitations;
 pub mod links;
-mod mentions;
 mod messages;
 pub mod passwords;
 pub mod sessions;

@@ -4,14 +4,13 @@ use crate::credentials::Credentials;
 use crate::sessions::{self, Person};
 use crate::{Accounts, Request, is_active_person};
 use actors_api::{ApiResult, Call, args};
-use actors_channel::channel::load;
 use actors_model::item_table::PutCondition;
 use actors_model::names;
 use actors_services::context::Context;
+use actors_services::edge_cache;
 use actors_services::session_key::SessionKey;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
-use actors_store::READ_ROWS_MAX;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::Credential;
@@ -96,22 +95,16 @@ async fn find_workspace(context: &Context, name: &str) -> Result<Option<Workspac
     Ok(found.map(|(id, _)| id.clone()))
 }
 
-/// Finds a person by folded name or email address. It reads all users, wherever the match is.
+/// Finds a person by folded name or email address.
 async fn find_user(
     context: &Context,
     workspace: &WorkspaceId,
     name: &str,
 ) -> Result<Option<UserId>, Failure> {
-    let all = load::all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await?;
-    let (mut by_name, mut by_email) = (None, None);
-    for (id, row) in all.into_iter().filter(|(_, row)| is_active_person(row) && !name.is_empty()) {
-        if names::fold(&row.name) == name {
-            by_name = Some(id);
-        } else if names::fold(&row.email) == name {
-            by_email = Some(id);
-        }
-    }
-    Ok(by_name.or(by_email))
+    Ok(edge_cache::current(context, workspace).await?.read(|directory| {
+        let mut found = directory.users_by_handle(name).into_iter().chain(directory.users_by_email(name));
+        found.find(|(_, row)| is_active_person(row)).map(|(id, _)| id.clone())
+    }))
 }
 
 /// Sets or changes the caller's password, and ends the caller's other sessions.

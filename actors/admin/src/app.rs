@@ -5,14 +5,13 @@ use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
 use actors_apps::manifest::{AppPlan, Manifest};
 use actors_apps::{event_scopes, install, oauth};
-use actors_channel::channel::load;
 use actors_model::login;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
 use actors_services::app_registry::{app_settings, is_uninstalled};
 use actors_services::auth;
 use actors_services::context::Context;
-use actors_store::READ_ROWS_MAX;
+use actors_services::edge_cache;
 use proto::id::UserId;
 use proto::v1::{App, SlashCommand, TokenKind};
 use serde_json::{Value, json};
@@ -131,10 +130,13 @@ fn settings_and_commands(
 
 /// Lists a workspace's apps, without their secrets.
 pub(super) async fn list(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (store, workspace) = (&admin.context.store, admin.workspace().await?);
-    let users = load::all_pages(|after| store.users(&workspace, after, READ_ROWS_MAX)).await?;
+    let workspace = admin.workspace().await?;
+    let mut bots: Vec<_> = edge_cache::current(admin.context, &workspace)
+        .await?
+        .read(|directory| directory.bots().map(|(id, row)| (id.clone(), row.clone())).collect());
+    bots.sort_by(|(one, _), (other, _)| one.cmp(other));
     let mut apps = Vec::new();
-    for (bot, row) in users.into_iter().filter(|(_, row)| row.bot) {
+    for (bot, row) in bots {
         let Some(app) = app_settings(admin.context, &Context::user(&workspace, &bot)).await? else {
             continue;
         };

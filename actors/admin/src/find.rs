@@ -1,18 +1,20 @@
 //! Resolves the ids and unique names that operators pass as arguments.
 
 use crate::AdminError;
-use actors_api::page::first;
 use actors_api::provision::find_channel;
 use actors_services::context::Context;
-use actors_store::READ_ROWS_MAX;
+use actors_services::{edge_cache, workspaces};
 use proto::id::{ConversationId, UserId, WorkspaceId};
-use proto::v1::UserRow;
 
 /// Finds a workspace by id, name or domain.
 pub(super) async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
+    if let Ok(id) = WorkspaceId::parse(name)
+        && workspaces::row(context, &id).await?.is_some()
+    {
+        return Ok(id);
+    }
     let all = context.store.workspaces().await?;
-    let by_id = all.iter().find(|(id, _)| id.as_str() == name);
-    let found = by_id.or_else(|| all.iter().find(|(_, row)| row.name == name || row.domain == name));
+    let found = all.iter().find(|(_, row)| row.name == name || row.domain == name);
     found.map(|(id, _)| id.clone()).ok_or_else(|| unknown("workspace", name))
 }
 
@@ -28,9 +30,14 @@ pub(super) async fn user(
         return Ok(id);
     }
     let handle = name.strip_prefix('@').unwrap_or(name);
-    let read = |after| context.store.users(workspace, after, READ_ROWS_MAX);
-    let found = first(read, |row: &UserRow| row.name == handle).await?;
-    found.map(|(id, _)| id).ok_or_else(|| unknown("user", name))
+    let found = edge_cache::current(context, workspace).await?.read(|directory| {
+        directory
+            .users_by_handle(handle)
+            .into_iter()
+            .find(|(_, row)| row.name == handle)
+            .map(|(id, _)| id.clone())
+    });
+    found.ok_or_else(|| unknown("user", name))
 }
 
 /// Finds a channel by id or name.

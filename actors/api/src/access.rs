@@ -1,13 +1,11 @@
 //! Access checks for conversations, and resolution of the arguments that name them.
 
-use crate::{Call, args, page};
-use actors_model::names;
-use actors_services::create_conversation;
+use crate::{Call, args};
+use actors_services::{create_conversation, edge_cache};
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_store::READ_ROWS_MAX;
 use proto::id::{ConversationId, UserId};
-use proto::v1::{ConversationKind, ConversationRow};
+use proto::v1::ConversationKind;
 
 /// Returns the conversation named by the `channel` argument if the caller can see it. A conversation that is hidden
 /// from the caller, belongs to another workspace or does not exist gives the same `channel_not_found`.
@@ -120,11 +118,8 @@ pub async fn writable_conversation(call: &Call, text: &str) -> Result<VisibleCon
 
 /// Returns the conversation with this name if the caller can see it.
 async fn by_name(call: &Call, name: &str) -> Result<Option<ConversationId>, Failure> {
-    let store = &call.context.store;
-    let read = |after| store.conversations(call.workspace(), after, READ_ROWS_MAX);
-    let composed = names::compose(name);
-    let is_named = |row: &ConversationRow| !name.is_empty() && (row.name == name || row.name == composed);
-    match page::first(read, is_named).await? {
+    let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
+    match snapshot.read(|directory| directory.channel_named(name)) {
         Some((id, _)) => Ok(call.visible(id).await?.map(|conversation| conversation.id)),
         None => Ok(None),
     }

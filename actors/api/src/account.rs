@@ -92,7 +92,7 @@ pub async fn workspace(call: &Call) -> Result<WorkspaceRow, Failure> {
 
 /// Reads a workspace, or fails with `team_not_found`.
 pub async fn workspace_of(context: &Context, workspace: &WorkspaceId) -> Result<WorkspaceRow, Failure> {
-    let all = context.store.workspaces().await?;
-    let found = all.into_iter().find(|(id, _)| id == workspace);
-    found.map(|(_, row)| row).ok_or_else(|| Failure::named("team_not_found"))
+    actors_services::workspaces::row(context, workspace)
+        .await?
+        .ok_or_else(|| Failure::named("team_not_found"))
 }

@@ -1,15 +1,13 @@
 //! Creates tokens, memberships and webhooks, for operator commands and for OAuth installs.
 
-use crate::page::first;
 use crate::webhook;
 use actors_model::command::{Command, Operation};
-use actors_model::names;
 use actors_services::context::Context;
-use actors_services::{auth, create_conversation};
-use actors_store::{READ_ROWS_MAX, StoreError};
+use actors_services::{auth, create_conversation, edge_cache};
+use actors_store::StoreError;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::v1::{ConversationRow, TokenKind};
+use proto::v1::TokenKind;
 
 /// Finds a channel by id or name, or returns `None`.
 pub async fn find_channel(
@@ -23,9 +21,10 @@ pub async fn find_channel(
         return Ok(Some(id));
     }
     let bare = name.strip_prefix('#').unwrap_or(name);
-    let read = |after| context.store.conversations(workspace, after, READ_ROWS_MAX);
-    let composed = names::compose(bare);
-    Ok(first(read, |row: &ConversationRow| row.name == bare || row.name == composed).await?.map(|(id, _)| id))
+    Ok(edge_cache::current(context, workspace)
+        .await?
+        .read(|directory| directory.channel_named(bare))
+        .map(|(id, _)| id))
 }
 
 /// Adds a user to a conversation with system authority. Returns false if they were already a member.

@@ -1,6 +1,8 @@
 //! `users.list|info|lookupByEmail|identity|setActive`, `users.profile.get`, `bots.info`.
 
 use crate::{ApiResult, Call, args, page, profile};
+use actors_services::edge_cache;
+use actors_services::edge_cache::directory::{Directory, User};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_store::READ_ROWS_MAX;
@@ -38,7 +40,10 @@ pub async fn info(call: &Call) -> ApiResult {
 /// `users.lookupByEmail`.
 pub async fn lookup_by_email(call: &Call) -> ApiResult {
     let email = args::required(&call.args, "email")?.to_lowercase();
-    let found = find(call, |row| !row.email.is_empty() && row.email.to_lowercase() == email).await?;
+    let found = find(call, |directory| {
+        directory.users_by_email(&email).into_iter().find(|(_, row)| row.email.to_lowercase() == email)
+    });
+    let found = found.await?;
     let (id, row) = found.ok_or_else(|| Failure::named("users_not_found"))?;
     Ok(json::object(json!({ "user": json::user(call.workspace(), &id, &row, call.viewer()) })))
 }
@@ -70,7 +75,7 @@ pub async fn set_active(_: &Call) -> ApiResult {
 /// `bots.info`: looks up a bot by the bot id that its messages carry. Defaults to the caller.
 pub async fn bots_info(call: &Call) -> ApiResult {
     let bot = args::text(&call.args, "bot").unwrap_or_else(|| call.me.user.bot_id.clone());
-    let found = find(call, |row| !row.bot_id.is_empty() && row.bot_id == bot).await?;
+    let found = find(call, |directory| directory.bot(&bot)).await?;
     let (id, row) = found.ok_or_else(|| Failure::named("bot_not_found"))?;
     let mut bot = json::object(json::bot_profile(call.workspace(), &id, &row));
     bot.remove("team_id");
@@ -85,8 +90,11 @@ pub async fn require_user(call: &Call, user: &str) -> Result<(UserId, UserRow), 
     Ok((id, row))
 }
 
-/// Returns the first user that satisfies the predicate.
-async fn find(call: &Call, is: impl Fn(&UserRow) -> bool) -> Result<Option<(UserId, UserRow)>, Failure> {
-    let store = &call.context.store;
-    Ok(page::first(|after| store.users(call.workspace(), after, READ_ROWS_MAX), is).await?)
+/// Looks a user up in the edge cache.
+async fn find(
+    call: &Call,
+    look_up: impl FnOnce(&Directory) -> Option<User<'_>>,
+) -> Result<Option<(UserId, UserRow)>, Failure> {
+    let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
+    Ok(snapshot.read(|directory| look_up(directory).map(|(id, row)| (id.clone(), row.clone()))))
 }

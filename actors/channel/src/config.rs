@@ -31,6 +31,12 @@ pub struct Config {
     pub channel_rows_max: usize,
     /// A channel is unloaded from memory after this time without writes, in ms.
     pub channel_idle_ms: u64,
+    /// A workspace becomes dormant on a node after this time without a connection or request there, in ms. Its
+    /// cached state then leaves memory. 0 disables dormancy.
+    pub dormant_after_ms: u64,
+    /// Maximum size of the edge cache, which holds workspaces' users and channel names, in bytes. The least recently
+    /// used workspaces are evicted. A user takes about 1.3 KiB.
+    pub edge_cache_bytes_max: usize,
     /// Maximum number of connections per node. Also the number of lost connections whose state is cached for
     /// resuming.
     pub sessions_max: usize,
@@ -126,6 +132,8 @@ impl Default for Config {
             channel_recent_max: 1000,
             channel_rows_max: 1000,
             channel_idle_ms: 60_000,
+            dormant_after_ms: 300_000,
+            edge_cache_bytes_max: 512 * 1024 * 1024,
             sessions_max: 100_000,
             session_mailbox_max: 128,
             posts_in_flight_max: 32,

@@ -169,7 +169,8 @@ impl Actor for SlotSupervisor {
         myself: ActorRef<SlotMessage>,
         args: SlotArgs,
     ) -> Result<SlotState, ActorProcessingErr> {
-        let (channels, running, quiet) = Default::default();
+        let (channels, running) = Default::default();
+        let quiet = IdleTailCache::new(args.pilot.host.clone(), args.config.dormant_after_ms);
         Ok(SlotState { args, myself, channels, running, idle_tails: quiet, generation: 0 })
     }
 

@@ -20,4 +20,5 @@ pub mod row_cache;
 pub mod schedule;
 pub mod scopes;
 pub mod user_log;
+pub mod words;
 pub mod workspace_log;

@@ -273,20 +273,7 @@ impl WorkspaceLog {
 
     fn user_added(&mut self, event: &Event, added: &v1::UserAdded) -> Option<ViewWrite> {
         let user = UserId::parse(&added.user).ok()?;
-        let row = UserRow {
-            name: added.name.clone(),
-            real_name: added.real_name.clone(),
-            display_name: String::new(),
-            email: added.email.clone(),
-            bot: added.bot,
-            bot_id: added.bot_id.clone(),
-            app_id: added.app_id.clone(),
-            admin: added.admin,
-            deactivated: false,
-            guest: false,
-            updated_us: event.us,
-            profile: None,
-        };
+        let row = profile::new_row(added, event.us);
         self.index_user(user.clone(), row.clone());
         Some(ViewWrite::User { user, row })
     }

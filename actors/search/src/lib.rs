@@ -13,4 +13,5 @@ pub mod indexer;
 pub mod memory;
 pub mod query;
 pub mod service;
-pub mod words;
+
+pub use actors_model::words;

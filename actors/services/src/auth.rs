@@ -1,6 +1,7 @@
 //! Token creation, hashing and lookup. A token's text is shown once and never stored; the store holds only its SHA-256.
 
 use crate::context::Context;
+use crate::dormancy::Dormancy;
 use crate::resume_cache::{ResumePosition, ResumeState};
 use crate::session_key;
 use actors_model::login::{Login, app_id, refusal};
@@ -69,6 +70,7 @@ pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusa
     let hash = hash_of(context, token)?;
     let row = context.store.token(&hash).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
     let (workspace, user) = bearer(&row)?;
+    Dormancy::of(context).record_use(&workspace);
     let found = context.store.user(&workspace, &user).await.map_err(refusal)?;
     identity(hash, row, found)
 }
@@ -122,6 +124,7 @@ pub async fn login_by_token(context: &Context, token: &str) -> Result<Login, Ref
     let LoginSnapshot { token, user, own, stays } =
         context.arrivals.look_up(hash.clone()).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
     let login = identity(hash, token, user)?.login;
+    Dormancy::of(context).record_use(&login.workspace);
     if !login.scopes.has(SOCKET_SCOPE) {
         return Err(Refusal::Named("missing_scope"));
     }

@@ -7,7 +7,7 @@ use actors_slack::failure::Failure;
 use cluster::host::Host;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Posts per minute to one conversation, by method or webhook (Slack's limit is one per second).
@@ -102,6 +102,13 @@ impl RateLimiter {
     pub fn post(&self, by: &'static str, login: &Login, channel: &str) -> Result<(), Failure> {
         let name = if channel.len() > NAME_BYTES_MAX { "" } else { channel };
         self.take(login, by, Some(name.into()), POSTS_PER_MINUTE)
+    }
+
+    /// Removes the buckets of these workspaces.
+    pub(crate) fn forget_workspaces(&self, workspaces: &BTreeSet<WorkspaceId>) {
+        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        buckets.newer.retain(|(workspace, ..), _| !workspaces.contains(workspace));
+        buckets.older.retain(|(workspace, ..), _| !workspaces.contains(workspace));
     }
 
     fn take(

@@ -7,8 +7,8 @@
 
 use actors_model::login::Login;
 use cluster::host::Host;
-use proto::id::ChannelId;
-use std::collections::BTreeMap;
+use proto::id::{ChannelId, WorkspaceId};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -94,6 +94,11 @@ impl ResumeCache {
     /// Removes an entry, because its token was revoked or a client has connected with it.
     pub fn forget(&self, token_hash: &str) {
         self.entries().remove(token_hash);
+    }
+
+    /// Removes the entries of these workspaces.
+    pub(crate) fn forget_workspaces(&self, workspaces: &BTreeSet<WorkspaceId>) {
+        self.entries().retain(|_, entry| !workspaces.contains(&entry.state.login.workspace));
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<String, CacheEntry>> {

@@ -82,6 +82,11 @@ impl Tickets {
         let (rpc, issuer) = (self.rpc.as_ref()?, NodeId::parse(issuer).ok()?);
         remote::redeem(rpc, &issuer, ticket).await
     }
+    /// Removes the tickets that have expired.
+    pub(crate) fn forget_expired(&self) {
+        let now = self.host.monotonic();
+        self.waiting().tickets.retain(|_, issued| issued.until > now);
+    }
     fn redeem_local(&self, ticket: &str) -> Option<Login> {
         let found = self.waiting().tickets.remove(ticket)?;
         (found.until > self.host.monotonic()).then_some(found.login)

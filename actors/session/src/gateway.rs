@@ -11,6 +11,7 @@ use crate::watches::PresenceWatches;
 use crate::write_behind::WriteBehind;
 use actors_channel::mailbox_limiter::{MailboxLimiter, Permit};
 use actors_services::context::Context;
+use actors_services::dormancy::{Awake, Dormancy};
 use actors_store::StoreError;
 use actors_store::journal::Journal;
 use proto::id::WorkspaceId;
@@ -31,6 +32,7 @@ pub struct SessionPermit {
     /// Whether the session stays on this node when its workspace's home moves.
     is_pinned: bool,
     _registration: Option<Registration>,
+    _awake: Option<Awake>,
 }
 
 impl SessionPermit {
@@ -39,11 +41,12 @@ impl SessionPermit {
         self.is_pinned = true;
         self
     }
-    /// Makes a client's connection move with its workspace's home.
+    /// Makes a client's connection move with its workspace's home, and keep the workspace awake.
     pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
         if !self.is_pinned {
             let GatewayInner { relocations, context, .. } = &*self.gateway.0;
             self._registration = relocations.register(&context.placement, workspace, connection);
+            self._awake = Some(Dormancy::of(context).keep_awake(workspace));
         }
     }
     /// Returns the signal for a connection that is not a session. It is notified once, when the client should
@@ -172,6 +175,7 @@ impl Gateway {
             _permit: permit,
             is_pinned: false,
             _registration: None,
+            _awake: None,
         })
     }
     /// Returns whether the node is shutting down and admits no more sessions.

@@ -12,6 +12,7 @@ pub mod mailbox;
 pub mod socket;
 
 mod degraded_read;
+mod edge;
 mod events;
 mod handshake;
 mod in_flight;
@@ -139,6 +140,8 @@ struct Session {
     needs_login_confirmation: bool,
     follow_requests: Vec<(u64, Vec<proto::v1::Cursor>)>,
     echoes: VecDeque<String>,
+    /// The state of profile pushes. `None` unless the client asked for them.
+    profiles: Option<Box<edge::ProfilePush>>,
     /// The conversation and time of the last typing notification sent for the user.
     last_typing: Option<(ChannelId, Duration)>,
     /// The users whose presence the client watches. `None` until the client asks for presence.

@@ -154,6 +154,8 @@ impl Shard {
 
     fn tick_group(&mut self) {
         self.tick = (self.tick + 1) % TICK_GROUPS;
+        // Frees the capacity that the logs of dormant workspaces leave behind.
+        self.logs.shrink_to(4 * self.logs.len());
         if self.tick == 0 && !cluster::planted!(EndNotTold) {
             self.reap_dead_sessions();
         }

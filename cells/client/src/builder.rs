@@ -27,12 +27,13 @@ pub enum ConnectError {
 pub struct ClientBuilder {
     options: ClientOptions,
     tls: Option<Arc<ClientConfig>>,
+    profiles: bool,
 }
 
 impl ClientBuilder {
     /// Starts from these options. `keep_events` has no effect, because [`Events`] holds each event until it is taken.
     pub fn new(options: ClientOptions) -> Self {
-        Self { options: ClientOptions { keep_events: false, ..options }, tls: None }
+        Self { options: ClientOptions { keep_events: false, ..options }, tls: None, profiles: false }
     }
 
     /// Sets the TLS configuration for `wss://` URLs. By default, the client trusts the system's root certificates.
@@ -40,12 +41,18 @@ impl ClientBuilder {
         Self { tls: Some(config), ..self }
     }
 
+    /// Asks the server to send the profiles of a message's author and mentioned users ahead of the message. They are
+    /// in [`Client::profile`] when [`Events::next`] returns it.
+    pub fn with_profiles(self) -> Self {
+        Self { profiles: true, ..self }
+    }
+
     /// Connects, and returns the client and its events. From then on, the client reconnects by itself.
     ///
     /// # Errors
     /// The first attempt failed. It is not repeated, so that a wrong URL or certificate is reported at once.
     pub async fn connect(self) -> Result<(Client, Events), ConnectError> {
-        let client = Client::spawn(self.options, self.tls, true);
+        let client = Client::spawn(self.options, self.tls, true, self.profiles);
         let first_attempt = client.until(|state| match &state.last_failure {
             _ if state.stats.welcomes > 0 => Some(Ok(())),
             failure => failure.clone().map(Err),

@@ -167,12 +167,14 @@ fn request(shared: &Shared) -> Option<Request> {
 async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionEnd {
     let options = &shared.options;
     let activity = shared.state().activity.report();
+    let wants_profiles = shared.state().users.is_some();
     let hello = v1::Hello {
         activity,
         token: if options.token_in_hello { options.token.clone() } else { String::new() },
         cursors: shared.state().receiver.cursors(),
         client: options.name.clone(),
         manual: options.manual,
+        profiles: wants_profiles,
     };
     let hello = ClientFrame { id: 0, frame: Some(Command::Hello(hello)) };
     if socket.send(message(&hello, options.form)).await.is_err() {

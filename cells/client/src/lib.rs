@@ -15,6 +15,7 @@ mod backoff;
 mod builder;
 mod commands;
 mod connection;
+mod directory;
 mod key;
 mod outbox;
 mod receiver;
@@ -164,12 +165,18 @@ pub struct Client {
 impl Client {
     /// Starts a client that connects and reconnects automatically. Must be called inside a tokio runtime.
     pub fn start(options: ClientOptions) -> Self {
-        Self::spawn(options, None, false)
+        Self::spawn(options, None, false, false)
     }
 
     #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
-    fn spawn(options: ClientOptions, tls: Option<Arc<rustls::ClientConfig>>, has_queue: bool) -> Self {
+    fn spawn(
+        options: ClientOptions,
+        tls: Option<Arc<rustls::ClientConfig>>,
+        has_queue: bool,
+        profiles: bool,
+    ) -> Self {
         let mut state = ClientState::new(&options);
+        state.users = profiles.then(Default::default);
         state.queue = has_queue.then(Default::default);
         let shared = Arc::new(Shared {
             options,

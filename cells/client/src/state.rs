@@ -1,6 +1,7 @@
 //! A client's state, and how each server frame changes it. It uses no socket and no clock.
 
 use super::activity::ActivityState;
+use super::directory::Users;
 use super::outbox::{Outbox, PROBE_ID};
 use super::receiver::{Receiver, ReceiverStep};
 use super::watchdog::Watchdog;
@@ -44,6 +45,8 @@ pub(super) struct ClientState {
     pub(super) queue: Option<VecDeque<(String, v1::Event)>>,
     /// The users whose presence the client watches. Each new connection subscribes to them.
     pub(super) watched: Vec<String>,
+    /// The users that the server has described, if the program asked for profiles.
+    pub(super) users: Option<Users>,
     /// Why the last connection attempt ended before a welcome.
     pub(super) last_failure: Option<String>,
     /// Unsolicited frames from the server, except deliveries.
@@ -82,6 +85,7 @@ impl ClientState {
             log: Vec::new(),
             queue: None,
             watched: Vec::new(),
+            users: None,
             last_failure: None,
             notices: VecDeque::new(),
             stats: ClientStats::default(),
@@ -110,7 +114,11 @@ impl ClientState {
     pub(super) fn handle_frame(&mut self, frame: v1::ServerFrame) -> Option<Effect> {
         let re = frame.re;
         self.watchdog.heard(self.outbox.is_waiting(re));
+        if let (Some(users), Some(answer)) = (&mut self.users, &frame.frame) {
+            users.learn(answer);
+        }
         let steps = match frame.frame.filter(|_| re != PROBE_ID)? {
+            Answer::Profiles(_) => return None,
             Answer::Deliver(deliver) => self.receiver.deliver(&deliver.channel, deliver.events),
             Answer::Beacon(beacon) => {
                 let tails = beacon.tails.iter();
@@ -216,6 +224,7 @@ impl ClientState {
         match step {
             ReceiverStep::Apply(channel, event) => {
                 self.stats.applied += 1;
+                self.users.iter_mut().for_each(|users| users.apply(&event));
                 if let Some(queue) = &mut self.queue {
                     queue.push_back((channel, *event));
                 } else if self.keep_events {

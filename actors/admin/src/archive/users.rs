@@ -8,7 +8,7 @@ use crate::{AdminError, AdminRequest};
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_services::context::Context;
-use actors_store::READ_ROWS_MAX;
+use actors_services::edge_cache;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
@@ -33,31 +33,24 @@ struct ExistingUsers {
 }
 
 impl ExistingUsers {
-    /// Loads the index. It includes only the names and email addresses that occur in this batch.
+    /// Loads the index. It includes only the ids, names and email addresses that occur in this batch.
     async fn read(context: &Context, workspace: &WorkspaceId, batch: &[Value]) -> Result<Self, AdminError> {
-        let wanted = |field: fn(&Value) -> String| batch.iter().map(field).collect::<Vec<_>>();
-        let (emails, names) = (wanted(email), wanted(name));
-        let (mut known, mut after) = (Self::default(), None);
-        loop {
-            let page = context.store.users(workspace, after, READ_ROWS_MAX).await?;
-            after = page.rows.last().map(|(user, _)| user.clone());
-            for (user, row) in page.rows {
-                let (email, name) = (row.email.to_lowercase(), row.name.to_lowercase());
-                if names.contains(&name) {
-                    known.names.insert(name, (user.clone(), email.clone()));
+        let mut known = Self::default();
+        edge_cache::current(context, workspace).await?.read(|directory| {
+            for wanted in batch {
+                for (user, row) in directory.users_by_handle(&name(wanted)) {
+                    known.names.insert(row.name.to_lowercase(), (user.clone(), row.email.to_lowercase()));
                 }
-                if !email.is_empty() && emails.contains(&email) {
-                    known.emails.insert(email, user.clone());
+                for (user, row) in directory.users_by_email(&email(wanted)) {
+                    known.emails.insert(row.email.to_lowercase(), user.clone());
                 }
-                if row.profile.is_none() {
-                    known.without_profile.insert(user.clone());
+                if let Some((user, row)) = directory.user(wanted["id"].as_str().unwrap_or_default()) {
+                    known.without_profile.extend(row.profile.is_none().then(|| user.clone()));
+                    known.ids.insert(user.to_string(), user.clone());
                 }
-                known.ids.insert(user.to_string(), user);
             }
-            if !page.more {
-                return Ok(known);
-            }
-        }
+        });
+        Ok(known)
     }
     fn find(&self, user: &Value) -> Option<&UserId> {
         let by_id = self.ids.get(user["id"].as_str().unwrap_or_default());

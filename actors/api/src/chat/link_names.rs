@@ -1,11 +1,10 @@
 //! Implements `link_names` and `parse=full`, which turn names in a text into references.
 
 use crate::{Call, args, items};
-use actors_channel::channel::load;
 use actors_model::names;
 use actors_services::context::Context;
+use actors_services::edge_cache;
 use actors_slack::failure::Failure;
-use actors_store::READ_ROWS_MAX;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, Usergroup};
 use std::collections::BTreeMap;
@@ -55,34 +54,27 @@ pub(super) async fn linkify(call: &Call, text: String) -> Result<String, Failure
 
 /// Resolves names to users, user groups, and conversations that the caller can see.
 async fn look_up(call: &Call, known: &mut BTreeMap<(char, String), Option<String>>) -> Result<(), Failure> {
-    let store = &call.context.store;
-    let lacks = |known: &BTreeMap<(char, String), Option<String>>, sigil| {
-        known.iter().any(|((of, _), found)| *of == sigil && found.is_none())
-    };
-    if lacks(known, '@') {
-        for (id, row) in load::all_pages(|after| store.users(call.workspace(), after, READ_ROWS_MAX)).await? {
-            if let Some(found) = known.get_mut(&('@', names::fold(&row.name))) {
-                found.get_or_insert_with(|| format!("<@{id}>"));
-            }
+    if known.values().all(Option::is_some) {
+        return Ok(());
+    }
+    let snapshot = edge_cache::current(&call.context, call.workspace()).await?;
+    for ((sigil, name), found) in known.iter_mut() {
+        if *sigil == '@' && found.is_none() {
+            *found = snapshot
+                .read(|directory| directory.users_by_handle(name).first().map(|(id, _)| format!("<@{id}>")));
+        } else if *sigil == '#'
+            && let Some((id, name)) = snapshot.read(|directory| directory.channel_named(name))
+            && let Some(seen) = call.visible(id).await?
+        {
+            *found = Some(format!("<#{}|{name}>", seen.id));
         }
     }
-    if lacks(known, '@') {
+    if known.iter().any(|((sigil, _), found)| *sigil == '@' && found.is_none()) {
         for (id, row) in items::all(call, &Context::workspace(call.workspace()), ItemKind::Usergroup).await? {
             if let Some(What::Usergroup(Usergroup { handle, disabled_us: 0, .. })) = &row.what
                 && let Some(found) = known.get_mut(&('@', names::fold(handle)))
             {
                 found.get_or_insert_with(|| format!("<!subteam^{id}|@{handle}>"));
-            }
-        }
-    }
-    if lacks(known, '#') {
-        for (id, row) in
-            load::all_pages(|after| store.conversations(call.workspace(), after, READ_ROWS_MAX)).await?
-        {
-            if let Some(found) = known.get_mut(&('#', names::compose(&row.name)))
-                && let Some(seen) = call.visible(id).await?
-            {
-                *found = Some(format!("<#{}|{}>", seen.id, row.name));
             }
         }
     }

@@ -185,6 +185,8 @@ impl Subscribers {
         if !cluster::planted!(TwoCopies) {
             sinks.retain(|known| known.name != sink.name);
         }
+        // Most channels have one gateway, and spare capacity would double the size of an idle channel.
+        sinks.reserve_exact(1);
         sinks.push(sink);
     }
     /// Removes a gateway whose last subscriber has left.

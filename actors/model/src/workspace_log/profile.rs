@@ -1,6 +1,7 @@
 //! User profile fields: their names, their length limits and the dependencies between them.
 
-use proto::v1::{UserChanged, UserProfile, UserRow};
+use proto::ts::Micros;
+use proto::v1::{UserAdded, UserChanged, UserProfile, UserRow};
 
 /// Maximum length of a field, in characters.
 const FIELD_CHARS_MAX: usize = 255;
@@ -130,8 +131,23 @@ pub(super) fn event(user: String, row: UserRow) -> UserChanged {
     UserChanged { user, real_name, display_name, deactivated, profile, email, guest }
 }
 
+/// Returns the row of a user who was added at this time.
+pub fn new_row(added: &UserAdded, us: Micros) -> UserRow {
+    UserRow {
+        name: added.name.clone(),
+        real_name: added.real_name.clone(),
+        email: added.email.clone(),
+        bot: added.bot,
+        bot_id: added.bot_id.clone(),
+        app_id: added.app_id.clone(),
+        admin: added.admin,
+        updated_us: us,
+        ..UserRow::default()
+    }
+}
+
 /// Applies a change event to a user's row.
-pub(super) fn apply_change(row: &mut UserRow, changed: &UserChanged) {
+pub fn apply_change(row: &mut UserRow, changed: &UserChanged) {
     row.real_name.clone_from(&changed.real_name);
     row.display_name.clone_from(&changed.display_name);
     (row.deactivated, row.guest) = (changed.deactivated, changed.guest);

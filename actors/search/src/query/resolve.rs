@@ -5,15 +5,14 @@ use crate::condition::Condition;
 use crate::document::tag;
 use crate::index::Order;
 use crate::service::{Search, Searchable};
-use crate::words;
 use actors_channel::channel::load::all_pages;
 use actors_model::login::Login;
 use actors_services::context::Context;
-use actors_services::visibility;
+use actors_services::{edge_cache, visibility};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::id::{self, ConversationId, UserId};
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, ItemKind, UserRow};
+use proto::v1::{ConversationKind, ItemKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of a user's newest thread messages whose threads `with:` covers.
@@ -38,7 +37,6 @@ struct Resolver<'a> {
     search: &'a Search,
     /// The caller's conversations, and the public channels that the query names.
     readable: BTreeMap<ConversationId, ConversationKind>,
-    users: Option<Vec<(UserId, UserRow)>>,
     notes: Vec<String>,
 }
 
@@ -57,7 +55,7 @@ pub async fn resolve(
         store.memberships(workspace, &login.user, joined.iter().map(|(id, _)| id.clone()).collect()).await?;
     let current = joined.into_iter().zip(members).filter(|(_, member)| member.is_some());
     let readable = current.map(|((id, row), _)| (id, row.kind())).collect();
-    let mut resolver = Resolver { context, login, search, readable, users: None, notes: Vec::new() };
+    let mut resolver = Resolver { context, login, search, readable, notes: Vec::new() };
 
     let (mut all, mut senders, mut named) = (Vec::new(), Vec::new(), None::<BTreeSet<ConversationId>>);
     for term in &query.required {
@@ -138,17 +136,11 @@ impl Resolver<'_> {
         {
             return Ok(vec![id]);
         }
-        if self.users.is_none() {
-            self.users = Some(all_pages(|after| store.users(workspace, after, READ_ROWS_MAX)).await?);
-        }
-        let (all, handle, wanted) = (self.users.iter().flatten(), name.to_lowercase(), words::texts(name));
-        if let Some((id, _)) = all.clone().find(|(_, row)| row.name.to_lowercase() == handle) {
-            return Ok(vec![id.clone()]);
-        }
-        let is_named = |row: &UserRow| {
-            [&row.display_name, &row.real_name].iter().any(|name| words::texts(name) == wanted)
-        };
-        Ok(all.filter(|(_, row)| !wanted.is_empty() && is_named(row)).map(|(id, _)| id.clone()).collect())
+        Ok(edge_cache::current(self.context, workspace).await?.read(|directory| {
+            let by_handle = directory.users_by_handle(name);
+            let found = if by_handle.is_empty() { directory.users_by_full_name(name) } else { by_handle };
+            found.into_iter().map(|(id, _)| id.clone()).collect()
+        }))
     }
 
     async fn known_users(&mut self, name: &str) -> Result<Vec<UserId>, StoreError> {
@@ -162,16 +154,16 @@ impl Resolver<'_> {
 
     /// Finds a readable channel by id or name, or else the caller's direct conversation with a user.
     async fn conversation(&mut self, name: &str) -> Result<Vec<ConversationId>, StoreError> {
-        let (store, workspace) = (&self.context.store, &self.login.workspace);
+        let workspace = &self.login.workspace;
         let (is_user, is_channel) = (name.trim_start_matches('<').starts_with('@'), name.contains('#'));
         if !is_user {
             let wanted = actors_model::names::compose(bare(name)).to_lowercase();
-            let all = all_pages(|after| store.conversations(workspace, after, READ_ROWS_MAX)).await?;
-            for (id, row) in all {
-                if (row.name.to_lowercase() == wanted || id.as_str().eq_ignore_ascii_case(&wanted))
-                    && let Some(visible) = visibility::visible(self.context, self.login, id).await?
-                {
-                    self.readable.insert(visible.id.clone(), row.kind());
+            let snapshot = edge_cache::current(self.context, workspace).await?;
+            let named = snapshot.read(|directory| directory.channel_named(&wanted)).map(|(id, _)| id);
+            for id in [named, ConversationId::parse(&wanted.to_ascii_uppercase()).ok()].into_iter().flatten()
+            {
+                if let Some(visible) = visibility::visible(self.context, self.login, id).await? {
+                    self.readable.insert(visible.id.clone(), visible.row.kind());
                     return Ok(vec![visible.id]);
                 }
             }

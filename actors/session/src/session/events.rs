@@ -69,6 +69,9 @@ impl Session {
             let for_guest = if self.login.is_guest { delivery.for_guest() } else { None };
             self.out.extend(for_guest.as_ref().unwrap_or(delivery).frames(self.form).iter().cloned());
         }
+        if let Some(profiles) = &mut self.profiles {
+            profiles.note(&delivery.event);
+        }
         // These RTM frames need rows from the store.
         if !native && (!of_conversation || matches!(delivery.event.body, Some(Body::Renamed(_)))) {
             self.own_log_events.push(delivery.clone());
@@ -312,6 +315,7 @@ impl Session {
     pub(super) fn has_deferred(&self) -> bool {
         let own = !self.own_log_events.is_empty()
             || self.needs_login_check
+            || self.profiles.as_ref().is_some_and(|profiles| profiles.is_due())
             || self.needs_login_confirmation
             || !self.unverified_memberships.is_empty()
             || !self.client_unsubscribed.is_empty();
@@ -326,6 +330,7 @@ impl Session {
                 actors_services::user_events::own_events(self.permit.context(), &self.login, &delivery).await;
             self.out.extend(texts.iter().map(|text| frame::text(text.as_bytes())));
         }
+        self.push_profiles().await;
         self.verify_memberships().await;
         self.check_login().await;
         self.resolve_unsubscriptions().await;

@@ -72,6 +72,7 @@ async fn admit<S: FrameSocket>(
     }
     session.context().returns.forget(&session.login.token_hash);
     session.count_reconnect(&hello);
+    session.profiles = hello.profiles.then(Box::default);
     session.watch_write_behind();
     session.send_welcome(re);
     Ok(session)
@@ -127,6 +128,7 @@ async fn register_session(
         client_unsubscribed: Vec::new(),
         follow_requests: Vec::new(),
         echoes: VecDeque::new(),
+        profiles: None,
         last_typing: None,
         watching: None,
         write_behind: None,

@@ -174,6 +174,8 @@ impl Session {
             Frame::Unfollow(unfollow) => self.unsubscribe(&unfollow.channels),
             Frame::Range(range) => self.range(re, &range.channel, range.after, range.limit),
             Frame::Mark(mark) => self.mark(re, &mark.channel, mark.key, mark.target_us),
+            Frame::Start(start) => self.lazy_start(re, start.after),
+            Frame::Query(query) => self.query_directory(re, query),
             Frame::Open(open) => self.open_direct(re, &open.users),
             Frame::Follow(follow) => self.queue_follow_request(re, follow.cursors),
             Frame::Activity(report) => self.report_activity(report),
@@ -214,7 +216,7 @@ impl Session {
     }
 
     /// Runs a slow request in its own task, with a mailbox permit reserved for the response.
-    fn spawn_request<F>(&mut self, re: u64, label: &'static str, work: F)
+    pub(super) fn spawn_request<F>(&mut self, re: u64, label: &'static str, work: F)
     where
         F: Future<Output = Bytes> + Send + 'static,
     {

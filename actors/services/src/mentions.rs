@@ -1,9 +1,7 @@
 //! Finds a user's recent mentions. They are events in the user's log and have no view of their own.
 
-use actors_api::Call;
-use actors_services::context::Context;
-use actors_slack::failure::Failure;
-use actors_store::READ_ROWS_MAX;
+use crate::context::Context;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::ts::Micros;
 use proto::v1::Event;
 use proto::v1::event::Body;
@@ -15,12 +13,17 @@ const EVENTS_MAX: u64 = 5000;
 /// The times of the messages that mention the user, by conversation id.
 pub(crate) type Mentions = BTreeMap<String, BTreeSet<Micros>>;
 
-/// Reads the caller's log backwards from `tail`, until it reaches `since_us` or [`EVENTS_MAX`].
-pub(crate) async fn since(call: &Call, tail: u64, since_us: Micros) -> Result<Mentions, Failure> {
+/// Reads a user's log backwards from `tail`, until it reaches `since_us` or [`EVENTS_MAX`].
+pub(crate) async fn since(
+    context: &Context,
+    log: &LogId,
+    tail: u64,
+    since_us: Micros,
+) -> Result<Mentions, StoreError> {
     let (mut mentions, mut end) = (Mentions::new(), tail);
     while end > tail.saturating_sub(EVENTS_MAX) {
         let start = end.saturating_sub(READ_ROWS_MAX as u64);
-        let events = read_range(call, start, end).await?;
+        let events = read_range(context, log, start, end).await?;
         let is_last = events.first().is_none_or(|oldest| oldest.us <= since_us);
         for event in events {
             if let Some(Body::Mentioned(mention)) = event.body {
@@ -33,10 +36,15 @@ pub(crate) async fn since(call: &Call, tail: u64, since_us: Micros) -> Result<Me
 }
 
 /// Reads the events in (start, end]. The store may return them in several pages.
-async fn read_range(call: &Call, mut start: u64, end: u64) -> Result<Vec<Event>, Failure> {
-    let (log, mut events) = (Context::user(call.workspace(), call.user()), Vec::new());
+async fn read_range(
+    context: &Context,
+    log: &LogId,
+    mut start: u64,
+    end: u64,
+) -> Result<Vec<Event>, StoreError> {
+    let mut events = Vec::new();
     while start < end {
-        let page = call.context.store.log(&log, start, (end - start) as usize).await?;
+        let page = context.store.log(log, start, (end - start) as usize).await?;
         start = page.events.last().map_or(end, |last| last.seq);
         events.extend(page.events.into_iter().filter(|event| event.seq <= end));
     }

@@ -1,0 +1,157 @@
+//! Loads a workspace's directory, and brings it up to date from the workspace's log.
+//!
+//! One task per workspace does this while callers wait. Each caller is served by a read that began after its request.
+
+use super::directory::Directory;
+use super::{EdgeCache, lock};
+use actors_store::{BUCKET_ROWS, LogId, READ_ROWS_MAX, Store, StoreError};
+use proto::id::WorkspaceId;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use tokio::sync::oneshot;
+
+/// The callers that wait for the next read. Each holds a mailbox permit or a connection, which bounds their number.
+type Waiters = Vec<oneshot::Sender<Result<(), StoreError>>>;
+
+struct Cached {
+    log: LogId,
+    directory: RwLock<Directory>,
+    is_loaded: AtomicBool,
+    /// `None` while no task is running.
+    waiters: Mutex<Option<Waiters>>,
+}
+
+/// A handle to a cached directory. It stays valid after an eviction, and the directory only ever moves forward.
+#[derive(Clone)]
+pub struct Snapshot(Arc<Cached>);
+
+/// Fails the waiting callers if the task ends early, so that the next caller starts a new one.
+struct Running(Option<Snapshot>);
+
+impl Running {
+    /// Takes the waiting callers. If there are none, the task must end.
+    fn next_waiters(&mut self) -> Option<Waiters> {
+        let snapshot = self.0.take()?;
+        let mut waiters = lock(&snapshot.0.waiters);
+        let taken = waiters.take().filter(|taken| !taken.is_empty())?;
+        *waiters = Some(Vec::new());
+        self.0 = Some(snapshot.clone());
+        Some(taken)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        if let Some(snapshot) = &self.0 {
+            *lock(&snapshot.0.waiters) = None;
+        }
+    }
+}
+
+impl Snapshot {
+    pub(super) fn new(workspace: WorkspaceId) -> Self {
+        let (directory, is_loaded, waiters) = Default::default();
+        Self(Arc::new(Cached { log: LogId::of_workspace(&workspace), directory, is_loaded, waiters }))
+    }
+
+    /// Reads the directory. Updates wait meanwhile, so `read` must be short.
+    pub fn read<T>(&self, read: impl FnOnce(&Directory) -> T) -> T {
+        read(&self.0.directory.read().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(super) fn workspace(&self) -> &WorkspaceId {
+        &self.0.log.workspace
+    }
+
+    pub(super) fn is(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.0, &other.0)
+    }
+
+    pub(super) fn is_loaded(&self) -> bool {
+        self.0.is_loaded.load(Ordering::Acquire)
+    }
+
+    /// Requests an update. It runs to its end even if the caller stops waiting.
+    pub(super) fn refresh(&self, cache: &EdgeCache) -> oneshot::Receiver<Result<(), StoreError>> {
+        let (waiter, result) = oneshot::channel();
+        let mut waiters = lock(&self.0.waiters);
+        let is_running = waiters.is_some();
+        waiters.get_or_insert_default().push(waiter);
+        drop(waiters);
+        if !is_running {
+            cache.0.host.spawn("edge cache", self.clone().serve(cache.clone(), Running(Some(self.clone()))));
+        }
+        result
+    }
+
+    async fn serve(self, cache: EdgeCache, mut running: Running) {
+        while let Some(waiters) = running.next_waiters() {
+            let result = self.update(&cache).await;
+            if self.is_loaded() {
+                cache.record_size(&self);
+            }
+            waiters.into_iter().for_each(|waiter| _ = waiter.send(result.clone()));
+        }
+    }
+
+    async fn update(&self, cache: &EdgeCache) -> Result<(), StoreError> {
+        let (store, Cached { log, directory, is_loaded, .. }) = (&*cache.0.store, &*self.0);
+        if self.is_loaded() && catch_up(store, log, directory, 0).await? {
+            return Ok(());
+        }
+        let _permit = cache.0.loads.acquire().await;
+        let loaded = load(store, log).await?;
+        *directory.write().unwrap_or_else(PoisonError::into_inner) = loaded;
+        is_loaded.store(true, Ordering::Release);
+        metrics::counter!("waggle_edge_cache_loads_total").increment(1);
+        Ok(())
+    }
+}
+
+/// Builds a directory from the views.
+///
+/// The pages are read at different times, and a conversation's row gets a new name only through a follow-up. The events
+/// since the last completed follow-up are therefore applied on top. That repeats some, which does no harm.
+async fn load(store: &dyn Store, log: &LogId) -> Result<Directory, StoreError> {
+    let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
+    let mut directory = Directory::at(head.followed.clamp(head.tail.saturating_sub(BUCKET_ROWS), head.tail));
+    let (mut after, mut more) = (None, true);
+    while more {
+        let page = store.users(&log.workspace, after, READ_ROWS_MAX).await?;
+        (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+        page.rows.into_iter().for_each(|(id, row)| directory.put_user(id, row));
+    }
+    let (mut after, mut more) = (None, true);
+    while more {
+        let page = store.conversations(&log.workspace, after, READ_ROWS_MAX).await?;
+        (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+        page.rows.into_iter().for_each(|(id, row)| directory.put_channel(id, &row.name, row.kind()));
+    }
+    let directory = RwLock::new(directory);
+    if !catch_up(store, log, &directory, head.tail).await? {
+        return Err(StoreError::Busy);
+    }
+    Ok(directory.into_inner().unwrap_or_else(PoisonError::into_inner))
+}
+
+/// Applies the log's events up to its present tail. Returns false if the log no longer continues at the directory's
+/// cursor. Events up to `loaded_seq` may be missing, because the views include them.
+async fn catch_up(
+    store: &dyn Store,
+    log: &LogId,
+    directory: &RwLock<Directory>,
+    loaded_seq: u64,
+) -> Result<bool, StoreError> {
+    let (mut cursor, mut end) = (directory.read().unwrap_or_else(PoisonError::into_inner).cursor(), u64::MAX);
+    while cursor < end {
+        let page = store.log(log, cursor, READ_ROWS_MAX).await?;
+        if page.first > cursor.max(loaded_seq) + 1 || page.tail < cursor {
+            return Ok(false);
+        }
+        let Some(last) = page.events.last() else { break };
+        (cursor, end) = (last.seq, end.min(page.tail));
+        let mut directory = directory.write().unwrap_or_else(PoisonError::into_inner);
+        page.events.iter().for_each(|event| directory.apply(event));
+    }
+    Ok(true)
+}
