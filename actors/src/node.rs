@@ -6,6 +6,7 @@
 //! May lose: sessions that remain when a shutdown times out; they resume from their cursors.
 //! Never does: open a socket, or claim a slot that another node may hold.
 
+mod activity;
 mod clock;
 pub mod clustered;
 mod drain;
@@ -16,7 +17,7 @@ mod regions;
 mod search;
 mod takeover;
 pub(crate) mod timers;
-mod trace;
+pub mod trace;
 
 use actors_apps::AppDispatchers;
 use actors_apps::remote::{APP_CONNECTION_SERVICE, AppConnectionService};
@@ -173,6 +174,7 @@ impl Node {
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
         let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
+        actors_services::edge_cache::EdgeCache::of(&context);
         let (shards, relay) = start_relay(&context, me.id.as_str());
         let gateway = Gateway::new(context.clone(), shards, relay.watches.clone(), me.id.as_str(), me.boot.0);
         let gossip = handles.as_ref().map(|handles| handles.gossip.clone());
@@ -337,6 +339,8 @@ fn register_services(handles: &ClusterHandles, stats: &NodeStats, gateway: &Gate
     let (rpc, router) = (&handles.board, gateway.context().router.clone());
     rpc.traffic().classify(&[APP_CONNECTION_SERVICE], "apps");
     rpc.register(NODE_STATS_SERVICE, Roles::ALL, Arc::new(stats.clone()));
+    activity::register(rpc, &router);
+    trace::sampled::register(rpc, &router);
     rpc.register(TRACE_SERVICE, Roles::ALL, Arc::new(TraceService { router }));
     if let Some(lines) = AppConnectionService::of(gateway) {
         rpc.register(APP_CONNECTION_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(lines));

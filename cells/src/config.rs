@@ -46,6 +46,8 @@ pub struct Config {
     pub cassandra: cells_store_cassandra::Config,
     /// Uploaded files.
     pub files: crate::blobs::Config,
+    /// The event stream on Kafka.
+    pub events: crate::events::Config,
     /// The search index.
     pub search: crate::search::Config,
     /// Outbound HTTP requests to apps: the section `outbound`.
@@ -53,6 +55,8 @@ pub struct Config {
     pub courier: crate::http_client::Config,
     /// Channels, sessions and user-facing limits.
     pub actors: actors_channel::config::Config,
+    /// The export of traces.
+    pub traces: crate::traces::Config,
     /// Logging to stderr.
     pub log: Log,
 }
@@ -306,6 +310,7 @@ impl Config {
         if self.cassandra.is_enabled() {
             self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
         }
+        self.traces.check().map_err(ConfigError::Senseless)?;
         let actors = &self.actors;
         for (name, url) in [("public_url", &actors.public_url), ("gateway_url", &actors.gateway_url)] {
             let is_own = name == "gateway_url" && url == OWN_URL;

@@ -11,12 +11,14 @@ pub mod boot;
 pub mod cli;
 mod compat;
 pub mod config;
+pub mod events;
 pub mod http_client;
 pub mod operator;
 pub mod search;
 mod store_copy;
 pub mod telemetry;
 mod text_file;
+pub mod traces;
 pub mod up;
 
 #[doc(hidden)]

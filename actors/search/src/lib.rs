@@ -10,6 +10,8 @@ pub mod document;
 pub mod highlight;
 pub mod index;
 pub mod indexer;
+pub mod memory;
 pub mod query;
 pub mod service;
-pub mod words;
+
+pub use actors_model::words;
