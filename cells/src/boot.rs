@@ -99,6 +99,9 @@ pub enum BootError {
     /// A search setting is invalid.
     #[error("cannot start search: {0}")]
     Search(String),
+    /// A notification setting is invalid.
+    #[error("cannot start notifications: {0}")]
+    Notifications(String),
     /// The write-behind journal cannot be read.
     #[error(
         "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
@@ -336,6 +339,7 @@ async fn start_and_bootstrap(
     };
     crate::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
+    crate::notifications::start(&node, config).map_err(BootError::Notifications)?;
     crate::events::start(&node, &config.events).map_err(BootError::Events)?;
     let is_gateway = config.node.has_role("gateway");
     crate::search::start(&node, &config.search, &config.node.data, is_gateway).map_err(BootError::Search)?;

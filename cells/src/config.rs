@@ -53,6 +53,8 @@ pub struct Config {
     /// Outbound HTTP requests to apps: the section `outbound`.
     #[serde(rename(deserialize = "outbound"), alias = "courier")]
     pub courier: crate::http_client::Config,
+    /// Notifications by e-mail and Web Push.
+    pub notifications: crate::notifications::Config,
     /// Channels, sessions and user-facing limits.
     pub actors: actors_channel::config::Config,
     /// The export of traces.

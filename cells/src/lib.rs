@@ -13,6 +13,7 @@ mod compat;
 pub mod config;
 pub mod events;
 pub mod http_client;
+pub mod notifications;
 pub mod operator;
 pub mod search;
 mod store_copy;

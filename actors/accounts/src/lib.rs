@@ -11,6 +11,7 @@ mod hasher;
 mod invitations;
 pub mod links;
 mod messages;
+mod notifications;
 pub mod passwords;
 pub mod sessions;
 
@@ -113,6 +114,9 @@ impl Accounts {
             "invitations/create" => Box::pin(invitations::create(&caller().await?)).await,
             "invitations/list" => invitations::list(&caller().await?).await,
             "invitations/revoke" => Box::pin(invitations::revoke(&caller().await?)).await,
+            action if action.starts_with(notifications::PREFIX) => {
+                Box::pin(notifications::call(&caller().await?, action)).await
+            }
             _ => Err(Failure::named("not_found")),
         }
     }

@@ -27,6 +27,10 @@ pub fn message(code: &str) -> &'static str {
         "too_many_invitations" => "Too many invitations are open. Withdraw some first.",
         "session_not_found" => "This session has already ended.",
         "invitation_not_found" => "This invitation is no longer open.",
+        "push_disabled" => "This server does not send push notifications.",
+        "invalid_subscription" => {
+            "The push subscription needs an https endpoint and the browser's two keys. Nothing was changed."
+        }
         "ratelimited" => "There were too many attempts. Wait a moment and try again.",
         "service_unavailable" => "The server cannot complete this right now. Try again in a moment.",
         "internal_error" => {

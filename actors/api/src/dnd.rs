@@ -5,17 +5,18 @@ use crate::{ApiResult, Call, args, users};
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
 use actors_services::context::Context;
+use actors_services::notifications::{self, prefs, prefs::Prefs};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, Snooze};
+use proto::v1::{ItemKind, Preference, Snooze};
 use serde_json::{Value, json};
 
 /// The item id of the snooze. A user has at most one.
-const SNOOZE: &str = "snooze";
+const SNOOZE: &str = prefs::SNOOZE;
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "snooze_failed", missing: "snooze_not_active" };
 /// Maximum snooze, in minutes: one year.
 const MINUTES_MAX: u64 = 525_600;
@@ -33,6 +34,7 @@ pub async fn set_snooze(call: &Call) -> ApiResult {
     let until_us = now_us + minutes * 60_000_000;
     let snooze = (SNOOZE.to_owned(), What::Snooze(Snooze { until_us }));
     ITEM_ERRORS.put(call, Context::user(call.workspace(), call.user()), snooze, PutCondition::Either).await?;
+    Box::pin(notifications::wake(&call.context, call.workspace(), call.user())).await;
     Ok(snooze_json(now_us, until_us))
 }
 
@@ -58,8 +60,14 @@ pub async fn end_snooze(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
-/// `dnd.endDnd`: ends the snooze. There is no separate Do Not Disturb schedule.
+/// `dnd.endDnd`: ends the snooze, and the current period of the user's schedule.
 pub async fn end_dnd(call: &Call) -> ApiResult {
+    let (start_us, end_us) = scheduled(call, call.user()).await?;
+    if end_us != 0 && start_us <= call.context.host.now_us() {
+        let ended = What::Preference(Preference { value: (end_us / 1_000_000).to_string() });
+        let log = Context::user(call.workspace(), call.user());
+        ITEM_ERRORS.put(call, log, (prefs::DND_ENDED.to_owned(), ended), PutCondition::Either).await?;
+    }
     match end(call).await {
         Err(failure) if failure.code != ITEM_ERRORS.missing => Err(failure),
         _ => Ok(Object::new()),
@@ -72,7 +80,7 @@ pub async fn info(call: &Call) -> ApiResult {
     let (user, _) = users::require_user(call, &user).await?;
     let until_us = snoozed_until(call, &user).await?;
     let now_us = call.context.host.now_us().min(until_us);
-    let mut answer = json::object(json::dnd(now_us, until_us));
+    let mut answer = json::object(status(call, &user, until_us).await?);
     if until_us != 0 && user == *call.user() {
         answer.extend(snooze_json(now_us, until_us));
     }
@@ -88,25 +96,36 @@ pub async fn team_info(call: &Call) -> ApiResult {
     let mut users = Object::new();
     for user in requested.iter().filter_map(|user| UserId::parse(user).ok()) {
         if call.context.store.user(call.workspace(), &user).await?.is_some() {
-            let dnd: Value = json::dnd(call.context.host.now_us(), snoozed_until(call, &user).await?);
+            let dnd: Value = status(call, &user, snoozed_until(call, &user).await?).await?;
             users.insert(user.to_string(), dnd);
         }
     }
     Ok(json::object(json!({ "users": users })))
 }
 
+/// Renders a user's snooze, which ends at `until_us`, or else the current or next period of their schedule.
+pub(crate) async fn status(call: &Call, user: &UserId, until_us: Micros) -> Result<Value, Failure> {
+    let (start_us, end_us) = match until_us {
+        0 => scheduled(call, user).await?,
+        _ => (call.context.host.now_us().min(until_us), until_us),
+    };
+    Ok(json::dnd(start_us, end_us))
+}
+
+/// Returns the start and end of the current or next period of a user's schedule. Both are 0 if there is none.
+async fn scheduled(call: &Call, user: &UserId) -> Result<(Micros, Micros), Failure> {
+    let prefs = Prefs::read(&call.context, call.workspace(), user).await?;
+    Ok(prefs.quiet_period(call.context.host.now_us()).unwrap_or_default())
+}
+
 /// Returns the end time of a user's snooze, or 0 if none is active.
 pub async fn snoozed_until(call: &Call, user: &UserId) -> Result<Micros, Failure> {
-    let log = Context::user(call.workspace(), user);
-    let row = call.context.store.item(&log, ItemKind::Snooze, SNOOZE).await?;
-    match row.and_then(|row| row.what) {
-        Some(What::Snooze(Snooze { until_us })) if until_us > call.context.host.now_us() => Ok(until_us),
-        _ => Ok(0),
-    }
+    Ok(prefs::snoozed_until(&call.context, call.workspace(), user).await?)
 }
 
 async fn end(call: &Call) -> Result<CommandResult, Failure> {
-    ITEM_ERRORS
-        .remove(call, Context::user(call.workspace(), call.user()), ItemKind::Snooze, SNOOZE.to_owned())
-        .await
+    let log = Context::user(call.workspace(), call.user());
+    let ended = ITEM_ERRORS.remove(call, log, ItemKind::Snooze, SNOOZE.to_owned()).await;
+    Box::pin(notifications::wake(&call.context, call.workspace(), call.user())).await;
+    ended
 }

@@ -42,6 +42,7 @@ pub async fn start(call: &Call) -> ApiResult {
     let bots = user_rows.iter().filter(|(_, row)| row.bot);
     let bots: Vec<Value> = bots.map(|(id, row)| json::bot_profile(call.workspace(), id, row)).collect();
     let ConversationLists { channels, groups, ims, mpims } = lists(call).await?;
+    let dnd_status = dnd::status(call, call.user(), dnd::snoozed_until(call, call.user()).await?).await?;
     answer["self"]["prefs"] = prefs::all(call).await?;
     answer.extend(json::object(json!({
         "users": users,
@@ -51,7 +52,7 @@ pub async fn start(call: &Call) -> ApiResult {
         "ims": ims,
         "mpims": mpims,
         "subteams": subteams(call).await?,
-        "dnd": json::dnd(now_us, dnd::snoozed_until(call, call.user()).await?),
+        "dnd": dnd_status,
         "cache_ts": now_us / 1_000_000,
         "cache_version": "v1",
         "latest_event_ts": ts::format(now_us),

@@ -1,10 +1,12 @@
 //! `subscriptions.thread.add|mark|remove`: following, marking and unfollowing a thread, synchronised to the user's
-//! other devices. These are not public Slack methods, but Slack's end-user clients call them.
+//! other devices and stored for notifications. These are not public Slack methods, but Slack's end-user clients call
+//! them.
 
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, access, args};
 use actors_model::item_table::PutCondition;
 use actors_services::context::Context;
+use actors_services::notifications;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use proto::v1::item_row::What;
@@ -37,9 +39,12 @@ async fn record_step(call: &Call, step: ThreadStep, read: &str) -> ApiResult {
     let read_us = args::time(&call.args, read, "invalid_timestamp")?.unwrap_or(thread_us);
     let read_us = read_us.min(call.context.host.now_us());
     let parent = call.context.store.message(&call.log(&conversation.id), thread_us).await?;
-    parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
+    let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
     let log = Context::user(call.workspace(), call.user());
     let about = Thread { channel: conversation.id.to_string(), thread_us, step: step.into(), read_us };
     ITEM_ERRORS.put(call, log, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either).await?;
+    let log = call.log(&conversation.id);
+    Box::pin(notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us))
+        .await?;
     Ok(Object::new())
 }

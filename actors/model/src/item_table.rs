@@ -37,6 +37,9 @@ pub const USER_KINDS: &[ItemKind] = &[
     ItemKind::Credential,
     ItemKind::Preference,
     ItemKind::Thread,
+    ItemKind::NotificationQueue,
+    ItemKind::PushDevice,
+    ItemKind::Listener,
 ];
 /// The item kinds of a workspace's log. Its preferences are the workspace's settings.
 pub const WORKSPACE_KINDS: &[ItemKind] = &[

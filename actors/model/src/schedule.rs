@@ -8,6 +8,7 @@
 //! - with a time: the timer fires at that time, and again until the entry is removed;
 //! - with [`ALWAYS`]: the actor stays active while the entry exists, on whichever node owns the slot.
 
+use crate::user_log::notification_queue;
 use actors_store::row_keys::ALWAYS;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -82,7 +83,14 @@ pub fn parse_reason(reason: &str) -> Option<(ItemKind, &str)> {
 
 /// Returns whether items of this kind can have a schedule entry.
 pub fn is_timed(kind: ItemKind) -> bool {
-    matches!(kind, ItemKind::Scheduled | ItemKind::Reminder | ItemKind::Snooze | ItemKind::App)
+    matches!(
+        kind,
+        ItemKind::Scheduled
+            | ItemKind::Reminder
+            | ItemKind::Snooze
+            | ItemKind::App
+            | ItemKind::NotificationQueue
+    )
 }
 
 /// Returns the time at which an item needs its log to be active.
@@ -91,6 +99,7 @@ pub fn time_of(item: &ItemRow) -> Option<Micros> {
         Some(What::Scheduled(message)) => message.post_at_us,
         Some(What::Reminder(reminder)) if !reminder.told && reminder.complete_us == 0 => reminder.at_us,
         Some(What::Snooze(snooze)) => snooze.until_us,
+        Some(What::NotificationQueue(queue)) => notification_queue::due_us(queue),
         // The actor must stay active to deliver events to the app.
         Some(What::App(app)) if uses_http(app) => return Some(ALWAYS),
         _ => return None,
@@ -109,8 +118,13 @@ pub fn has_http_app(row: &DueRow) -> bool {
     row.dues.iter().any(|due| parse_reason(&due.reason).is_some_and(|(kind, _)| kind == ItemKind::App))
 }
 
-/// Returns what remains of an item after it fell due. Only a reminder remains: marked as sent, or with its next time.
+/// Returns what remains of an item after it fell due. A reminder remains marked as sent, or with its next time. A
+/// notification queue remains with a lease.
 pub fn remaining_after_due(item: &ItemRow, now: Micros) -> Option<ItemRow> {
+    if let Some(What::NotificationQueue(queue)) = &item.what {
+        let leased = What::NotificationQueue(notification_queue::leased(queue, now));
+        return Some(ItemRow { what: Some(leased), ..item.clone() });
+    }
     let Some(What::Reminder(reminder)) = &item.what else { return None };
     let next = match reminder.weekdays {
         0 => Reminder { told: true, ..reminder.clone() },

@@ -4,6 +4,7 @@
 //! are delivered at least once.
 
 mod due;
+pub mod notification_queue;
 
 use crate::aggregate::{Decision, EventDraft, EventEffects, LoadedRow, MissingRow};
 use crate::command::{Command, Operation};
@@ -14,6 +15,7 @@ use actors_store::ViewWrite;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::event::Body;
+use proto::v1::item_row::What;
 use proto::v1::{self, Event, JoinedRow, MarkRow, TokenRow};
 use std::collections::BTreeMap;
 
@@ -88,6 +90,11 @@ impl UserLog {
             verb if self.schedule.is_none() && due::needs_schedule(verb) => Decision::Need(MissingRow::Due),
             Operation::Ring => self.fire_timer(now),
             Operation::Settle { what } => self.settle(what),
+            Operation::Keep {
+                id,
+                item: v1::ItemRow { what: Some(What::NotificationQueue(change)), .. },
+                ..
+            } => self.change_queue(id, change),
             _ => self.items.decide(command),
         }
     }

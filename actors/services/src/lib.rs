@@ -11,6 +11,7 @@ pub mod files;
 pub mod first_screen;
 pub mod http_client;
 mod mentions;
+pub mod notifications;
 pub mod placement;
 pub mod rate_limits;
 pub mod read_marks;

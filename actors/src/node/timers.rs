@@ -7,6 +7,7 @@ use actors_channel::timers::{KEEP_ACTIVE_INTERVAL, RETRY_DELAY, fire_times};
 use actors_model::command::{Command, Operation};
 use actors_model::schedule;
 use actors_services::context::Context;
+use actors_services::notifications::Notifier;
 use actors_session::gateway::Gateway;
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, StoreError};
 use std::sync::Arc;
@@ -49,8 +50,12 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
         // The new owner loads the schedule itself.
         return;
     }
+    if Notifier::is_awaited_by(context, &log) {
+        return context.router.timers().schedule(&log, [FireTime::After(RETRY_DELAY)], &context.host);
+    }
     metrics::counter!("waggle_rings_total").increment(1);
     let fired = context.execute(log.clone(), Command::system("", Operation::Ring)).await;
+    fired.iter().for_each(|done| Notifier::timer_fired(context, &log, done));
     let (row, now) = (context.store.due(&log).await, context.host.now_us());
     let is_app_started = !row.as_ref().is_ok_and(schedule::has_http_app)
         || AppDispatchers::of(context).start_http_delivery(&gateway, &log).await;

@@ -203,7 +203,7 @@ async fn serve_route(
     let gateway = &http_conn.gateway;
     let (method, posted) = (request.method().clone(), request.method() == Method::POST);
     let allowed = match route {
-        Route::Api(_) | Route::Authorize => method == Method::GET || posted,
+        Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => method == Method::GET || posted,
         Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => posted,
         Route::Rtm(_) | Route::App(_) | Route::Connect => method == Method::GET,
         Route::Upload(_) => posted || method == Method::PUT,
@@ -212,7 +212,7 @@ async fn serve_route(
     if !allowed {
         let mut answer = page::refusal(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", None);
         let allow = match route {
-            Route::Api(_) | Route::Authorize => "GET, POST",
+            Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => "GET, POST",
             Route::Webhook(_) | Route::Respond(_) | Route::Web(_) => "POST",
             Route::Upload(_) => "POST, PUT",
             _ => "GET",
@@ -231,6 +231,7 @@ async fn serve_route(
             Box::pin(downloads::download(gateway, route, &request)).await
         }
         Route::Authorize => Box::pin(oauth::authorize(gateway, request)).await,
+        Route::Unsubscribe(link) => Box::pin(crate::unsubscribe::serve(gateway, link, request)).await,
         Route::Home | Route::SignIn(_) => {
             Box::pin(web::assets::serve(gateway, web::assets::INDEX, request.headers())).await
         }

@@ -24,6 +24,7 @@ mod page;
 pub mod route;
 pub mod timer;
 pub mod tls;
+mod unsubscribe;
 mod upgrade;
 mod uploads;
 mod web;

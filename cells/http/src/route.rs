@@ -20,6 +20,8 @@ pub enum Route<'a> {
     PublicFile(&'a str),
     /// The OAuth consent page.
     Authorize,
+    /// The unsubscribe link of a notification e-mail, by workspace, user and signature.
+    Unsubscribe(&'a str),
     /// An RTM socket, by ticket.
     Rtm(&'a str),
     /// An app's socket, by ticket.
@@ -63,6 +65,7 @@ impl<'a> Route<'a> {
             ("files-pri", rest) if !rest.is_empty() => Self::File(rest),
             ("files-pub", rest) if !rest.is_empty() => Self::PublicFile(rest),
             ("oauth", "v2/authorize") => Self::Authorize,
+            ("unsubscribe", link) => Self::Unsubscribe(link),
             ("rtm", ticket) if !ticket.is_empty() => Self::Rtm(ticket),
             ("signin", ticket) if !ticket.is_empty() => Self::SignIn(ticket),
             ("signin" | "invite" | "client" | "archives", _) => Self::Home,
@@ -87,6 +90,7 @@ impl<'a> Route<'a> {
             Self::File(_) => "file",
             Self::PublicFile(_) => "public_file",
             Self::Authorize => "authorize",
+            Self::Unsubscribe(_) => "unsubscribe",
             Self::Rtm(_) => "rtm",
             Self::App(_) => "app",
             Self::Connect => "connect",

@@ -13,6 +13,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("events", include_str!("../events.rs"), "Config"),
     ("search", include_str!("../search.rs"), "Config"),
     ("outbound", include_str!("../http_client.rs"), "Config"),
+    ("notifications", include_str!("../notifications.rs"), "Config"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),
     ("traces", include_str!("../traces.rs"), "Config"),
     ("log", include_str!("../config.rs"), "Log"),

@@ -1,0 +1,48 @@
+//! The web client's calls about notifications. They need its session, with which a push subscription ends.
+
+use actors_api::{ApiResult, Call, access, args};
+use actors_services::notifications::{Notifier, devices, threads};
+use actors_slack::failure::Failure;
+use actors_slack::json::{self, Object};
+use serde_json::json;
+
+/// The start of these calls' actions.
+pub(crate) const PREFIX: &str = "notifications/";
+
+/// Handles one call.
+pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
+    let (context, login) = (&call.context, &call.me.login);
+    let text = |name: &str| args::text(&call.args, name).unwrap_or_default();
+    match action.trim_start_matches(PREFIX) {
+        "info" => return Box::pin(info(call)).await,
+        "thread" => return Box::pin(thread(call)).await,
+        "subscribe" => {
+            let (endpoint, public_key, auth) = (text("endpoint"), text("p256dh"), text("auth"));
+            Box::pin(devices::subscribe(context, login, &endpoint, &public_key, &auth)).await?;
+        }
+        "unsubscribe" => Box::pin(devices::unsubscribe(context, login, &text("endpoint"))).await?,
+        _ => return Err(Failure::named("not_found")),
+    }
+    Ok(Object::new())
+}
+
+/// Describes the means by which the server can notify the caller.
+async fn info(call: &Call) -> ApiResult {
+    let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named("service_unavailable"))?;
+    let push_key = notifier.push_key().await?;
+    let devices = devices::list(&call.context, call.workspace(), call.user()).await?.len();
+    Ok(json::object(json!({
+        "has_mail": notifier.has_mail(),
+        "email": call.me.user.email,
+        "push_key": push_key,
+        "devices": devices,
+    })))
+}
+
+/// Returns whether the caller follows a thread.
+async fn thread(call: &Call) -> ApiResult {
+    let conversation = access::visible_channel(call).await?;
+    let thread_us = args::time(&call.args, "thread_ts", "thread_not_found")?.unwrap_or(0);
+    let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
+    Ok(json::object(json!({ "following": followers.contains(call.user()) })))
+}

@@ -1,0 +1,44 @@
+//! `/unsubscribe/…`: the link in a notification e-mail. A POST request turns e-mail off (RFC 8058). A GET request only
+//! shows a button, because mail scanners follow links.
+
+use crate::{Gateway, HttpResponse, api, page};
+use actors_services::notifications::unsubscribe;
+use hyper::{Method, Request, StatusCode, body::Incoming};
+
+const QUESTION: &str = "<p>You will get no more e-mails about messages in this workspace.</p>\
+                        <form method=\"post\"><button name=\"List-Unsubscribe\" value=\"One-Click\">\
+                        Unsubscribe</button></form>";
+const DONE: &str = "<p>You get no more e-mails about messages in this workspace. \
+                    You can turn them on again in <a href=\"/\">Waggle</a>, under Settings.</p>";
+const INVALID: &str = "<p>Nothing was changed. Check that the whole link was copied, \
+                       or turn e-mails off in <a href=\"/\">Waggle</a>, under Settings.</p>";
+const UNAVAILABLE: &str = "<p>The server cannot complete this right now. Try again in a moment.</p>";
+
+/// Serves a link, given its path after `/unsubscribe/`.
+pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Incoming>) -> HttpResponse {
+    let is_confirmed = request.method() == Method::POST;
+    let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, _| {
+        let done = match is_confirmed {
+            true => Box::pin(unsubscribe::apply(context, link)).await,
+            false => Box::pin(unsubscribe::verify(context, link)).await.map(drop),
+        };
+        match done {
+            Ok(()) if is_confirmed => page::html("You are unsubscribed", DONE),
+            Ok(()) => page::html("Unsubscribe from e-mails?", QUESTION),
+            Err(refusal) if refusal == unsubscribe::INVALID_LINK => {
+                failure(StatusCode::NOT_FOUND, "This link is not valid", INVALID)
+            }
+            Err(_) => failure(StatusCode::SERVICE_UNAVAILABLE, "Not unsubscribed yet", UNAVAILABLE),
+        }
+    });
+    let answer = Box::pin(answer).await;
+    answer.unwrap_or_else(|why| {
+        why.finish(failure(StatusCode::BAD_REQUEST, "Not unsubscribed yet", UNAVAILABLE))
+    })
+}
+
+fn failure(status: StatusCode, title: &str, text: &str) -> HttpResponse {
+    let mut answer = page::html(title, text);
+    *answer.status_mut() = status;
+    answer
+}
