@@ -21,6 +21,9 @@ pub async fn call(context: &Context, request: Request) -> Response {
     let name = method.map_or("unknown", |method| method.name);
     let ok = if error.is_empty() { "true" } else { "false" };
     metrics::counter!("waggle_api_calls_total", "method" => name, "ok" => ok).increment(1);
+    if matches!(error, "service_unavailable" | "internal_error") {
+        metrics::counter!("waggle_api_failures_total").increment(1);
+    }
     tracing::debug!(request_id = %request.request_id, method = name, error, "api call");
     let mut response = respond(answer, &request.request_id);
     if let Some(method) = method {

@@ -9,6 +9,8 @@
 mod clock;
 pub mod clustered;
 mod drain;
+mod gateway_drain;
+mod gauges;
 mod gray;
 mod hot_spots;
 mod inspect;
@@ -188,6 +190,7 @@ impl Node {
         }
         if let Some(others) = &others {
             clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
+            gateway_drain::spawn(&gateway, others, &endpoint);
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);

@@ -9,6 +9,7 @@ mod journal;
 mod name_check;
 mod peer_tracker;
 mod ready;
+mod scrape;
 pub(crate) mod sign_in;
 
 use crate::http_client::HyperHttpClient;
@@ -142,9 +143,8 @@ impl RunningNode {
         let blobs = Box::pin(files::open_for_node(&host, &config, directory.path())).await?;
         let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
         resolve_urls(&mut config.actors, &own_url);
-        telemetry.spawn_upkeep(&host);
-        let render = telemetry.clone();
-        let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
+        let scrape = scrape::Scrape::start(&host, &config, telemetry).await?;
+        let gateway = Gateway::new(host.clone(), config.gateway.clone(), scrape.renderer());
         host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
         let database = database::connect(&host, &config).await?;
@@ -187,6 +187,7 @@ impl RunningNode {
         } else if let (Some(handles), Some(store)) = (&handles, &store) {
             actors::node::register_node_stats(&handles.rpc, &host, &handles.gossip, Arc::new(store.clone()));
         }
+        scrape.attach(node.as_ref());
         let gateway_id = me.id.to_string();
         metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => gateway_id).increment(0.0);
         match node.clone().filter(|_| has("gateway")) {

@@ -318,6 +318,10 @@ impl Config {
             );
         }
         let gateway = &self.gateway;
+        let private = &gateway.metrics_listen;
+        if !private.is_empty() && private.parse::<std::net::SocketAddr>().is_err() {
+            return invalid(format!("gateway.metrics_listen: {private:?} is not an IP address with a port"));
+        }
         let sizes = [
             ("header_bytes_max", gateway.header_bytes_max, 256, 65_536),
             ("frame_bytes_max", gateway.frame_bytes_max, 1024, proto::frame::FRAME_BYTES_MAX),

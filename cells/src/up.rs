@@ -7,6 +7,7 @@
 
 mod child;
 mod load_balancer;
+pub(crate) mod metrics_address;
 mod plan;
 mod topology;
 
@@ -147,7 +148,8 @@ impl LocalCluster {
 
         let operator = directory.path().join(operator::SOCKET_FILE);
         let socket = operator::bind(&operator).map_err(|e| UpError::Operator(operator.clone(), e))?;
-        let balancer = Arc::new(LoadBalancer::new(&host, &all[..nodes.len()]));
+        let hides_metrics = metrics_address::metrics_address(&options.sets, 0).is_some();
+        let balancer = Arc::new(LoadBalancer::new(&host, &all[..nodes.len()]).hiding_metrics(hides_metrics));
         balancer.probe_all().await;
         let balancer_stop = CancellationToken::new();
         for (label, serving) in balancer.serve(listener, socket) {

@@ -222,11 +222,13 @@ impl SimClient {
             given_up: None,
         };
         self.world.narrate(|| format!("{} sends a {kind} to {channel}", self.label()));
+        self.world.draw_wait(key, || (self.label(), format!("{kind} to {channel}")));
         self.oracle.sent(key, command);
     }
     /// Records the acknowledgement of a command.
     pub fn acked(&self, key: &str, us: u64, seq: Option<u64>) {
         self.world.count("messages", 1);
+        self.world.end_wait(key, None);
         self.world.note(Some(self.me), "acked", [seq.unwrap_or(0), us], key);
         self.world.narrate(|| match seq {
             Some(seq) => format!("{} receives an ack at seq {seq}", self.label()),
@@ -256,6 +258,7 @@ impl SimClient {
             self.report(request_outcomes::refused(self.number, kind, refusal.code, moves, plain));
         }
         self.world.narrate(|| format!("{} is refused with {} and gives up", self.label(), refusal.code));
+        self.world.end_wait(key, Some(refusal.code));
         self.oracle.given_up(key, refusal.code, !first || refusal.unknown);
         RetryDecision::Over
     }

@@ -115,6 +115,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
     },
     Scenario {
+        name: "gateway-drain",
+        about: "gateways lose many clients, alone and all at once; checks the limits of their automatic drain",
+        run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),
+    },
+    Scenario {
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),

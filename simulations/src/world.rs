@@ -20,6 +20,7 @@ mod queue;
 pub mod recorder;
 pub mod report;
 pub mod stream;
+mod timeline;
 pub mod timer;
 pub mod trace;
 pub mod virtual_machine;
@@ -38,7 +39,7 @@ use std::{
     collections::BTreeMap,
     future::Future,
     pin::{Pin, pin},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     task::{Context, Poll, Waker},
     time::Duration,
 };
@@ -58,6 +59,7 @@ pub struct World(Arc<Inner>);
 pub(crate) struct Inner {
     state: Mutex<State>,
     trace: Mutex<Trace>,
+    timeline: OnceLock<Mutex<timeline::Timeline>>,
     network: Mutex<Network>,
     idle: IdleSignal,
     metrics: MetricsRecorder,
@@ -146,6 +148,7 @@ impl World {
                 tasks_started: 0,
             }),
             trace: Mutex::new(Trace::new(trace_level)),
+            timeline: OnceLock::new(),
             network: Mutex::default(),
             idle,
             metrics: gauges,
@@ -175,6 +178,7 @@ impl World {
     pub fn note(&self, machine: Option<MachineId>, kind: &'static str, ids: [u64; 2], text: &str) {
         let now = self.now_ns();
         self.trace().add(now, machine, kind, ids, text);
+        self.draw_event(machine, kind, ids[0]);
     }
 
     /// Adds to a named counter. The report shows all counters.
@@ -301,6 +305,7 @@ impl World {
     async fn drive(self) {
         loop {
             self.0.idle.wait().await;
+            self.draw_moves();
             let next = {
                 let state = self.state();
                 if state.finished || state.violation.is_some() {

@@ -24,7 +24,7 @@ fn store(data: &ScratchDir) -> PathBuf {
 
 /// Limits the size of a process's files; `None` removes the limit. It sets the soft limit, which can be raised again.
 /// Writes beyond the limit fail as on a full disk, with `EFBIG` instead of `ENOSPC`.
-fn limit_files(pid: u32, bytes: Option<u64>) -> Result<()> {
+pub(crate) fn limit_files(pid: u32, bytes: Option<u64>) -> Result<()> {
     let soft = bytes.map_or("unlimited".to_owned(), |bytes| bytes.to_string());
     let status = Command::new("prlimit")
         .args(["--pid", &pid.to_string(), &format!("--fsize={soft}:unlimited")])

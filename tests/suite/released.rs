@@ -16,7 +16,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// Returns the path of a file or directory, given relative to the root of the repository.
-fn repository_path(path: &str) -> PathBuf {
+pub(crate) fn repository_path(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
 }
 
@@ -33,7 +33,7 @@ fn recorded_lines(name: &str) -> Result<Vec<String>> {
 }
 
 /// Returns the Rust source of the server's crates, without the files named `tests.rs`.
-fn product_source() -> Result<String> {
+pub(crate) fn product_source() -> Result<String> {
     let mut source = String::new();
     let mut pending = Vec::from(["cluster", "actors", "cells"].map(repository_path));
     while let Some(path) = pending.pop() {

@@ -6,6 +6,7 @@ mod balancers;
 mod cell_traffic;
 mod credential_rotation;
 mod fan_out;
+mod gateway_drain;
 mod gray_cell;
 mod joining;
 mod link_failure;
@@ -37,7 +38,7 @@ fn up() -> ServeOptions {
 }
 
 /// Returns the name, pid and direct URL of each process in a cluster.
-fn processes(node: &Node) -> Result<Vec<(String, u32, String)>> {
+pub(crate) fn processes(node: &Node) -> Result<Vec<(String, u32, String)>> {
     let all = node.ready["nodes"].as_array().context("nodes of the ready line")?;
     let of = |one: &Value| {
         let name = one["node"].as_str()?.to_owned();

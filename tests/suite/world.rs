@@ -1,5 +1,7 @@
 //! Simulator determinism: `waggle-sim` prints the same bytes for a seed in every process.
 
+mod timeline;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -70,6 +72,12 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
         assert!(total(&format!("cassandra.{name}")) > 0, "no {name} in {runs:?}");
     }
     assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
+}
+
+#[test]
+fn gateway_without_the_channels_role_is_drained_within_the_limits() {
+    let lines = printed(start(&simulator_path(), "gateway-drain", "", "4..4", &[]));
+    assert!(lines[0].contains("\"gateway_drain.checks\":7"), "{lines:?}");
 }
 
 /// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.

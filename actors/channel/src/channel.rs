@@ -8,6 +8,7 @@
 pub mod append;
 pub mod dedup;
 pub mod degraded_read;
+mod histograms;
 pub mod load;
 pub mod log;
 pub mod recent;
@@ -242,6 +243,7 @@ impl ChannelState {
             let loaded = load::load(store, id, slot, epoch, limits).await;
             let took = host.monotonic().saturating_sub(begun);
             metrics::histogram!("waggle_channel_load_seconds").record(took.as_secs_f64());
+            metrics::histogram!("waggle_channel_load_duration_seconds").record(took);
             guard.send(ChannelMessage::Loaded(Box::new(loaded)));
         });
     }

@@ -109,6 +109,14 @@ pub struct Config {
     /// An automatic drain ends after the cell has been healthy for this time, in ms. The time doubles with each
     /// relapse within an hour, at most four times.
     pub auto_undrain_after_ms: u64,
+    /// Whether a gateway that loses many clients is drained automatically, until an operator undrains it. At most
+    /// one gateway is, and only if two healthy ones remain. Set it on all nodes.
+    pub gateway_auto_drain: bool,
+    /// That drain follows more than this many unplanned disconnects within a minute.
+    pub gateway_auto_drain_disconnects: u64,
+    /// The number of active channels that this node is sized for. It is not a limit: it is exported as a metric,
+    /// and an alert fires at 80 % of it.
+    pub channels_capacity: u64,
 }
 
 impl Default for Config {
@@ -155,6 +163,9 @@ impl Default for Config {
             auto_drain: false,
             auto_drain_after_ms: 10_000,
             auto_undrain_after_ms: 300_000,
+            gateway_auto_drain: false,
+            gateway_auto_drain_disconnects: 10_000,
+            channels_capacity: 100_000,
         }
     }
 }

@@ -5,6 +5,7 @@
 //! May lose: nothing. Sessions hold their own state.
 //! Never does: open a socket.
 
+use crate::disconnects::Disconnects;
 use crate::relocation::{Connection, Registration, Relocations};
 use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
@@ -30,6 +31,8 @@ pub struct SessionPermit {
     _permit: Permit,
     /// Whether the session stays on this node when its workspace's home moves.
     is_pinned: bool,
+    /// Whether a client has signed in on this session.
+    has_client: bool,
     _registration: Option<Registration>,
 }
 
@@ -42,6 +45,7 @@ impl SessionPermit {
     /// Makes a client's connection move with its workspace's home.
     pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
         if !self.is_pinned {
+            self.has_client = true;
             let GatewayInner { relocations, context, .. } = &*self.gateway.0;
             self._registration = relocations.register(&context.placement, workspace, connection);
         }
@@ -86,6 +90,10 @@ impl SessionPermit {
 impl Drop for SessionPermit {
     fn drop(&mut self) {
         self.gateway.0.active.decrement(1.0);
+        if self.has_client {
+            let is_moved = self._registration.as_ref().is_some_and(Registration::is_departing);
+            self.gateway.0.disconnects.record(self.context(), is_moved || self.gateway.is_draining());
+        }
     }
 }
 
@@ -102,6 +110,7 @@ struct GatewayInner {
     closed: AtomicBool,
     suspended: AtomicBool,
     relocations: Relocations,
+    disconnects: Disconnects,
 }
 
 /// Issues session permits. Cheap to clone.
@@ -135,6 +144,7 @@ impl Gateway {
             closed,
             suspended,
             relocations: Relocations::default(),
+            disconnects: Disconnects::default(),
         }))
     }
     /// Returns the context that all sessions share.
@@ -171,6 +181,7 @@ impl Gateway {
             number,
             _permit: permit,
             is_pinned: false,
+            has_client: false,
             _registration: None,
         })
     }
@@ -181,6 +192,10 @@ impl Gateway {
     /// Returns the state of the connections that move to other gateways.
     pub fn relocations(&self) -> &Relocations {
         &self.0.relocations
+    }
+    /// Returns the count of the clients that this gateway has lost.
+    pub fn disconnects(&self) -> &Disconnects {
+        &self.0.disconnects
     }
     /// Returns the number of open sessions.
     pub fn sessions(&self) -> usize {

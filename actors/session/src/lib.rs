@@ -4,6 +4,7 @@
 //! that needs it, and a [`session`] writes it to its client. This crate does not know about the Web API.
 
 mod compat;
+pub mod disconnects;
 pub mod gateway;
 pub mod peer_service;
 pub mod relay;

@@ -91,6 +91,14 @@ pub(crate) struct Registration {
     number: u64,
 }
 
+impl Registration {
+    /// Returns whether the connection was asked to leave, or will be because the gateway is drained.
+    pub(crate) fn is_departing(&self) -> bool {
+        let index = self.relocations.index();
+        index.drained_since.is_some() || index.departing.contains(&self.number)
+    }
+}
+
 impl Drop for Registration {
     fn drop(&mut self) {
         let mut index = self.relocations.index();

@@ -59,7 +59,7 @@ fn members(view: &ClusterView) -> BTreeMap<&CellId, Vec<&NodeId>> {
 }
 
 /// Returns whether this node is the first live member of its cell. Only that node judges, which bounds the traffic.
-fn is_judge(view: &ClusterView, me: &NodeId) -> bool {
+pub(super) fn is_judge(view: &ClusterView, me: &NodeId) -> bool {
     let is_live = |node: &&&NodeId| **node == me || view.nodes().lives.contains_key(**node);
     view.has_several_cells() && members(view).values().any(|nodes| nodes.iter().find(is_live) == Some(&me))
 }
@@ -104,17 +104,29 @@ async fn give_order(context: &Context, access: &ClusterAccess, action: Action, g
         }
         Action::Undrain(cell) => ("undrain", Order::Undrain { target: DrainTarget::Cell(cell), origin }),
     };
+    let _ = store_order(context, access, name, order).await; // it logs its failure
+}
+
+/// Stores an automatic order, and records it in the metrics and the audit log.
+pub(super) async fn store_order(
+    context: &Context,
+    access: &ClusterAccess,
+    name: &'static str,
+    order: Order,
+) -> Result<(), OrderError> {
     match access.view.order(order.clone()).await {
         Ok(_) => {
             metrics::counter!("waggle_automatic_orders_total", "order" => name).increment(1);
             tracing::warn!(?order, "gave an automatic order");
             record_order(context, name, &order, Outcome::Done).await;
+            Ok(())
         }
         Err(error) => {
             tracing::info!(?order, %error, "an automatic order was not confirmed");
             if matches!(error, OrderError::Store(_)) {
                 record_order(context, name, &order, Outcome::Unknown).await;
             }
+            Err(error)
         }
     }
 }

@@ -14,6 +14,9 @@ pub struct Config {
     pub tls_cert: String,
     /// PEM file with the certificate's private key.
     pub tls_key: String,
+    /// Private IP address and port at which `/metrics` is served, over plain http. The address for clients
+    /// then no longer serves it. Empty: `/metrics` is on the address for clients.
+    pub metrics_listen: String,
     /// Maximum number of connections that have not sent their first request. Further ones are refused.
     pub handshakes_max: usize,
     /// The same limit per IP address. 0: no limit. Loopback and `trusted` addresses are exempt.
@@ -59,6 +62,7 @@ impl Default for Config {
             listen: "127.0.0.1:8065".into(),
             tls_cert: String::new(),
             tls_key: String::new(),
+            metrics_listen: String::new(),
             handshakes_max: 1024,
             handshakes_per_ip_max: 64,
             trusted: Vec::new(),

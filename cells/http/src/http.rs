@@ -191,6 +191,7 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incomi
     metrics::counter!("waggle_http_requests_total", "route" => route.label(), "status" => status)
         .increment(1);
     metrics::histogram!("waggle_http_request_seconds", "route" => route.label()).record(took.as_secs_f64());
+    metrics::histogram!("waggle_http_request_duration_seconds", "route" => route.label()).record(took);
     answer
 }
 

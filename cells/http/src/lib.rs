@@ -11,6 +11,7 @@ mod compat;
 pub mod config;
 pub mod linger;
 pub mod listener;
+pub mod metrics_listener;
 pub mod movable_stream;
 pub mod socket;
 

@@ -6,6 +6,8 @@ use hyper::{Response, StatusCode, header};
 
 /// The pages contain only text, so the policy allows nothing else.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'";
+/// The content type of Prometheus's text format.
+pub(super) const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Builds a response with a body.
 pub(super) fn answer(status: StatusCode, kind: &'static str, body: impl Into<Bytes>) -> HttpResponse {
@@ -78,8 +80,11 @@ impl Gateway {
         };
         json(StatusCode::SERVICE_UNAVAILABLE, &serde_json::json!({ "ready": false, "reason": reason }))
     }
-    /// `/metrics`.
+    /// `/metrics`, unless it has a private address.
     pub(super) fn metrics(&self) -> HttpResponse {
-        answer(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", (self.0.metrics)())
+        if !self.0.config.metrics_listen.is_empty() {
+            return refusal(StatusCode::NOT_FOUND, "not_found", None);
+        }
+        answer(StatusCode::OK, METRICS_TYPE, (self.0.metrics)())
     }
 }

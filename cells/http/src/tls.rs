@@ -51,6 +51,7 @@ impl Tls {
         if let Err(error) = files.check_dates(&pair, host.now_us()) {
             tracing::warn!(%error, "clients will reject the TLS certificate until it is replaced");
         }
+        pair.report_expiry();
         host.spawn("tls reload", tls.clone().reload(host.clone(), files, pair));
         Ok(Some(tls))
     }
@@ -69,6 +70,7 @@ impl Tls {
             // Invalid files are tried at each poll, because a certificate that is not valid yet becomes valid.
             match read.and_then(|pair| self.replace(&files, &pair, host.now_us()).map(|()| pair)) {
                 Ok(pair) => {
+                    pair.report_expiry();
                     loaded = pair;
                     metrics::counter!("waggle_tls_reloads_total", "ok" => "true").increment(1);
                     tracing::info!("loaded a new TLS certificate");

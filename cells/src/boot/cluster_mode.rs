@@ -138,6 +138,7 @@ pub(super) async fn join(
         advertised => Address::parse(advertised)?,
     };
     let transport = TlsTransport::new(host, tcp, &loaded.credentials)?;
+    loaded.report_expiry();
     let links = Arc::new(StreamLinks::start(host, me.clone(), LinkConfig::default(), transport));
     let others = config.seeds.iter().filter(|seed| **seed != *address.as_str());
     check_name_is_free(host, me, &links, others.cloned().collect()).await?;

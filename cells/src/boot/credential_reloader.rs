@@ -38,6 +38,19 @@ pub(super) struct LoadedCredentials {
     pub(super) keys: Vec<Key>,
 }
 
+impl LoadedCredentials {
+    /// Exports the expiry times of credentials that are now in use.
+    pub(super) fn report_expiry(&self) {
+        let (own, authority) = (self.credentials.expires_us().ok(), self.credentials.authority_expires_us());
+        for (certificate, ends_us) in [("node", own), ("authority", authority)] {
+            if let Some(ends_us) = ends_us {
+                metrics::gauge!("waggle_certificate_expiry_timestamp_seconds", "certificate" => certificate)
+                    .set((ends_us / 1_000_000) as f64);
+            }
+        }
+    }
+}
+
 impl CredentialSource {
     /// Reads the credentials and checks their roles and cell.
     pub(super) fn read(&self) -> Result<LoadedCredentials, JoinError> {
@@ -129,6 +142,7 @@ impl CredentialReloader {
     fn apply(&self, loaded: &LoadedCredentials) -> Result<(), JoinError> {
         self.links.renew(&loaded.credentials)?;
         self.gossip.rekey(&loaded.keys);
+        loaded.report_expiry();
         Ok(())
     }
 }

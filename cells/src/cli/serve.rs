@@ -40,7 +40,7 @@ impl Serve {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let with_stdin = self.stop_with_stdin;
         let config = config::load(self.sources())?;
-        let telemetry = Telemetry::start(&config.log)?;
+        let telemetry = Telemetry::start_for(&config.node, &config.log)?;
         let code = serve(config, &telemetry, with_stdin);
         telemetry.flush();
         code

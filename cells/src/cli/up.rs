@@ -8,6 +8,7 @@ use crate::boot::sign_in;
 use crate::config;
 use crate::config::Format;
 use crate::telemetry::Telemetry;
+use crate::up::metrics_address::{METRICS_SETTING, metrics_address};
 use crate::up::{LocalCluster as Cluster, NODES_MAX, Topology, UpOptions};
 use anyhow::Context;
 use cells_machine::{Machine, Threads};
@@ -44,12 +45,20 @@ impl Up {
             return Ok(ExitCode::from(exit::USAGE));
         }
         let own = [("--data", "node", "data", self.data), ("--listen", "gateway", "listen", self.listen)];
-        let sets = self.settings.set.clone();
+        let mut sets = self.settings.set.clone();
         let config = config::load(self.settings.sources(None, own))?;
         anyhow::ensure!(
             config.gateway.tls_cert.is_empty() && config.gateway.tls_key.is_empty(),
             "`waggle up` serves plain http; remove gateway.tls_cert and gateway.tls_key, or use `waggle serve`"
         );
+        if !config.gateway.metrics_listen.is_empty() {
+            sets.push(format!("{METRICS_SETTING}{}", config.gateway.metrics_listen));
+            anyhow::ensure!(
+                metrics_address(&sets, count).is_some(),
+                "gateway.metrics_listen: the processes need {} consecutive ports; choose a lower one",
+                count + 1
+            );
+        }
         topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
         let telemetry = Telemetry::start(&config.log)?;
         let text = config.log.format == Format::Text

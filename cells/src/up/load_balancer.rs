@@ -51,6 +51,8 @@ pub(super) struct LoadBalancer {
     connection_permits: Arc<Semaphore>,
     /// The remaining byte budget for buffering calls.
     retry_buffer: Arc<Semaphore>,
+    /// Whether the metrics have private addresses.
+    hides_metrics: bool,
 }
 
 impl LoadBalancer {
@@ -72,7 +74,13 @@ impl LoadBalancer {
             round_robin,
             connection_permits,
             retry_buffer,
+            hides_metrics: false,
         }
+    }
+
+    /// Sets whether requests for `/metrics` are refused instead of forwarded.
+    pub(super) fn hiding_metrics(self, hides_metrics: bool) -> Self {
+        Self { hides_metrics, ..self }
     }
 
     /// Returns the load balancer's tasks: probing nodes, accepting clients, and accepting operators.

@@ -1,6 +1,7 @@
 //! Writes the credentials and configuration of each node in a local cluster. With these files, an operator can restart
 //! a node manually.
 
+use super::metrics_address::{METRICS_SETTING, metrics_address};
 use super::topology::{STORE_CELL, Topology};
 use crate::boot::NodeReady;
 use crate::config::{Bootstrap, OWN_URL, ROLES};
@@ -147,11 +148,17 @@ impl ClusterPlan {
             _ => self.topology.nodes(self.options.nodes).find(|(node, _)| node == name)?.1,
         }
     }
+    /// Returns a process's private address for metrics, if one is set. The store's follows those of the nodes.
+    fn metrics_listen(&self, name: &str) -> Option<String> {
+        let index = self.names().take_while(|node| node != name).count();
+        metrics_address(&self.options.sets, index).map(|address| address.to_string())
+    }
     fn spec(&self, name: &str) -> NodeSpec {
         let (name, file) = (name.to_owned(), self.root.join(name).join(CONFIG_FILE));
         // The cell comes last, so that it overrides the environment and the settings for all nodes.
         let cell = self.cell(&name).map(|cell| format!("node.cell={cell}"));
-        NodeSpec { name, file, sets: self.options.sets.iter().cloned().chain(cell).collect() }
+        let metrics = self.metrics_listen(&name).map(|address| format!("{METRICS_SETTING}{address}"));
+        NodeSpec { name, file, sets: self.options.sets.iter().cloned().chain(metrics).chain(cell).collect() }
     }
 
     /// Returns the arguments for the store node, which starts first. There is none if the nodes use a database.
@@ -197,6 +204,8 @@ impl ClusterPlan {
             ("bootstrap", text(bootstrap)),
         ];
         node.extend(self.cell(name).map(|cell| ("cell", text(&cell))));
+        let mut gateway = vec![("listen", text(listen))];
+        gateway.extend(self.metrics_listen(name).map(|address| ("metrics_listen", text(&address))));
         let sections = [
             ("node", node),
             (
@@ -209,7 +218,7 @@ impl ClusterPlan {
                     ("store", text(if database.is_some() { "" } else { STORE })),
                 ],
             ),
-            ("gateway", vec![("listen", text(listen))]),
+            ("gateway", gateway),
             ("files", file_settings(path(&self.root.join(FILES)), &self.options.sets)),
             ("actors", actors),
         ];

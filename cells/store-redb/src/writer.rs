@@ -319,6 +319,7 @@ impl GroupCommitter {
         self.host.fault(FaultPoint::StoreCommitted);
         let now = self.host.monotonic();
         metrics::histogram!("waggle_store_commit_seconds").record((now - started).as_secs_f64());
+        metrics::histogram!("waggle_store_commit_duration_seconds").record(now - started);
         let answers = answers.unwrap_or_default(); // on shutdown, callers get an unknown outcome
         let full = answers.iter().find_map(|answer| match answer {
             Err(full @ StoreError::Full(_)) => Some((now + FULL_RETRY, full.clone())),

@@ -105,6 +105,10 @@ impl Credentials {
     pub fn expires_us(&self) -> Result<Micros, CertificateError> {
         expires_us(&self.certificate)
     }
+    /// Returns the expiry time of the trusted CA that expires last.
+    pub fn authority_expires_us(&self) -> Option<Micros> {
+        self.authorities.iter().filter_map(|authority| expires_us(authority).ok()).max()
+    }
 }
 
 /// Returns the node name in a certificate. Does not verify the certificate.

@@ -48,7 +48,7 @@ impl fmt::Display for DrainTarget {
 pub enum DrainOrigin {
     /// An operator's command.
     Operator,
-    /// The detection of gray cells.
+    /// The detection of gray cells, or of a mass disconnect from a gateway.
     Automatic,
 }
 

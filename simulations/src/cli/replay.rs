@@ -2,6 +2,7 @@
 
 use crate::cli::run_args::RunArgs;
 use crate::overrides;
+use anyhow::Context;
 use clap::Args;
 use serde_json::Value;
 use simulations::invariants::bounds;
@@ -11,7 +12,7 @@ use simulations::scenarios::Scenario;
 use simulations::world::World;
 use simulations::world::report::Report;
 use simulations::world::trace::TraceLevel;
-use std::{collections::BTreeMap, fmt::Write as _, process::ExitCode};
+use std::{collections::BTreeMap, fmt::Write as _, fs, path::PathBuf, process::ExitCode};
 
 /// CPU time limit for one seed. The OS kills the process if a task loops without yielding.
 const CPU_SECONDS_MAX: u64 = 3600;
@@ -38,6 +39,9 @@ pub struct Replay {
     /// Print the result as one JSON line.
     #[arg(long)]
     json: bool,
+    /// Write a timeline of nodes, faults, ownership moves and client waits to this file, as one HTML page.
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
     /// CPU time limit, in seconds. The process is killed when it is exceeded.
     #[arg(long, default_value_t = CPU_SECONDS_MAX)]
     cpu_seconds: u64,
@@ -48,6 +52,7 @@ impl Replay {
     pub fn run(&self) -> anyhow::Result<ExitCode> {
         let (scenario, settings) = (self.what.scenario()?, self.what.settings()?);
         self.what.inject_bug()?;
+        self.write_page(None)?;
         let telling = match (self.trace, self.events) {
             (_, true) => TraceLevel::Events,
             (true, _) => TraceLevel::Story,
@@ -57,9 +62,15 @@ impl Replay {
         overrides::limit_cpu(self.cpu_seconds);
         overrides::limit_memory(MAPPED_BYTES_MAX);
         overrides::arm(self.seed);
-        let mut report = World::simulate(self.seed, telling, |world| (scenario.run)(world, settings));
+        let mut recorded = None;
+        let mut report = World::simulate(self.seed, telling, |world| {
+            recorded = self.html.as_ref().map(|_| world.clone());
+            recorded.iter().for_each(World::record_timeline);
+            (scenario.run)(world, settings)
+        });
         // The memory limit does not apply when the user chose the number of clients.
-        if report.violation.is_none() && telling == TraceLevel::Silent && self.what.clients.is_none() {
+        let is_plain = telling == TraceLevel::Silent && self.html.is_none();
+        if report.violation.is_none() && is_plain && self.what.clients.is_none() {
             report.violation = bounds::memory(overrides::peak_memory()).err();
         }
         let took = overrides::real_time() - began;
@@ -73,10 +84,13 @@ impl Replay {
             took.as_secs_f64(),
             overrides::peak_memory() >> 20
         );
+        let again = self.what.replay_arguments(self.seed);
+        self.write_page(
+            recorded.and_then(|world| world.timeline_page(&report, &format!("waggle-sim replay {again}"))),
+        )?;
         let Some(violation) = &report.violation else {
             return Ok(ExitCode::SUCCESS);
         };
-        let again = self.what.replay_arguments(self.seed);
         eprintln!(
             "seed {} violated an invariant at {:.6} s: {violation}. \
              Event trace: waggle-sim replay {again} --trace. \
@@ -86,6 +100,16 @@ impl Replay {
             report.tail[report.tail.len().saturating_sub(FAILURE_EVENTS_MAX)..].join("\n"),
         );
         Ok(ExitCode::FAILURE)
+    }
+
+    /// Writes the page to the file that `--html` names, if any. Without a page, only checks that the file is writable.
+    fn write_page(&self, page: Option<String>) -> anyhow::Result<()> {
+        let Some(path) = &self.html else { return Ok(()) };
+        let written = match page {
+            Some(page) => fs::write(path, page),
+            None => fs::File::options().create(true).append(true).open(path).map(drop),
+        };
+        written.with_context(|| format!("cannot write the timeline to {}", path.display()))
     }
 }
 

@@ -55,6 +55,7 @@ impl Harness {
         }
         self.world.note(None, "fault", [0, 0], fault.name());
         self.world.narrate(|| format!("{}: {fault:?}", names::FAULTS.name(fault.name())));
+        let _span = self.world.draw_fault(names::FAULTS.name(fault.name()), || format!("{fault:?}"));
         match (fault.site(), fault.client()) {
             (Some(site), _) => self.at_site(&self.sites[site].clone(), fault, &rng).await,
             (_, Some(client)) => {

@@ -215,6 +215,7 @@ impl CellNetwork {
             .await
             {
                 Ok(node) => {
+                    self.world.draw_slots_of(self.machine(id), &node, self.store.as_str());
                     node.advertise_endpoint();
                     return node;
                 }

@@ -107,6 +107,7 @@ async fn run_and_check(world: &World, plan: Plan, episode: &Episode) -> Result<(
         harness.sites[0].open_all_endpoints();
         harness.clone().inject(Fault::Storm { site: 0 }, world.entropy("scatter")).await?;
         world.sleep(Duration::from_millis(cells.rng.below(2000))).await;
+        let _span = world.draw_fault(episode.name, || "the episode of this seed".to_owned());
         (episode.run)(cells.clone()).await
     };
     futures::try_join!(chaos::run_bounded_fault_phase(&harness), script)?;

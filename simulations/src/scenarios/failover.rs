@@ -20,6 +20,7 @@ mod crashes;
 mod degraded_links;
 mod fan_out;
 mod fixture;
+pub mod gateway_drain;
 mod gray_cells;
 mod nemesis;
 mod owners;
@@ -201,12 +202,14 @@ async fn retry_until_acked(
     loop {
         let (number, incarnation, context) = fixture.any_node(rng).await;
         let began = *began.get_or_insert_with(|| fixture.world.now());
+        fixture.world.draw_wait(text, || ("writers".to_owned(), format!("{text} to {}", log.channel)));
         is_unaffected &= !fixture.is_affected(number);
         let done = context.execute(log.clone(), command.clone());
         let done = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, done).await;
         is_unaffected &= !fixture.is_affected(number);
         match done {
             Some(Ok(done)) => {
+                fixture.world.end_wait(text, None);
                 return AckedPost {
                     seq: done.seq,
                     us: done.us,

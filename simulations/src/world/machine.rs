@@ -250,6 +250,8 @@ impl World {
             for (order, entry) in (0..).zip(held) {
                 state.queue.put_back(entry.postponed(now + order));
             }
+            drop(state);
+            self.draw_event(Some(incarnation.machine), "resume", 0);
         }
     }
 

@@ -1,8 +1,9 @@
-//! The shipped nginx and HAProxy configurations in front of mock nodes: what they block, retry and never retry.
+//! The shipped load balancer configurations in front of mock nodes: what they block, retry and never retry.
 
 use super::balancers::start_shipped;
 use crate::mock_server::{MockServer, Received};
 use anyhow::Result;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tests::harness::{ScratchDir, http, step};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -79,4 +80,52 @@ async fn haproxy_as_it_ships_follows_the_rules() -> Result<()> {
 #[tokio::test]
 async fn nginx_as_it_ships_follows_the_rules() -> Result<()> {
     Box::pin(follows_the_rules("nginx")).await
+}
+
+#[tokio::test]
+async fn envoy_as_it_ships_follows_the_rules() -> Result<()> {
+    Box::pin(follows_the_rules("envoy")).await
+}
+
+/// Sends rounds of calls until the nodes' shares of one round are as expected, give or take two calls.
+async fn wait_for_shares(base: &str, nodes: &[MockServer], expected: [usize; 3]) -> Result<()> {
+    let rounds = async {
+        loop {
+            for _ in 0..expected.iter().sum::<usize>() {
+                assert_eq!(status("POST", base, "api/auth.test").await?, 200);
+            }
+            let shares: Vec<usize> = nodes.chunks(1).map(|node| received(node).len()).collect();
+            if shares
+                .iter()
+                .zip(expected)
+                .all(|(share, expected)| share.abs_diff(expected) <= expected.min(2))
+            {
+                return anyhow::Ok(());
+            }
+        }
+    };
+    step(&format!("the cells to get {expected:?} calls"), Box::pin(rounds)).await?
+}
+
+#[tokio::test]
+async fn envoy_as_it_ships_follows_cell_weights_and_drains() -> Result<()> {
+    static IS_DRAINED: AtomicBool = AtomicBool::new(false);
+    fn drainable(request: &Received) -> Option<(u16, String)> {
+        Some((if request.path == "/readyz" && IS_DRAINED.load(Relaxed) { 503 } else { 200 }, String::new()))
+    }
+    let nodes =
+        [MockServer::start(drainable).await?, MockServer::start(node).await?, MockServer::start(node).await?];
+    let urls: Vec<String> = nodes.iter().map(|node| node.url.clone()).collect();
+    let scratch = ScratchDir::new()?;
+    let (_balancer, base) = start_shipped("envoy", &scratch, &urls).await?;
+    wait_for_shares(&base, &nodes, [20, 20, 20]).await?;
+
+    let (cells, edited) = (scratch.root().join("envoy-cells.yaml"), scratch.root().join("edited"));
+    let text = std::fs::read_to_string(&cells)?;
+    std::fs::write(&edited, text.replacen("load_balancing_weight: 100", "load_balancing_weight: 25", 1))?;
+    std::fs::rename(edited, cells)?;
+    wait_for_shares(&base, &nodes, [10, 40, 40]).await?;
+
+    IS_DRAINED.store(true, Relaxed);
+    wait_for_shares(&base, &nodes, [0, 30, 30]).await
 }

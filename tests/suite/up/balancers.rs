@@ -3,6 +3,7 @@
 use super::{processes, wait_until_healthy};
 use crate::native::fixture;
 use crate::native::fixture::NodeFixture;
+use crate::released::repository_path;
 use anyhow::{Context, Result, ensure};
 use futures::future::{join, try_join_all};
 use serde_json::json;
@@ -10,6 +11,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use tests::client::ClientOptions;
 use tests::harness::{LaunchMode, ScratchDir, ServeOptions, http, port, send_signal, step};
 use tokio::process::{Child, Command};
 
@@ -136,12 +138,17 @@ async fn built_in_balancer_retries_on_another_node_after_a_freeze_or_kill() -> R
 fn configured(file: &str, urls: &[String], listen_port: u16) -> Result<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../cells/config").join(file);
     let mut text = std::fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-    text = text.replace("127.0.0.1:8065", &format!("127.0.0.1:{listen_port}"));
+    // Envoy has an address and its port in separate fields.
+    let spelled = |address: &str| match file.starts_with("envoy") {
+        true => address.replace(':', ", port_value: "),
+        false => address.to_owned(),
+    };
+    text = text.replace(&spelled("127.0.0.1:8065"), &spelled(&format!("127.0.0.1:{listen_port}")));
     for (at, url) in urls.iter().enumerate().take(NODES) {
         let address = url.trim_start_matches("http://").trim_end_matches('/');
-        let shipped = format!("127.0.0.1:{}", 8066 + at);
+        let shipped = spelled(&format!("127.0.0.1:{}", 8066 + at));
         ensure!(text.contains(&shipped), "{file} names {NODES} nodes");
-        text = text.replace(&shipped, address);
+        text = text.replace(&shipped, &spelled(address));
     }
     Ok(text)
 }
@@ -159,7 +166,7 @@ async fn balancer(program: &str, args: &[String], listen_port: u16) -> Result<(C
     Ok((child, base))
 }
 
-/// Starts `haproxy` or `nginx` with its shipped config, in front of the nodes with these URLs.
+/// Starts `envoy`, `haproxy` or `nginx` with its shipped config, in front of the nodes with these URLs.
 pub(super) async fn start_shipped(
     program: &str,
     scratch: &ScratchDir,
@@ -167,6 +174,13 @@ pub(super) async fn start_shipped(
 ) -> Result<(Child, String)> {
     let listen_port = port::stable_port()?;
     let path_of = |name: &str| scratch.root().join(name).display().to_string();
+    if program == "envoy" {
+        let text = configured("envoy.yaml", &[], listen_port)?.replace("/etc/envoy/", &path_of(""));
+        std::fs::write(path_of("envoy.yaml"), text)?;
+        std::fs::write(path_of("envoy-cells.yaml"), configured("envoy-cells.yaml", urls, listen_port)?)?;
+        let script = repository_path("tests/servers/envoy").display().to_string();
+        return balancer(&script, &["run".to_owned(), path_of("envoy.yaml")], listen_port).await;
+    }
     if program == "haproxy" {
         std::fs::write(path_of("haproxy.cfg"), configured("haproxy.cfg", urls, listen_port)?)?;
         let args = ["-db".to_owned(), "-f".to_owned(), path_of("haproxy.cfg")];
@@ -201,6 +215,19 @@ async fn haproxy_as_it_ships_loses_no_call_with_a_node() -> Result<()> {
 #[tokio::test]
 async fn nginx_as_it_ships_loses_no_call_with_a_node() -> Result<()> {
     Box::pin(loses_no_call_with_a_node("nginx")).await
+}
+
+#[tokio::test]
+async fn envoy_as_it_ships_carries_sockets_and_loses_no_call_with_a_node() -> Result<()> {
+    let serve = ServeOptions { launch: LaunchMode::Up(NODES), ..fixture::serve_options(&[]) };
+    let fixture = NodeFixture::open(serve).await?;
+    wait_until_healthy(&fixture.node).await?;
+    let urls: Vec<String> = processes(&fixture.node)?.into_iter().map(|(_, _, url)| url).collect();
+    let scratch = ScratchDir::new()?;
+    let (_balancer, base) = start_shipped("envoy", &scratch, &urls).await?;
+    let options = ClientOptions::new(http::socket_url(&base, "connect"), fixture.person("bob").await?.token);
+    drop(fixture::connected(options).await?);
+    Box::pin(post_through_faults(&fixture, &base, &[ProcessFault::Kill])).await
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 use super::append::AppendOutcome;
 use super::dedup::KeyLookup;
+use super::histograms::{persist_histograms, record_fan_out};
 use super::load::RowRead;
 use super::log::StagedEvent;
 use super::recent::RecentEvents;
@@ -312,12 +313,12 @@ impl ChannelState {
         let (mut events, mut ordered) = (Vec::with_capacity(staged.len()), Vec::with_capacity(staged.len()));
         let now_us = self.args.pilot.host.now_us();
         let now = self.args.pilot.host.monotonic();
-        let persist = metrics::histogram!("message_persist_latency_p99");
+        let persist = persist_histograms();
         let mut redacts = Vec::new();
         for StagedEvent { reply, event, aside, at, idle, redacts: gone, .. } in staged {
             redacts.extend(gone);
             let took = now.saturating_sub(at);
-            persist.record(took);
+            persist.iter().for_each(|histogram| histogram.record(took));
             let at_us = now_us.saturating_sub(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
             ordered.push(TraceSpan {
                 us: event.us,
@@ -345,11 +346,9 @@ impl ChannelState {
         self.args.pilot.host.fault(FaultPoint::BetweenAckAndFanOut);
         cache_recent(&mut self.recent, &events, &redacts);
         if !cluster::planted!(DeliverBeforeCommit) {
-            let (count, size) = (events.len(), size_bucket(hot.aggregate.size()));
             let events: Arc<[_]> = events.into();
             let copies = self.args.audience.fan_out(&self.args.id, &events, durable);
-            metrics::histogram!("fan_out_ratio", "channel_size_bucket" => size)
-                .record_many(copies as f64, count);
+            record_fan_out(hot.aggregate.size(), copies, events.len());
             let appended = TraceSpan::for_events(&events, TraceStage::Durable, now_us, copies);
             self.args.router.trace_buffer().record(&self.args.id, ordered.into_iter().chain(appended));
         }
@@ -417,16 +416,5 @@ fn report_events(args: &ChannelArgs, staged: &[StagedEvent]) {
     metrics::counter!("waggle_events_total").increment(staged.len() as u64);
     for is_away in staged.iter().filter_map(|staged| presence::manual_away_change(&staged.event)) {
         let _ = args.keeper.cast(SlotMessage::ByHand(args.id.clone(), is_away));
-    }
-}
-
-/// Returns the metric label for a conversation's size, in powers of ten.
-fn size_bucket(members: usize) -> &'static str {
-    match members {
-        0..=10 => "10",
-        11..=100 => "100",
-        101..=1_000 => "1000",
-        1_001..=10_000 => "10000",
-        _ => "more",
     }
 }

@@ -199,6 +199,11 @@ impl Session {
 
     fn send_reply(&mut self, pending: PendingCommand, result: Result<CommandResult, Refusal>) {
         let result = result.map_err(|refusal| pending.command.refused(refusal));
+        if matches!(result, Err(Refusal::Unavailable(_) | Refusal::OutOfReach(_) | Refusal::Unknown)) {
+            metrics::counter!("waggle_session_commands_total", "outcome" => "failed").increment(1);
+        } else {
+            metrics::counter!("waggle_session_commands_total", "outcome" => "served").increment(1);
+        }
         if let Ok(done) = &result {
             self.context().router.record_request_spans(&pending.log, done, pending.at_us);
         }
@@ -305,6 +310,8 @@ impl Session {
             let (context, &Event { us, seq, .. }) = (self.context(), &last.event);
             let pushed = TraceSpan { us, seq, hop: TraceStage::Pushed, at_us: context.host.now_us(), count };
             context.router.trace_buffer().record(&last.log, [pushed]);
+            let age = Duration::from_micros(context.host.now_us().saturating_sub(us));
+            metrics::histogram!("waggle_message_delivery_duration_seconds").record_many(age, count as usize);
         }
     }
 

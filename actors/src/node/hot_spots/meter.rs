@@ -49,13 +49,15 @@ struct Window {
     since: Duration,
     current: Period,
     previous: Period,
+    /// The store calls since the node started, by operation.
+    calls_total: BTreeMap<&'static str, u64>,
 }
 
 impl Window {
     fn advance(&mut self, now: Duration) {
         let age = now.saturating_sub(self.since);
         if age >= 2 * PERIOD {
-            *self = Self { since: now, ..Self::default() };
+            (self.since, self.current, self.previous) = (now, Period::default(), Period::default());
         } else if age >= PERIOD {
             self.previous = std::mem::take(&mut self.current);
             self.since += PERIOD;
@@ -110,7 +112,13 @@ impl Meter {
     }
 
     pub(super) fn count_call(&self, operation: &'static str) {
-        self.window().current.store_calls.add(&operation, 1);
+        let mut window = self.window();
+        window.current.store_calls.add(&operation, 1);
+        *window.calls_total.entry(operation).or_default() += 1;
+    }
+
+    pub(in crate::node) fn calls_total(&self) -> BTreeMap<&'static str, u64> {
+        self.window().calls_total.clone()
     }
 
     pub(super) fn count_events(&self, log: &LogId, events: u64) {

@@ -54,6 +54,22 @@ pub(super) struct PemPair {
     key: Vec<u8>,
 }
 
+impl PemPair {
+    /// Exports the expiry time of a certificate that is now in use.
+    pub(super) fn report_expiry(&self) {
+        let Ok(der) = CertificateDer::from_pem_slice(&self.chain) else { return };
+        let Ok(certificate) = EndEntityCert::try_from(&der) else { return };
+        // webpki exposes the expiry time only in its error, so verify at a time when every certificate has expired.
+        let (never, usage) = (UnixTime::since_unix_epoch(Duration::MAX), KeyUsage::server_auth());
+        if let Some(webpki::Error::CertExpired { not_after, .. }) =
+            certificate.verify_for_usage(&[], &[], &[], never, usage, None, None).err()
+        {
+            metrics::gauge!("waggle_certificate_expiry_timestamp_seconds", "certificate" => "gateway")
+                .set(not_after.as_secs() as f64);
+        }
+    }
+}
+
 impl PemFiles {
     pub(super) fn of(config: &Config) -> Result<Option<Self>, TlsError> {
         let chain = PemFile { setting: "gateway.tls_cert", path: config.tls_cert.clone() };

@@ -152,6 +152,9 @@ async fn tunnel(balancer: &LoadBalancer, client: TcpStream, mut node: TcpStream)
 
 impl<'a> ClientConnection<'a> {
     async fn handle(&self, request: Request<Incoming>) -> ProxyResponse {
+        if self.balancer.hides_metrics && matches!(Route::of(request.uri().path()), Route::Metrics) {
+            return refusal(StatusCode::NOT_FOUND, "not_found");
+        }
         let upgrade = request.headers().get(header::UPGRADE);
         let answer = match upgrade.is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket")) {
             true => self.upgrade(request).await,

@@ -219,6 +219,11 @@ impl Layout {
         for (with, stored) in &self.drains {
             let is_cell = matches!(with, DrainTarget::Cell(_));
             let conflicts = match (with == target, drain.origin, stored.origin) {
+                (false, DrainOrigin::Automatic, DrainOrigin::Automatic)
+                    if matches!(target, DrainTarget::Node(_)) =>
+                {
+                    true
+                }
                 (false, origin, _) => origin == DrainOrigin::Automatic && is_cell,
                 (true, DrainOrigin::Operator, DrainOrigin::Automatic) => false,
                 (true, ..) if stored.percent == FULL || stored.percent == drain.percent => {

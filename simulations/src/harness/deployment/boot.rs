@@ -123,6 +123,7 @@ impl Deployment {
             node.kill();
             return Err(BootError::Died);
         }
+        self.world.draw_slots_of(*machine, &node, node_slot.id.as_str());
         let config = LinkConfig::default();
         let peers = (&self.peers, &links::PeerIdentities::new());
         let links = links::join(&self.world, *machine, host, me.clone(), config, peers);

@@ -126,6 +126,7 @@ impl Cells {
     pub(super) async fn try_order(&self, at: &NodeSlot, order: Order) -> Option<Result<(), OrderError>> {
         let running = at.running()?;
         let view = running.node?.cell_view()?;
+        let _span = self.world.draw_fault("operator's order", || format!("{order:?} at {}", at.id));
         let outcome = self.world.while_alive(running.life, view.order(order.clone())).await;
         let outcome = outcome.map(|outcome| outcome.map(drop));
         self.world.narrate(|| format!("{order:?} at {}: {outcome:?}", at.id));

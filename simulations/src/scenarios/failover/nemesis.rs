@@ -151,6 +151,7 @@ pub(super) async fn run(
         let label = format!("{fault:?}");
         world.count_of("fault", &label);
         world.narrate(|| format!("injecting {} at {}", FAILOVER_FAULTS.name(&label), fixture.name(node)));
+        let span = world.draw_fault(FAILOVER_FAULTS.name(&label), || format!("at {}", fixture.name(node)));
         Box::pin(fault.inject(fixture, history, node, &rng)).await?;
         world.sleep(part / 4).await;
         fixture.check_operator_commands(&rng).await?;
@@ -177,6 +178,7 @@ pub(super) async fn run(
             _ => {}
         }
         world.heal_all();
+        drop(span);
         world.sleep(LINKS_RECOVER_WITHIN).await;
         fixture.set_affected([]);
     }

@@ -1,0 +1,146 @@
+//! What a real node exports, and at which address.
+
+use super::catalogue;
+use crate::native::fixture::{NodeFixture, serve_options};
+use crate::serve::{text, waggle};
+use crate::up::processes;
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+use tests::client::KeyGenerator;
+use tests::harness::{HttpReply, LaunchMode, Node, ScratchDir, ServeOptions, http, step, until};
+use tokio::net::TcpStream;
+
+async fn get(url: &str) -> Result<HttpReply> {
+    Box::pin(http::send("GET", url, &[], Vec::new())).await
+}
+
+/// Returns the sum of a metric's series that have all of these labels, or `None` if there are none.
+fn value(page: &str, name: &str, labels: &[&str]) -> Option<f64> {
+    let series =
+        page.lines().filter_map(|line| line.strip_prefix(name).filter(|rest| rest.starts_with(['{', ' '])));
+    let matching = series.filter(|rest| labels.iter().all(|label| rest.contains(label)));
+    matching.filter_map(|rest| rest.rsplit(' ').next()?.parse::<f64>().ok()).reduce(|sum, next| sum + next)
+}
+
+#[tokio::test]
+async fn histograms_have_cell_and_region_and_released_series_do_not_change() -> Result<()> {
+    let fixture =
+        NodeFixture::with(&[("WAGGLE_NODE__CELL", "zone-a"), ("WAGGLE_NODE__REGION", "europe")]).await?;
+    let ann = fixture.person("ann").await?;
+    let channel = fixture.channel("tea", &[&ann]).await?;
+    let client = fixture.client(&ann).await?;
+    step("a post", client.post(&channel, "hello", &KeyGenerator::default().make())).await??;
+    fixture.until_metric("waggle_message_delivery_duration_seconds_count", 1.0).await?;
+    let page = fixture.node.get("metrics").await?.text();
+
+    let place = ["cell=\"zone-a\"", "region=\"europe\""];
+    for (histogram, summary, bucket) in [
+        ("waggle_message_persist_duration_seconds", "message_persist_latency_p99", "le=\"0.05\""),
+        ("waggle_message_delivery_duration_seconds", "message_delivery_latency_p99", "le=\"0.5\""),
+        ("waggle_channel_load_duration_seconds", "waggle_channel_load_seconds", "le=\"1\""),
+        ("waggle_http_request_duration_seconds", "waggle_http_request_seconds", "le=\"1\""),
+        ("waggle_store_commit_duration_seconds", "waggle_store_commit_seconds", "le=\"1\""),
+        ("waggle_event_fanout_nodes", "fan_out_ratio", "le=\"128\""),
+    ] {
+        assert!(value(&page, &format!("{histogram}_count"), &place) >= Some(1.0), "{histogram} in {page}");
+        assert!(value(&page, &format!("{histogram}_bucket"), &[bucket]).is_some(), "{histogram} in {page}");
+        assert!(value(&page, summary, &["quantile="]).is_some(), "{summary} in {page}");
+        assert_eq!(value(&page, summary, &["cell="]), None, "{summary}");
+    }
+    assert_eq!(value(&page, "waggle_node_info", &place), Some(1.0));
+    assert_eq!(value(&page, "waggle_slots_owned", &[]), Some(4096.0));
+    assert_eq!(value(&page, "waggle_gateway_ready", &[]), Some(1.0));
+    assert_eq!(value(&page, "waggle_session_commands_total", &["served"]), Some(1.0));
+    assert!(
+        value(&page, "waggle_store_calls_total", &["shard=\"node-1\"", "operation=\"append\""]) >= Some(1.0)
+    );
+
+    let catalogue = catalogue()?;
+    for (name, kind) in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' ')) {
+        let (listed, help) =
+            catalogue.get(name).with_context(|| format!("{name} is not in the catalogue"))?;
+        assert_eq!(kind, listed.as_str(), "{name}");
+        assert_eq!(page.matches(&format!("# HELP {name} {help}\n")).count(), 1, "{name} in {page}");
+    }
+    Ok(())
+}
+
+/// Returns the private URLs that this many processes have logged.
+async fn private_urls(node: &Node, count: usize) -> Result<Vec<String>> {
+    let urls = || -> Vec<String> {
+        let log = node.data.log_tail(1 << 20);
+        let records = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let serving = records.filter(|record| record["message"] == "serving metrics");
+        serving.filter_map(|record| record["url"].as_str().map(str::to_owned)).collect()
+    };
+    until("the addresses for metrics", || Ok(urls().len() == count)).await?;
+    Ok(urls())
+}
+
+fn private(launch: LaunchMode) -> ServeOptions {
+    let env = [("WAGGLE_GATEWAY__METRICS_LISTEN", "127.0.0.1:0"), ("WAGGLE_LOG__FILTER", "info")];
+    ServeOptions { launch, ..serve_options(&env) }
+}
+
+#[tokio::test]
+async fn private_address_serves_only_metrics_and_idle_scrapers_do_not_affect_clients() -> Result<()> {
+    let fixture = NodeFixture::open(private(LaunchMode::Serve)).await?;
+    let url = private_urls(&fixture.node, 1).await?.remove(0);
+    assert_eq!(value(&get(&url).await?.text(), "waggle_node_info", &[]), Some(1.0));
+    assert_eq!(get(&url.replace("metrics", "api/api.test")).await?.status, 404);
+    assert_eq!(http::send("POST", &url, &[], Vec::new()).await?.status, 405);
+    for path in ["metrics", "metrics/", "metrics?a"] {
+        assert_eq!(fixture.node.get(path).await?.status, 404, "{path}");
+    }
+
+    let (address, mut idle) = (url.trim_start_matches("http://").trim_end_matches("/metrics"), Vec::new());
+    for _ in 0..40 {
+        idle.push(TcpStream::connect(address).await?);
+    }
+    let ann = fixture.person("ann").await?;
+    let channel = fixture.channel("tea", &[&ann]).await?;
+    fixture.node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "hello" })).await?;
+    drop(idle);
+    assert_eq!(get(&url).await?.status, 200);
+
+    let scratch = ScratchDir::new()?;
+    let data = scratch.path().display().to_string();
+    for (setting, complaint) in [(address, "cannot listen on"), ("9100", "is not an IP address with a port")]
+    {
+        let set = format!("gateway.metrics_listen={setting}");
+        let output =
+            waggle(&["serve", "--listen", "127.0.0.1:0", "--data", &data, "--set", &set], &[]).await?;
+        let error = text(&output.stderr);
+        assert!(
+            !output.status.success() && error.contains(complaint) && error.contains("metrics_listen"),
+            "{error}"
+        );
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn local_cluster_gives_each_process_a_private_address_and_forwards_no_scrape() -> Result<()> {
+    let node = Node::serve(private(LaunchMode::Up(2))).await?;
+    assert_eq!(node.get("metrics").await?.status, 404);
+    let now = std::time::UNIX_EPOCH.elapsed()?.as_secs_f64();
+    for url in private_urls(&node, 3).await? {
+        let page = get(&url).await?.text();
+        assert_eq!(
+            value(&page, "waggle_http_requests_total", &["route=\"metrics\""]),
+            None,
+            "it was forwarded"
+        );
+        let days = |label: &str| {
+            let expiry = value(&page, "waggle_certificate_expiry_timestamp_seconds", &[label]);
+            expiry.map(|expiry| ((expiry - now) / 86_400.0).round())
+        };
+        assert!(days("\"node\"") == Some(365.0) && days("\"authority\"") > Some(365.0), "{page}");
+    }
+    for (name, _, url) in processes(&node)? {
+        assert_eq!(get(&format!("{url}metrics")).await?.status, 404, "{name}");
+        let file = std::fs::read_to_string(node.data.path().join(&name).join("waggle.toml"))?;
+        assert!(file.contains("metrics_listen"), "{name} would expose its metrics after a restart");
+    }
+    Ok(())
+}
