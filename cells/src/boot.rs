@@ -9,6 +9,7 @@ mod journal;
 mod name_check;
 mod peer_tracker;
 mod ready;
+mod remote_region;
 mod scrape;
 pub(crate) mod sign_in;
 
@@ -105,6 +106,9 @@ pub enum BootError {
          Repair the disk, or move the file away to start without those posts"
     )]
     Journal(PathBuf, actors_store::StoreError),
+    /// A setting for traces is invalid.
+    #[error("cannot export traces: {0}")]
+    Traces(String),
     /// Another process took over this node's name.
     #[error(
         "another process took over this node's name during startup. This process has accepted no clients, \
@@ -154,11 +158,7 @@ impl RunningNode {
             cell: CellId::parse(&config.node.cell)?,
         };
         let roles = Roles::named(config.node.roles.iter().map(String::as_str));
-        let shares_url = config.actors.public_url != own_url;
-        let handles = match config.cluster.is_clustered() {
-            true => Some(cluster_mode::join(&host, &me, roles, &config.cluster, shares_url).await?),
-            false => None,
-        };
+        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, roles, &config, &own_url)).await?;
         let has = |role| config.node.has_role(role);
         let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
@@ -180,7 +180,7 @@ impl RunningNode {
             files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
             let operator = directory.path().join(operator::SOCKET_FILE);
-            serve_operator_socket(&host, &operator, &started, handles.as_ref())?;
+            serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
             host.spawn_critical("name", step_down_on_name_loss(name_lost.clone(), started.clone()));
             node = Some(started);
@@ -319,6 +319,7 @@ async fn start_and_bootstrap(
     // A node that has lost its name cannot reach any peer, so it would wait forever.
     let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, handles));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
+    node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;
@@ -334,6 +335,7 @@ async fn start_and_bootstrap(
             return Err(BootError::Replaced);
         }
     };
+    crate::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
     crate::events::start(&node, &config.events).map_err(BootError::Events)?;
     let is_gateway = config.node.has_role("gateway");
@@ -356,11 +358,13 @@ fn serve_operator_socket(
     host: &Host,
     path: &Path,
     node: &Node,
+    gateway: &Gateway,
     handles: Option<&ClusterMembership>,
 ) -> Result<(), BootError> {
     let socket = operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
     let certificates = handles.map(|handles| handles.certificates.clone());
     let operated = OperatorService { node: node.clone(), certificates };
+    gateway.open_console(operator::console::new(host, &operated));
     host.spawn_critical("operators", operator::serve(socket, host.clone(), operated));
     Ok(())
 }

@@ -75,7 +75,7 @@ impl Telemetry {
             let what = info.payload_as_str().unwrap_or("non-string panic payload");
             tracing::error!(place, what, "panic");
         }));
-        let recorder = SplitRecorder::new(&node.cell, region(node));
+        let recorder = SplitRecorder::new(&node.cell, &node.region);
         let handles = recorder.handles();
         metrics::set_global_recorder(recorder).map_err(|_| TelemetryError::Twice)?;
         Ok(Self { metrics: handles, log_writer: lines })
@@ -102,9 +102,4 @@ impl Telemetry {
             }
         });
     }
-}
-
-/// Returns the value of a node's `region` label.
-pub(crate) fn region(_node: &Node) -> &str {
-    "0"
 }

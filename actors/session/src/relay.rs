@@ -13,9 +13,10 @@ use crate::watches::PresenceWatches;
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::relay_message::{FollowReply, RelayMessage};
 use actors_channel::router::Router;
+use actors_channel::router::catch_up::CatchUp;
 use actors_channel::trace_buffer::{TraceSpan, TraceStage};
 use actors_slack::delivery::Delivery;
-use actors_store::{LogId, READ_ROWS_MAX};
+use actors_store::LogId;
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use order::{OrderOutcome, ReorderBuffer};
@@ -161,7 +162,8 @@ impl Relay {
             let (router, myself, log) = (self.router.clone(), self.myself.clone(), log.clone());
             let host = self.host.clone();
             self.host.spawn("relay repair", async move {
-                let read = router.read(&log, after, READ_ROWS_MAX).await;
+                let permit = router.catch_up_permit(&log, CatchUp::Repair).await;
+                let read = router.read(&log, after, permit.events_max()).await;
                 if read.is_err() {
                     host.sleep(RETRY_DELAY).await;
                 }
@@ -206,10 +208,10 @@ impl Relay {
         }
         upstream.waiting.push(answer);
         if first {
-            let (router, myself, sink) = (self.router.clone(), self.myself.clone(), self.sink.clone());
+            let (router, myself, watches) = (self.router.clone(), self.myself.clone(), self.watches.clone());
             let generation = upstream.generation;
             self.host.spawn("relay subscribe", async move {
-                let owner_tail = router.subscribe(&log, &sink).await.ok();
+                let owner_tail = watches.activity().subscribe(&log).await.ok();
                 let tail = match owner_tail {
                     None => router.tail_if_unreachable(&log).await.and_then(Result::ok),
                     owner_tail => owner_tail,
@@ -242,10 +244,11 @@ impl Relay {
     }
 
     fn renew(&self, log: LogId, generation: u64) {
-        let (router, myself, sink) = (self.router.clone(), self.myself.clone(), self.sink.clone());
+        let (router, myself, watches) = (self.router.clone(), self.myself.clone(), self.watches.clone());
         let host = self.host.clone();
         self.host.spawn("relay renewal", async move {
-            let tail = router.subscribe(&log, &sink).await.ok();
+            let _permit = router.catch_up_permit(&log, CatchUp::Subscription).await;
+            let tail = watches.activity().subscribe(&log).await.ok();
             if tail.is_none() {
                 let is_unreachable = router.is_owner_unreachable(&log);
                 host.sleep(if is_unreachable { UNREACHABLE_RETRY_DELAY } else { RETRY_DELAY }).await;

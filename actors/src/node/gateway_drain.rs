@@ -23,7 +23,7 @@ use std::time::Duration;
 
 /// The RPC service number. A call has no body. Its response is empty if the caller is drained, or else the reason.
 const GATEWAY_DRAIN_SERVICE: u32 = 210;
-/// The number of healthy gateways that must remain. An operator may be draining one of them at the same moment.
+/// The number of healthy gateways that must remain in the region. An operator may be draining one at the same moment.
 const REMAINING_MIN: usize = 2;
 /// Maximum number of members that a gateway asks, and the time that each has to respond.
 const MEMBERS_ASKED_MAX: usize = 3;
@@ -108,11 +108,14 @@ impl GatewayDrain {
         others.retain(|peer| rpc.roles(peer).has(Role::Gateway));
         others.extend(self.endpoint.is_open().then(|| me.clone()));
         others.retain(|other| {
-            let takes_clients = !view.is_drained(other) && !view.nodes().leaving.contains(other);
-            *other != gateway && takes_clients && is_healthy(&view, me, other)
+            let takes_clients = !view.refuses_clients(other) && !view.nodes().leaving.contains(other);
+            let is_near = view.regions().region_of(other) == view.regions().region_of(&gateway);
+            *other != gateway && is_near && takes_clients && is_healthy(&view, me, other)
         });
         if others.len() < REMAINING_MIN {
-            return Err(format!("fewer than {REMAINING_MIN} other healthy gateways would remain"));
+            return Err(format!(
+                "fewer than {REMAINING_MIN} other healthy gateways would remain in its region"
+            ));
         }
         let limit = self.context.config.gateway_auto_drain_disconnects;
         let order = Order::Drain {

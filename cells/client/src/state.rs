@@ -1,7 +1,10 @@
 //! A client's state, and how each server frame changes it. It uses no socket and no clock.
 
-use super::outbox::Outbox;
+use super::activity::ActivityState;
+use super::directory::Users;
+use super::outbox::{Outbox, PROBE_ID};
 use super::receiver::{Receiver, ReceiverStep};
+use super::watchdog::Watchdog;
 use super::{ClientError, ClientOptions, ClientStats, QUEUED_EVENTS_MAX};
 use proto::v1;
 use proto::v1::client_frame::Frame as Command;
@@ -42,6 +45,8 @@ pub(super) struct ClientState {
     pub(super) queue: Option<VecDeque<(String, v1::Event)>>,
     /// The users whose presence the client watches. Each new connection subscribes to them.
     pub(super) watched: Vec<String>,
+    /// The users that the server has described, if the program asked for profiles.
+    pub(super) users: Option<Users>,
     /// Why the last connection attempt ended before a welcome.
     pub(super) last_failure: Option<String>,
     /// Unsolicited frames from the server, except deliveries.
@@ -58,6 +63,10 @@ pub(super) struct ClientState {
     pub(super) online: bool,
     /// The reason the client ended, if it has.
     pub(super) ended: Option<ClientError>,
+    /// The user's activity, if the program reports it.
+    pub(super) activity: ActivityState,
+    /// Detects a frozen gateway.
+    pub(super) watchdog: Watchdog,
     keep_events: bool,
 }
 
@@ -76,6 +85,7 @@ impl ClientState {
             log: Vec::new(),
             queue: None,
             watched: Vec::new(),
+            users: None,
             last_failure: None,
             notices: VecDeque::new(),
             stats: ClientStats::default(),
@@ -84,6 +94,8 @@ impl ClientState {
             preferred_gateway: String::new(),
             online: false,
             ended: None,
+            activity: ActivityState::default(),
+            watchdog: Watchdog::default(),
             keep_events: options.keep_events,
         }
     }
@@ -101,7 +113,12 @@ impl ClientState {
     /// Handles one server frame.
     pub(super) fn handle_frame(&mut self, frame: v1::ServerFrame) -> Option<Effect> {
         let re = frame.re;
-        let steps = match frame.frame? {
+        self.watchdog.heard(self.outbox.is_waiting(re));
+        if let (Some(users), Some(answer)) = (&mut self.users, &frame.frame) {
+            users.learn(answer);
+        }
+        let steps = match frame.frame.filter(|_| re != PROBE_ID)? {
+            Answer::Profiles(_) => return None,
             Answer::Deliver(deliver) => self.receiver.deliver(&deliver.channel, deliver.events),
             Answer::Beacon(beacon) => {
                 let tails = beacon.tails.iter();
@@ -146,6 +163,7 @@ impl ClientState {
 
     fn on_welcome(&mut self, welcome: &v1::Welcome) {
         self.stats.welcomes += 1;
+        self.watchdog.welcomed();
         self.online = true;
         self.user.clone_from(&welcome.user);
         self.preferred_gateway.clone_from(&welcome.home);
@@ -206,6 +224,7 @@ impl ClientState {
         match step {
             ReceiverStep::Apply(channel, event) => {
                 self.stats.applied += 1;
+                self.users.iter_mut().for_each(|users| users.apply(&event));
                 if let Some(queue) = &mut self.queue {
                     queue.push_back((channel, *event));
                 } else if self.keep_events {

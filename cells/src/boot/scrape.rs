@@ -38,7 +38,7 @@ impl Scrape {
             identity: [
                 ("node", config.node.name.clone()),
                 ("cell", config.node.cell.clone()),
-                ("region", crate::telemetry::region(&config.node).to_owned()),
+                ("region", config.node.region.clone()),
                 ("version", env!("CARGO_PKG_VERSION").to_owned()),
             ],
             is_gateway: config.node.has_role("gateway"),

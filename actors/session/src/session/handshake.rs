@@ -65,13 +65,14 @@ async fn admit<S: FrameSocket>(
             Err(refusal) => return Err(reject(socket, re, &refusal, form).await),
         },
     };
-    let mut session = Box::new(register_session(permit, form, login).await?);
+    let mut session = Box::new(register_session(permit, form, login, &hello).await?);
     if let Err(refusal) = session.follow_all(&hello).await {
         session.leave_shard().await;
         return Err(reject(socket, re, &refusal, form).await);
     }
     session.context().returns.forget(&session.login.token_hash);
     session.count_reconnect(&hello);
+    session.profiles = hello.profiles.then(Box::default);
     session.watch_write_behind();
     session.send_welcome(re);
     Ok(session)
@@ -95,6 +96,7 @@ async fn register_session(
     mut permit: SessionPermit,
     form: WireForm,
     login: Login,
+    hello: &Hello,
 ) -> Result<Session, CloseCode> {
     let config = &permit.context().config;
     let mailbox = Mailbox::new(config.session_mailbox_max);
@@ -105,6 +107,7 @@ async fn register_session(
     let number = rx.await.map_err(|_| CloseCode::Restarting)?;
     permit.follow_home(&login.workspace, Connection::Session(mailbox.sender()));
     Ok(Session {
+        activity: super::presence::track_activity(&permit, &login, hello),
         permit,
         number,
         form,
@@ -125,6 +128,7 @@ async fn register_session(
         client_unsubscribed: Vec::new(),
         follow_requests: Vec::new(),
         echoes: VecDeque::new(),
+        profiles: None,
         last_typing: None,
         watching: None,
         write_behind: None,

@@ -99,13 +99,22 @@ function drawNodes(top) {
     const head = from < to ? -7 : 7;
     const source = move.from === move.to ? "its previous process" : nameOf(move.from);
     const tip = `${move.slots} slots move to ${nameOf(move.to)} from ${source} at ${time(move.at)}`;
-    shape("path", { d: `M${x(move.at)} ${from}V${to}l-3 ${head}h6l-3 ${-head}`, class: "move", "data-kind": "move" }, tip);
+    shape(
+      "path",
+      { d: `M${x(move.at)} ${from}V${to}l-3 ${head}h6l-3 ${-head}`, class: "move", "data-kind": "move" },
+      tip,
+    );
   }
   return top + 24 + servers.length * (LANE + LANE_GAP);
 }
 
 function drawWaits(top) {
-  label("Client waits: each line runs from a command to its response, and its height is the wait", 0, top + 13, "heading");
+  label(
+    "Client waits: each line runs from a command to its response, and its height is the wait",
+    0,
+    top + 13,
+    "heading",
+  );
   const bottom = top + 30 + WAITS_HEIGHT;
   const y = (seconds) => {
     const power = Math.min(Math.max(Math.log10(seconds), SHORTEST), LONGEST);
@@ -136,7 +145,11 @@ function drawAxis(bottom) {
     for (const y of [18, bottom + 18]) label(`${Number((count * step).toFixed(6))} s`, left, y, "tick", "middle");
   }
   if (run.violation && isShown(run.end, run.end)) {
-    shape("line", { x1: x(run.end), x2: x(run.end), y1: 24, y2: bottom, class: "failed", "stroke-width": 3 }, run.violation);
+    shape(
+      "line",
+      { x1: x(run.end), x2: x(run.end), y1: 24, y2: bottom, class: "failed", "stroke-width": 3 },
+      run.violation,
+    );
   }
 }
 
@@ -180,7 +193,8 @@ function enableZoom() {
 function fillTable(id, headings, rows) {
   for (const cells of [headings, ...rows]) {
     const row = byId(id).insertRow();
-    for (const text of cells) row.appendChild(document.createElement(cells === headings ? "th" : "td")).textContent = text;
+    for (const text of cells)
+      row.appendChild(document.createElement(cells === headings ? "th" : "td")).textContent = text;
   }
 }
 
@@ -188,7 +202,9 @@ function summarise() {
   document.title = `Waggle simulation, seed ${run.seed}`;
   byId("title").textContent = document.title;
   byId("command").textContent = run.command;
-  byId("verdict").textContent = run.violation ? `Failed at ${time(run.end)}: ${run.violation}` : "Passed: all invariants held.";
+  byId("verdict").textContent = run.violation
+    ? `Failed at ${time(run.end)}: ${run.violation}`
+    : "Passed: all invariants held.";
   byId("verdict").className = run.violation ? "failed" : "passed";
   const longest = run.waits.toSorted((one, other) => lengthOf(other) - lengthOf(one));
   const wait = (share) => (longest.length ? duration(lengthOf(longest[Math.floor(longest.length * share)])) : "none");
@@ -210,7 +226,12 @@ function summarise() {
   }
   const faultRow = (fault) => [time(fault.start), duration(lengthOf(fault)), fault.name, fault.detail];
   fillTable("faults", ["Start", "Lasted", "Fault", "Detail"], run.faults.slice(0, TABLE_ROWS_MAX).map(faultRow));
-  const waitRow = (one) => [time(one.start), duration(lengthOf(one)), one.outcome ?? "unanswered", `${one.name}: ${one.detail}`];
+  const waitRow = (one) => [
+    time(one.start),
+    duration(lengthOf(one)),
+    one.outcome ?? "unanswered",
+    `${one.name}: ${one.detail}`,
+  ];
   fillTable("waits", ["Sent", "Waited", "Outcome", "Command"], longest.slice(0, 10).map(waitRow));
 }
 
