@@ -8,6 +8,7 @@
 mod child;
 mod delay_proxy;
 mod load_balancer;
+pub(crate) mod metrics_address;
 mod plan;
 mod regions;
 mod topology;

@@ -160,6 +160,7 @@ async fn join(
         advertised => Address::parse(advertised)?,
     };
     let transport = TlsTransport::new(host, tcp, &loaded.credentials)?;
+    loaded.report_expiry();
     let (location, is_remote) = (Some(regions.location()), regions.location().is_remote);
     let links =
         Arc::new(StreamLinks::start_in_region(host, me.clone(), location, LinkConfig::default(), transport));

@@ -2,6 +2,7 @@
 
 use super::delay_proxy::DelayProxy;
 use super::load_balancer::LoadBalancer;
+use super::metrics_address::metrics_address;
 use super::plan::{RegionAddresses, STORE};
 use super::topology::{Topology, region_name};
 use super::{UpError, UpOptions};
@@ -34,6 +35,8 @@ pub(super) struct LocalRegions {
     listeners: Vec<TcpListener>,
     /// The proxy in front of each node, if the links between regions are delayed.
     proxies: BTreeMap<String, DelayProxy>,
+    /// Whether the metrics have private addresses.
+    hides_metrics: bool,
 }
 
 /// Returns the address of a region's load balancer: the ports follow that of the first, unless that is 0.
@@ -48,7 +51,9 @@ fn listen_address(first: &str, region: usize) -> String {
 impl LocalRegions {
     /// Binds all addresses.
     pub(super) async fn bind(host: &Host, options: &UpOptions, topology: &Topology) -> Result<Self, UpError> {
-        let mut regions = Self { ready: Vec::new(), listeners: Vec::new(), proxies: BTreeMap::new() };
+        let hides_metrics = metrics_address(&options.sets, 0).is_some();
+        let mut regions =
+            Self { ready: Vec::new(), listeners: Vec::new(), proxies: BTreeMap::new(), hides_metrics };
         let nodes: Vec<_> = topology.nodes(options.nodes).collect();
         for region in 0..topology.region_count() {
             let address = listen_address(&options.listen, region);
@@ -106,7 +111,7 @@ impl LocalRegions {
                 all.iter().filter(|node| region.nodes.contains(&node.node)).cloned().collect()
             };
             let tiers: Vec<Vec<NodeReady>> = regions.map(nodes_of).collect();
-            let balancer = Arc::new(LoadBalancer::new(host, &tiers));
+            let balancer = Arc::new(LoadBalancer::new(host, &tiers).hiding_metrics(self.hides_metrics));
             balancer.probe_all().await;
             for (label, serving) in balancer.serve(listener, operators.take()) {
                 let ends = stop.clone();
