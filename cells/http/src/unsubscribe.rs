@@ -1,5 +1,5 @@
-//! `/unsubscribe/…`: the link in a notification e-mail. A POST request turns e-mail off (RFC 8058). A GET request only
-//! shows a button, because mail scanners follow links.
+//! `/unsubscribe/…`: the link in a notification e-mail. A POST request turns e-mail off (RFC 8058). A GET request
+//! only shows a button, because mail scanners follow links.
 
 use crate::{Gateway, HttpResponse, api, page};
 use actors_services::notifications::unsubscribe;
