@@ -10,9 +10,12 @@ mod activity;
 mod clock;
 pub mod clustered;
 mod drain;
+mod gateway_drain;
+mod gauges;
 mod gray;
 mod hot_spots;
 mod inspect;
+mod regions;
 mod search;
 mod takeover;
 pub(crate) mod timers;
@@ -173,6 +176,7 @@ impl Node {
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
         let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
+        actors_services::edge_cache::EdgeCache::of(&context);
         let (shards, relay) = start_relay(&context, me.id.as_str());
         let gateway = Gateway::new(context.clone(), shards, relay.watches.clone(), me.id.as_str(), me.boot.0);
         let gossip = handles.as_ref().map(|handles| handles.gossip.clone());
@@ -189,6 +193,7 @@ impl Node {
         }
         if let Some(others) = &others {
             clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
+            gateway_drain::spawn(&gateway, others, &endpoint);
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);

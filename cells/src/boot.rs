@@ -9,6 +9,8 @@ mod journal;
 mod name_check;
 mod peer_tracker;
 mod ready;
+mod remote_region;
+mod scrape;
 pub(crate) mod sign_in;
 
 use crate::http_client::HyperHttpClient;
@@ -98,6 +100,9 @@ pub enum BootError {
     /// A search setting is invalid.
     #[error("cannot start search: {0}")]
     Search(String),
+    /// A notification setting is invalid.
+    #[error("cannot start notifications: {0}")]
+    Notifications(String),
     /// The write-behind journal cannot be read.
     #[error(
         "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
@@ -145,9 +150,8 @@ impl RunningNode {
         let blobs = Box::pin(files::open_for_node(&host, &config, directory.path())).await?;
         let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
         resolve_urls(&mut config.actors, &own_url);
-        telemetry.spawn_upkeep(&host);
-        let render = telemetry.clone();
-        let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
+        let scrape = scrape::Scrape::start(&host, &config, telemetry).await?;
+        let gateway = Gateway::new(host.clone(), config.gateway.clone(), scrape.renderer());
         host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
         let database = database::connect(&host, &config).await?;
@@ -157,11 +161,7 @@ impl RunningNode {
             cell: CellId::parse(&config.node.cell)?,
         };
         let roles = Roles::named(config.node.roles.iter().map(String::as_str));
-        let shares_url = config.actors.public_url != own_url;
-        let handles = match config.cluster.is_clustered() {
-            true => Some(cluster_mode::join(&host, &me, roles, &config.cluster, shares_url).await?),
-            false => None,
-        };
+        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, roles, &config, &own_url)).await?;
         let has = |role| config.node.has_role(role);
         let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
@@ -190,6 +190,7 @@ impl RunningNode {
         } else if let (Some(handles), Some(store)) = (&handles, &store) {
             actors::node::register_node_stats(&handles.rpc, &host, &handles.gossip, Arc::new(store.clone()));
         }
+        scrape.attach(node.as_ref());
         let gateway_id = me.id.to_string();
         metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => gateway_id).increment(0.0);
         match node.clone().filter(|_| has("gateway")) {
@@ -321,6 +322,7 @@ async fn start_and_bootstrap(
     // A node that has lost its name cannot reach any peer, so it would wait forever.
     let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, handles));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
+    node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;
@@ -338,6 +340,7 @@ async fn start_and_bootstrap(
     };
     crate::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
+    crate::notifications::start(&node, config).map_err(BootError::Notifications)?;
     crate::events::start(&node, &config.events).map_err(BootError::Events)?;
     let is_gateway = config.node.has_role("gateway");
     crate::search::start(&node, &config.search, &config.node.data, is_gateway).map_err(BootError::Search)?;

@@ -69,6 +69,9 @@ impl Session {
             let for_guest = if self.login.is_guest { delivery.for_guest() } else { None };
             self.out.extend(for_guest.as_ref().unwrap_or(delivery).frames(self.form).iter().cloned());
         }
+        if let Some(profiles) = &mut self.profiles {
+            profiles.note(&delivery.event);
+        }
         // These RTM frames need rows from the store.
         if !native && (!of_conversation || matches!(delivery.event.body, Some(Body::Renamed(_)))) {
             self.own_log_events.push(delivery.clone());
@@ -199,6 +202,11 @@ impl Session {
 
     fn send_reply(&mut self, pending: PendingCommand, result: Result<CommandResult, Refusal>) {
         let result = result.map_err(|refusal| pending.command.refused(refusal));
+        if matches!(result, Err(Refusal::Unavailable(_) | Refusal::OutOfReach(_) | Refusal::Unknown)) {
+            metrics::counter!("waggle_session_commands_total", "outcome" => "failed").increment(1);
+        } else {
+            metrics::counter!("waggle_session_commands_total", "outcome" => "served").increment(1);
+        }
         if let Ok(done) = &result {
             self.context().router.record_request_spans(&pending.log, done, pending.at_us);
         }
@@ -306,12 +314,15 @@ impl Session {
             let (context, &Event { us, seq, .. }) = (self.context(), &last.event);
             let pushed = TraceSpan { us, seq, hop: TraceStage::Pushed, at_us: context.host.now_us(), count };
             context.router.trace_buffer().record(&last.log, [pushed]);
+            let age = Duration::from_micros(context.host.now_us().saturating_sub(us));
+            metrics::histogram!("waggle_message_delivery_duration_seconds").record_many(age, count as usize);
         }
     }
 
     pub(super) fn has_deferred(&self) -> bool {
         let own = !self.own_log_events.is_empty()
             || self.needs_login_check
+            || self.profiles.as_ref().is_some_and(|profiles| profiles.is_due())
             || self.needs_login_confirmation
             || !self.unverified_memberships.is_empty()
             || !self.client_unsubscribed.is_empty();
@@ -326,6 +337,7 @@ impl Session {
                 actors_services::user_events::own_events(self.permit.context(), &self.login, &delivery).await;
             self.out.extend(texts.iter().map(|text| frame::text(text.as_bytes())));
         }
+        self.push_profiles().await;
         self.verify_memberships().await;
         self.check_login().await;
         self.resolve_unsubscriptions().await;
