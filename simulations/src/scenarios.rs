@@ -120,6 +120,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),
     },
     Scenario {
+        name: "presence",
+        about: "users who flap, become idle and change gateways, while gateways and owners fail",
+        run: |world, settings| Box::pin(failover::activity::run(world, settings)),
+    },
+    Scenario {
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),

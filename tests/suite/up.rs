@@ -6,6 +6,7 @@ mod balancers;
 mod cell_traffic;
 mod credential_rotation;
 mod fan_out;
+mod frozen_gateway;
 mod gateway_drain;
 mod gray_cell;
 mod joining;

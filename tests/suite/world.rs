@@ -165,6 +165,12 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
 }
 
 #[test]
+fn presence_follows_activity_and_does_not_flicker() {
+    let lines = printed(start(&simulator_path(), "presence", "", "1..2", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+}
+
+#[test]
 fn nodes_that_gossip_on_bad_paths_replay_to_the_byte() {
     for line in run_twice("membership", "0.05", "1..4") {
         assert!(field(&line, "ok").as_bool() == Some(true), "{line}");

@@ -9,10 +9,11 @@ export class Link {
   private readonly sockets = new Set<Socket>();
   private readonly server = createServer((client) => this.relay(client));
 
-  private constructor(private readonly port: number) {}
+  private constructor(private readonly ports: number[]) {}
 
-  static async to(url: string): Promise<Link> {
-    const link = new Link(Number(new URL(url).port));
+  /** Relays each connection to the next of these servers, and all further ones to the last. */
+  static async to(...urls: string[]): Promise<Link> {
+    const link = new Link(urls.map((url) => Number(new URL(url).port)));
     await once(link.server.listen(0, "127.0.0.1"), "listening");
     return link;
   }
@@ -46,7 +47,7 @@ export class Link {
       client.destroy();
       return;
     }
-    const upstream = connect(this.port, "127.0.0.1");
+    const upstream = connect(Number(this.ports.length > 1 ? this.ports.shift() : this.ports[0]), "127.0.0.1");
     for (const socket of [client, upstream]) {
       this.sockets.add(socket.setNoDelay());
       socket.on("error", () => socket.destroy());

@@ -9,6 +9,7 @@
 //! - a degraded node eventually owns no slots and is no user's preferred gateway;
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
+pub mod activity;
 mod bridge;
 pub mod cassandra;
 mod cassandra_reader;
@@ -18,6 +19,7 @@ mod consumer_services;
 pub mod consumers;
 mod crashes;
 mod degraded_links;
+mod device;
 mod fan_out;
 mod fixture;
 pub mod gateway_drain;

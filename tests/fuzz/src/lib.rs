@@ -28,7 +28,8 @@ pub fn write_corpus(samples: fn(&Path) -> Vec<Vec<u8>>) {
     let Some(folder) = env::var_os("WAGGLE_CORPUS") else { return };
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     for (number, sample) in samples(&repository).iter().enumerate() {
-        fs::write(Path::new(&folder).join(format!("sample-{number}")), sample).expect("the corpus is writable");
+        fs::write(Path::new(&folder).join(format!("sample-{number}")), sample)
+            .expect("the corpus is writable");
     }
 }
 

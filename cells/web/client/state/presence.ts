@@ -1,11 +1,13 @@
 // Who is online among the people on screen, and who is typing.
 
 import { signal } from "@preact/signals";
+import type { Client } from "@waggle/client";
 import { useEffect } from "preact/hooks";
 import { client } from "./connection";
 
 const WATCH_DELAY_MS = 150;
 const TYPING_SHOWN_MS = 5000;
+const INPUT_EVENTS = ["keydown", "pointerdown", "pointermove", "wheel", "input"];
 
 const active = signal<ReadonlySet<string>>(new Set());
 /** The number of components that show each user. */
@@ -16,8 +18,23 @@ function count(user: string, step: number): void {
   const total = (shown.get(user) ?? 0) + step;
   if (total > 0) shown.set(user, total);
   else shown.delete(user);
+  watchSoon();
+}
+
+/** A hidden page shows nobody. */
+function watchSoon(): void {
   clearTimeout(watchTimer);
-  watchTimer = setTimeout(() => client().watch([...shown.keys()]), WATCH_DELAY_MS);
+  watchTimer = setTimeout(() => client().watch(document.hidden ? [] : [...shown.keys()]), WATCH_DELAY_MS);
+}
+
+/** Reports the user's input to the server, which shows them as away when they are idle. */
+export function reportActivity(to: Client): void {
+  to.activity();
+  for (const name of INPUT_EVENTS) addEventListener(name, () => to.activity(), { capture: true, passive: true });
+  document.addEventListener("visibilitychange", () => {
+    if (!document.hidden) to.activity();
+    watchSoon();
+  });
 }
 
 /** Returns whether a user is online, and watches the user for as long as the component is mounted. */

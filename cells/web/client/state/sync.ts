@@ -22,7 +22,7 @@ import { fromEvent } from "./message";
 import { notify } from "./notifications";
 import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
-import { presenceChanged, startedTyping, stoppedTyping } from "./presence";
+import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
 import { timelinesOf } from "./timeline";
 import { addUsers, refreshUser, type SlackUser } from "./users";
 
@@ -107,6 +107,7 @@ export async function start(): Promise<void> {
   client.on("reset", reset);
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);
+  reportActivity(client);
   client.on("state", (state) => {
     if (state !== "online") return;
     inBackground(refreshOffers());

@@ -1,5 +1,6 @@
 // The connection: handshake, keep-alive, go-away and reconnection.
 
+import { Activity } from "./activity.js";
 import { Backoff, type BackoffOptions } from "./backoff.js";
 import type { Ack, Commands, LogEvent, ServerFrame, Welcome } from "./frames.js";
 import { newKey } from "./keys.js";
@@ -7,6 +8,7 @@ import { Outbox } from "./outbox.js";
 import { RefusedError } from "./refused.js";
 import { readClose, type Socket, type SocketConstructor } from "./socket.js";
 import { Streams } from "./streams.js";
+import { Watchdog } from "./watchdog.js";
 
 const WELCOME_TIMEOUT_MS = 15_000;
 /** The time for opening a socket to a go-away's address, which this client may be unable to reach. */
@@ -56,6 +58,16 @@ export class Client {
   };
   private readonly replies = new Map<string, (reply: ServerFrame) => void>();
   private readonly outbox = new Outbox();
+  private readonly userActivity = new Activity();
+  private readonly watchdog = new Watchdog({
+    isWaiting: () => !this.outbox.isEmpty(),
+    probe: () => this.request({ ping: {} }, () => {}),
+    // The watchdog's time limits already space the attempts, so there is no backoff.
+    leave: () => {
+      this.socket?.terminate?.();
+      this.retry(0);
+    },
+  });
   private readonly streams: Streams;
   private readonly backoff: Backoff;
   private socket?: Socket;
@@ -100,12 +112,22 @@ export class Client {
     { key = newKey(), onAccepted }: { key?: string; onAccepted?: () => void } = {},
   ): Promise<Ack> {
     if (this.state === "closed") return Promise.reject(new RefusedError({ code: "closed" }));
-    return this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, onAccepted);
+    const answer = this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, onAccepted);
+    this.watchdog.watch();
+    return answer;
   }
 
   /** Tells a conversation that the user is typing. Does nothing while offline. */
   typing(channel: string): void {
     if (this.state === "online") this.write({ typing: { channel } });
+  }
+
+  /**
+   * Reports that the user's last input was `idleMs` ago. Call it on each input, which is cheap. From the first call on,
+   * the user becomes away when they are idle.
+   */
+  activity(idleMs = 0): void {
+    this.userActivity.input(idleMs);
   }
 
   /** Replaces the users whose presence is reported, on this and later connections. The first 1000 count. */
@@ -175,6 +197,7 @@ export class Client {
     const attempt = ++this.attempt;
     const { url, token: source, WebSocket: Constructor = globalThis.WebSocket } = this.options;
     this.isRedirected = Boolean(address);
+    this.watchdog.enter("opening");
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
     try {
       const token = typeof source === "string" ? source : await source(this.mustRenew);
@@ -194,16 +217,20 @@ export class Client {
   }
 
   private hello(token: string): void {
+    this.watchdog.enter("greeting");
+    const activity = this.userActivity.report();
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
     const cursors = Object.entries(this.cursors()).map(([channel, seq]) => ({ channel, seq }));
     // A close frame follows a refusal, and says what to do.
-    this.request({ hello: { token, cursors, client: this.options.name } }, ({ welcome }) => {
+    this.request({ hello: { token, cursors, activity, client: this.options.name } }, ({ welcome }) => {
       if (!welcome) return;
       this.welcome = welcome;
       this.isRedirected = false;
       this.mustRenew = false;
       this.backoff.reset();
       this.keepAlive(welcome.limits.pingIntervalMs);
+      this.watchdog.enter("online");
+      this.userActivity.connected((frame) => this.write(frame));
       if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
       this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
       this.streams.follow(welcome.following ?? []);
@@ -229,6 +256,7 @@ export class Client {
       return;
     }
     this.silentIntervals = 0;
+    this.watchdog.heard(Boolean(frame.ack ?? frame.accepted ?? frame.refused));
     const { re, deliver, beacon, skipTo, typed, here, goAway } = frame;
     if (re) {
       const onReply = this.replies.get(re);
@@ -277,5 +305,7 @@ export class Client {
     this.socket = undefined;
     this.replies.clear();
     this.outbox.disconnected();
+    this.userActivity.disconnected();
+    this.watchdog.enter("offline");
   }
 }

@@ -36,6 +36,10 @@ export class Outbox {
     });
   }
 
+  isEmpty(): boolean {
+    return this.entries.size === 0;
+  }
+
   /** Sends every unanswered command, oldest first. */
   connected(request: Request, limits: Limits): void {
     this.connection = { request, limits };

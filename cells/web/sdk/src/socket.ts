@@ -2,6 +2,8 @@
 export interface Socket {
   send(text: string): void;
   close(): void;
+  /** Drops the connection without waiting for the server. Only the `ws` package has it. */
+  terminate?(): void;
   addEventListener(type: "open" | "error", listener: () => void): void;
   addEventListener(type: "message", listener: (event: { data: unknown }) => void): void;
   addEventListener(type: "close", listener: (event: { code: number; reason: string }) => void): void;

@@ -12,7 +12,7 @@ const events = (...seqs: number[]) => seqs.map((seq) => ({ seq: String(seq), us:
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
 function scripted(t: TestContext, options: Partial<ClientOptions> = {}) {
-  t.mock.timers.enable({ apis: ["setTimeout"] });
+  t.mock.timers.enable({ apis: ["setTimeout", "Date"] });
   const sockets: FakeSocket[] = [];
   class FakeSocket {
     // biome-ignore lint/suspicious/noExplicitAny: the tests assert on the shape of frames.
@@ -233,6 +233,73 @@ test("gives up a connection that is silent for three ping intervals", (t) => {
     return client.state;
   });
   assert.deepEqual(states, ["online", "online", "connecting"]);
+});
+
+/** Advances the clock in small steps, so that timers can start others. Returns the time at which `holds` became true. */
+function timeUntil(tick: (ms: number) => void, holds: () => boolean): number {
+  let elapsedMs = 0;
+  for (; !holds(); elapsedMs += 50) {
+    assert.ok(elapsedMs < 100_000, "the condition never held");
+    tick(50);
+    tick(0);
+  }
+  return elapsedMs;
+}
+
+test("leaves a frozen gateway at every stage within 5 s, and resends under the same key", async (t) => {
+  const { sockets, last, post, tick } = scripted(t);
+  const frozen = last().welcome();
+  const result = post("a");
+  const untilNext = (count = sockets.length) => timeUntil(tick, () => sockets.length > count);
+  assert.deepEqual([untilNext(), frozen.frames("ping").length, untilNext()], [3000, 1, 1500]);
+  last().fire("open");
+  assert.equal(untilNext(), 4500);
+  const [resent] = last().welcome().frames("post");
+  assert.deepEqual(resent.post, frozen.frames("post")[0].post);
+  last().say({ re: resent.id, ack: { seq: "1" } });
+  assert.equal((await result).seq, "1");
+});
+
+test("stays with a gateway that answers pings while a command waits", (t) => {
+  const { sockets, last, post, tick } = scripted(t);
+  const socket = last().welcome();
+  post("a").catch(() => {});
+  for (let pings = 0; pings < 8; pings++) {
+    timeUntil(tick, () => socket.frames("ping").length > pings);
+    socket.say({ re: socket.frames("ping")[pings].id, pong: {} });
+  }
+  assert.equal(sockets.length, 1);
+});
+
+test("gives a slow network more time with each attempt", (t) => {
+  const { sockets, last, post, tick } = scripted(t);
+  post("a").catch(() => {});
+  const untilNext = (count = sockets.length) => timeUntil(tick, () => sockets.length > count);
+  const attempts = Array.from({ length: 9 }, () => untilNext());
+  assert.deepEqual(attempts, [1500, 1500, 3000, 3000, 4500, 4500, 4500, 15_000, 1500]);
+  const connections = Array.from({ length: 4 }, () => last().welcome() && untilNext());
+  assert.deepEqual(connections, [3000, 3000, 6000, 12_000]);
+});
+
+test("the activity heartbeat slows down without input, and input speeds it up", (t) => {
+  const { client, last, tick } = scripted(t);
+  client.activity();
+  const socket = last().welcome();
+  const untilReport = (count = socket.frames("activity").length) =>
+    timeUntil(tick, () => {
+      socket.say({ pong: {} });
+      return socket.frames("activity").length > count;
+    }) / 1000;
+  const intervals = Array.from({ length: 14 }, () => untilReport());
+  assert.deepEqual(intervals, [5, 5, 5, 5, 5, 5, 15, 15, 15, 15, 15, 15, 60, 60]);
+  assert.deepEqual(socket.frames("activity").at(-1), { activity: { idleMs: 240_000 } });
+  tick(1000);
+  for (let moves = 0; moves < 100; moves++) client.activity();
+  assert.deepEqual([untilReport(), untilReport()], [4, 5]);
+  client.reconnect();
+  tick(0);
+  assert.deepEqual(last().welcome().sent[0].hello.activity, { idleMs: 9000 });
+  for (const invalid of [-1, Number.NaN]) assert.throws(() => client.activity(invalid), RangeError);
 });
 
 test("backoff doubles up to its limit, with jitter", () => {

@@ -58,7 +58,7 @@ impl Member {
 
 /// The frozen processes. They are continued on drop, because they could not notice the end of their parent.
 #[derive(Default)]
-struct Frozen(Mutex<BTreeSet<u32>>);
+pub(crate) struct Frozen(pub(crate) Mutex<BTreeSet<u32>>);
 
 impl Drop for Frozen {
     fn drop(&mut self) {

@@ -1,0 +1,57 @@
+// Reports the user's activity, with a heartbeat that slows down while the user gives no input.
+
+/** The protocol's idle time is a 32-bit number. */
+const IDLE_MAX_MS = 2 ** 32 - 1;
+
+/** Returns the time from a report to the next one. */
+function interval(idleMs: number): number {
+  if (idleMs < 30_000) return 5000;
+  return idleMs < 120_000 ? 15_000 : 60_000;
+}
+
+export class Activity {
+  /** Times are on the wall clock, which also advances while the device sleeps. */
+  private lastInputAt?: number;
+  private sent?: { at: number; intervalMs: number };
+  private timer?: ReturnType<typeof setTimeout>;
+  private write?: (frame: object) => void;
+
+  /** Records the user's last input. It brings the next report forward, but not to within 5 s of the previous one. */
+  input(idleMs: number): void {
+    if (!(idleMs >= 0)) throw new RangeError(`the idle time must be 0 ms or more, but is ${idleMs}`);
+    this.lastInputAt = Date.now() - idleMs;
+    if (this.sent && this.sent.intervalMs <= interval(idleMs)) return;
+    if (this.sent) this.sent.intervalMs = interval(idleMs);
+    this.schedule();
+  }
+
+  /** Returns the report to send now, if the program reports activity. */
+  report(): { idleMs: number } | undefined {
+    if (this.lastInputAt === undefined) return undefined;
+    const at = Date.now();
+    const idleMs = Math.round(Math.min(Math.max(at - this.lastInputAt, 0), IDLE_MAX_MS));
+    this.sent = { at, intervalMs: interval(idleMs) };
+    return { idleMs };
+  }
+
+  connected(write: (frame: object) => void): void {
+    this.write = write;
+    this.schedule();
+  }
+
+  disconnected(): void {
+    this.write = undefined;
+    clearTimeout(this.timer);
+  }
+
+  private schedule(): void {
+    clearTimeout(this.timer);
+    if (!this.write || this.lastInputAt === undefined) return;
+    const { at = 0, intervalMs = 0 } = this.sent ?? {};
+    const beat = () => {
+      this.write?.({ activity: this.report() });
+      this.schedule();
+    };
+    this.timer = setTimeout(beat, Math.min(Math.max(at + intervalMs - Date.now(), 0), intervalMs));
+  }
+}

@@ -1,0 +1,181 @@
+//! The presence scenario runs the failover scenario's cluster with users who flap, become idle and change gateways.
+//!
+//! The scenario checks that:
+//! - a flapping user causes at most one change in 5 s, and watchers end up with the true state;
+//! - a user becomes away when all of their devices are idle or have stopped reporting, and never through a device that
+//!   reports no activity;
+//! - presence does not change when a gateway is drained or crashes, an idle device reconnects, or an owner crashes;
+//! - a connection receives only the users that it watches.
+
+use super::device::{Device, DeviceState, Update};
+use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use crate::scenarios::Settings;
+use crate::world::machine::{Crash, Hardware};
+use crate::world::{World, report::Violation};
+use actors_channel::router::Router;
+use actors_services::context::Context;
+use cluster::host::{Entropy, Host};
+use std::sync::Arc;
+use std::time::Duration;
+
+const WATCHER: usize = 0;
+const FLAPPING: usize = 1;
+const IDLE: usize = 2;
+/// A user whose device reports no activity.
+const SILENT: usize = 3;
+const SUSPENDED: usize = 4;
+const USERS: usize = 5;
+/// The default of `idle_away_ms`.
+const IDLE_AWAY: Duration = Duration::from_secs(600);
+/// The shortest gap between two changes at a watcher: 5 s, less the variation of the network's delay.
+const GAP_MIN: Duration = Duration::from_millis(4800);
+/// Time within which a change must arrive: the grace after a disconnection, the gap between changes, and a margin.
+const SETTLED_WITHIN: Duration = Duration::from_secs(7);
+/// Time within which a failover or a reconnection is over, and every grace has expired.
+const RECOVERED_WITHIN: Duration = Duration::from_secs(12);
+
+struct Run {
+    fixture: Arc<FailoverCluster>,
+    clients: Host,
+    rng: Entropy,
+    watcher: Device,
+    /// The gateway-only node that does not serve the watcher.
+    gateway: usize,
+}
+
+/// Runs the scenario.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    let nodes = settings.nodes.unwrap_or(NODES_MIN).max(NODES_MIN);
+    let fixture = Arc::new(FailoverCluster::new(&world, nodes));
+    let clients = world.boot(world.machine("people", Hardware::default()));
+    for number in 0..fixture.node_count() {
+        let fixture = fixture.clone();
+        clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    fixture.boot_at_once(0..fixture.node_count());
+    fixture.populate(USERS).await;
+    let watching = |watched| DeviceState { person: WATCHER, node: nodes, watched, ..DeviceState::default() };
+    let watcher = Device::start(&fixture, &clients, watching((FLAPPING..USERS).collect()));
+    let bystander = Device::start(&fixture, &clients, watching(vec![WATCHER]));
+    world.sleep(SETTLED_WITHIN).await;
+    let run = Run { fixture, clients, rng: world.entropy("presence"), watcher, gateway: nodes + 1 };
+    let silent = run.device(SILENT, None);
+    let (flapping, idle, suspended) =
+        Box::pin(futures::future::join3(run.flap(), run.become_idle(), run.suspend())).await;
+    flapping.and(suspended)?;
+    Box::pin(run.survive_faults(&idle?, &silent)).await?;
+    let others: Vec<Update> =
+        bystander.state().updates.iter().filter(|of| of.person != WATCHER).copied().collect();
+    Violation::unless(others.is_empty(), "company", || format!("a connection received unwatched {others:?}"))
+}
+
+impl Run {
+    /// Starts a device at the second gateway. It reports activity if it has an idle time.
+    fn device(&self, person: usize, idle: Option<Duration>) -> Device {
+        let input = idle.map(|idle| (idle, self.fixture.world.now()));
+        let state = DeviceState { person, node: self.gateway, input, ..DeviceState::default() };
+        Device::start(&self.fixture, &self.clients, state)
+    }
+
+    fn updates(&self, person: usize) -> Vec<Update> {
+        self.watcher.state().updates.iter().filter(|update| update.person == person).copied().collect()
+    }
+
+    /// Waits, and then checks that the watcher has seen this many changes. Every user starts as away.
+    async fn expect(
+        &self,
+        wait: Duration,
+        person: usize,
+        changes: usize,
+        when: &str,
+    ) -> Result<(), Violation> {
+        self.fixture.world.sleep(wait).await;
+        let updates = self.updates(person);
+        let is_as_expected =
+            updates.iter().map(|update| update.is_active).eq((0..=changes).map(|n| n % 2 == 1));
+        self.fixture.world.count("presence.checks", 1);
+        Violation::unless(is_as_expected, "company", || {
+            format!("{when}: expected {changes} changes of user {person}, but got {updates:?}")
+        })
+    }
+
+    async fn flap(&self) -> Result<(), Violation> {
+        let world = &self.fixture.world;
+        let pause = |least_ms: u64| world.sleep(Duration::from_millis(least_ms + self.rng.below(1200)));
+        for _ in 0..25 {
+            let device = self.device(FLAPPING, self.rng.chance(1, 2).then_some(Duration::ZERO));
+            pause(200).await;
+            device.state().is_off = true;
+            pause(800).await;
+        }
+        world.sleep(SETTLED_WITHIN).await;
+        let updates = self.updates(FLAPPING);
+        let changes = updates.get(1..).unwrap_or_default();
+        world.count("presence.flapping_changes", changes.len() as u64);
+        let is_spaced = changes.windows(2).all(|pair| pair[1].at - pair[0].at >= GAP_MIN);
+        let ends_away = changes.last().is_some_and(|last| !last.is_active);
+        Violation::unless(is_spaced && ends_away, "company", || format!("a flapping user caused {updates:?}"))
+    }
+
+    /// Returns the device of a user who is idle by now.
+    async fn become_idle(&self) -> Result<Device, Violation> {
+        let device = self.device(IDLE, Some(IDLE_AWAY - Duration::from_secs(20)));
+        self.expect(Duration::from_secs(19), IDLE, 1, "before the idle time").await?;
+        self.expect(Duration::from_secs(3), IDLE, 2, "after the idle time").await?;
+        let second = self.device(IDLE, None);
+        self.expect(SETTLED_WITHIN, IDLE, 3, "with a device that reports no activity").await?;
+        second.state().is_off = true;
+        self.expect(SETTLED_WITHIN, IDLE, 4, "with only the idle device").await?;
+        Ok(device)
+    }
+
+    async fn suspend(&self) -> Result<(), Violation> {
+        let device = self.device(SUSPENDED, Some(Duration::ZERO));
+        self.expect(Duration::from_secs(1), SUSPENDED, 1, "after connecting").await?;
+        device.state().is_suspended = true;
+        self.expect(Duration::from_secs(28), SUSPENDED, 1, "before the report expires").await?;
+        self.expect(Duration::from_secs(3), SUSPENDED, 2, "after the report has expired").await?;
+        device.state().is_suspended = false;
+        self.expect(SETTLED_WITHIN, SUSPENDED, 3, "after the next report").await?;
+        device.state().is_off = true;
+        Ok(())
+    }
+
+    fn crash_owner_of(&self, person: usize) {
+        let (_, node) = self.fixture.node(self.fixture.nodes).expect("the watcher's gateway never fails");
+        let table = node.context.router.table().now();
+        let owner = table.owner(Router::slot(&Context::user(&workspace(), &user(person))));
+        let is_owner =
+            |number: &usize| owner.is_some_and(|owner| owner.node.id == self.fixture.name(*number));
+        let number = (0..self.fixture.nodes).find(is_owner).expect("every slot has an owner");
+        self.fixture.world.crash(self.fixture.machine(number), Crash::Process);
+    }
+
+    async fn unchanged(&self, when: &str) -> Result<(), Violation> {
+        self.expect(RECOVERED_WITHIN, IDLE, 4, when).await?;
+        self.expect(Duration::ZERO, SILENT, 1, when).await
+    }
+
+    /// Checks that the idle user stays away and the silent user stays active, whatever fails.
+    async fn survive_faults(&self, idle: &Device, silent: &Device) -> Result<(), Violation> {
+        self.crash_owner_of(if self.rng.chance(2, 3) { IDLE } else { SILENT });
+        self.unchanged("after an owner crashed").await?;
+        self.fixture.stop(self.gateway).await;
+        self.unchanged("after the gateway was drained").await?;
+        self.fixture.world.crash(self.fixture.machine(self.gateway), Crash::Process);
+        self.unchanged("after the gateway crashed").await?;
+        idle.state().node = self.fixture.nodes;
+        self.unchanged("after the idle device changed gateways").await?;
+        let welcomes = [idle, silent].map(|device| device.state().welcomes);
+        Violation::unless(welcomes == [4, 3], "company", || {
+            format!("the devices connected {welcomes:?} times")
+        })?;
+        {
+            let (mut state, now) = (idle.state(), self.fixture.world.now());
+            (state.input, state.next_report) = (Some((Duration::ZERO, now)), now);
+        }
+        silent.state().is_off = true;
+        self.expect(Duration::from_secs(1), IDLE, 5, "after input").await?;
+        self.expect(Duration::from_secs(1), SILENT, 2, "after disconnecting").await
+    }
+}

@@ -1,0 +1,105 @@
+//! Presence from activity reports, and the limit on a flapping user's changes.
+#![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "clients use real time")]
+
+use super::fixture::{NodeFixture, TestUser};
+use anyhow::Result;
+use proto::v1::server_frame::Frame as Say;
+use serde_json::{Value, json};
+use std::time::{Duration, Instant};
+use tests::client::Client;
+use tests::harness::step;
+
+/// The default of `actors.idle_away_ms`.
+const IDLE_AWAY: Duration = Duration::from_secs(600);
+/// The minimum time between two changes of one user, in seconds.
+const CHANGE_INTERVAL_S: u64 = 5;
+
+/// Returns each state of this user that the client has received, as whether they were active.
+async fn states(client: &Client, of: &TestUser) -> Result<Vec<bool>> {
+    client.ping("everything before this has arrived").await?;
+    let state = |notice: &Say| match notice {
+        Say::Here(here) if here.active.contains(&of.id) => Some(true),
+        Say::Here(here) if here.away.contains(&of.id) => Some(false),
+        _ => None,
+    };
+    Ok(client.notices(0, |_| true).await?.iter().filter_map(state).collect())
+}
+
+/// Waits until `holds` does.
+async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+    let polling = async {
+        while !holds().await? {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        anyhow::Ok(())
+    };
+    Box::pin(step(what, polling)).await?
+}
+
+async fn shown(client: &Client, of: &TestUser, is_active: bool) -> Result<()> {
+    eventually("a presence change", async || Ok(states(client, of).await?.last() == Some(&is_active))).await
+}
+
+async fn own_presence(fixture: &NodeFixture, user: &TestUser) -> Result<Value> {
+    Box::pin(fixture.node.ok("users.getPresence", &user.token, json!({}))).await
+}
+
+async fn idle_user_becomes_away(fixture: &NodeFixture, watcher: &Client, user: &TestUser) -> Result<()> {
+    // This connection reports activity from its hello on.
+    let reporting = Client::start(fixture.options(user));
+    reporting.report_activity(IDLE_AWAY);
+    reporting.ping("connected").await?;
+    let own = own_presence(fixture, user).await?;
+    assert_eq!(
+        [&own["presence"], &own["online"], &own["auto_away"]],
+        [&json!("away"), &json!(true), &json!(true)]
+    );
+    assert_eq!(states(watcher, user).await?, [false], "connecting is no activity");
+
+    let silent = fixture.client(user).await?;
+    shown(watcher, user, true).await?;
+    assert_eq!(own_presence(fixture, user).await?["auto_away"], false);
+    silent.report_activity(IDLE_AWAY - Duration::from_secs(1));
+    shown(watcher, user, false).await?;
+
+    reporting.report_activity(Duration::ZERO);
+    eventually("the user's return", async || Ok(own_presence(fixture, user).await?["presence"] == "active"))
+        .await
+}
+
+async fn flapping_is_limited(fixture: &NodeFixture, watcher: &Client, user: &TestUser) -> Result<()> {
+    let started = Instant::now();
+    for _ in 0..3 {
+        let connection = fixture.client(user).await?;
+        eventually("active", async || Ok(own_presence(fixture, user).await?["presence"] == "active")).await?;
+        connection.close();
+        eventually("away", async || Ok(own_presence(fixture, user).await?["presence"] == "away")).await?;
+    }
+    shown(watcher, user, false).await?;
+    let changes = states(watcher, user).await?.len() as u64 - 1;
+    assert!(
+        (2..=1 + started.elapsed().as_secs() / CHANGE_INTERVAL_S).contains(&changes),
+        "{changes} changes"
+    );
+    Ok(())
+}
+
+#[tokio::test]
+async fn watchers_see_idleness_and_few_changes_of_a_flapping_user() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let ann = fixture.person("ann").await?;
+    let (idle, flapping) = (fixture.person("idle").await?, fixture.person("flapping").await?);
+    let (watcher, bystander) = (fixture.client(&ann).await?, fixture.client(&ann).await?);
+    watcher.watch(&[&idle.id, &flapping.id]);
+    bystander.watch(&[&ann.id]);
+    shown(&watcher, &idle, false).await?;
+    shown(&watcher, &flapping, false).await?;
+    tokio::try_join!(
+        Box::pin(idle_user_becomes_away(&fixture, &watcher, &idle)),
+        Box::pin(flapping_is_limited(&fixture, &watcher, &flapping)),
+    )?;
+    for (user, expected) in [(&ann, &[true][..]), (&idle, &[][..]), (&flapping, &[][..])] {
+        assert_eq!(states(&bystander, user).await?, expected, "only watched users are reported");
+    }
+    Ok(())
+}
