@@ -14,7 +14,8 @@ pub struct HighWaterMark {
 }
 
 impl HighWaterMark {
-    fn of(queue: &'static str) -> Self {
+    /// Creates the mark for the queues with this label.
+    pub fn of(queue: &'static str) -> Self {
         Self { queue, highest: Arc::default() }
     }
     /// Records a queue's length. Costs one atomic load unless it is a new maximum.

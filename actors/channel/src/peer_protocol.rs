@@ -195,6 +195,16 @@ impl PeerAnswer {
     pub fn encode(&self) -> Bytes {
         v1::PeerAnswer::from(self).encode_to_vec().into()
     }
+    /// Encodes the response, with whether a rate limit is delaying its workspace's commands.
+    pub fn encode_throttled(&self, throttled: bool) -> Bytes {
+        v1::PeerAnswer { throttled, ..v1::PeerAnswer::from(self) }.encode_to_vec().into()
+    }
+    /// Decodes the result of [`Self::encode_throttled`].
+    pub(crate) fn decode_throttled(bytes: Bytes) -> Result<(Self, bool), PeerError> {
+        let answer = v1::PeerAnswer::decode(bytes)?;
+        let throttled = answer.throttled;
+        Ok((answer.try_into()?, throttled))
+    }
     /// Decodes a response from this or another version. If decoding fails, the call's outcome is unknown.
     pub fn decode(bytes: Bytes) -> Result<Self, PeerError> {
         v1::PeerAnswer::decode(bytes)?.try_into()

@@ -4,6 +4,7 @@
 pub mod activation;
 mod deadline;
 mod evidence;
+mod fairness;
 mod forward;
 mod presence;
 mod retry_budget;
@@ -72,6 +73,7 @@ struct Shared {
     parked: Arc<Semaphore>,
     retry_budget: RetryBudget,
     unreachable: UnreachableOwners,
+    fairness: crate::fairness::Fairness,
     trace_buffer: TraceBuffer,
     heads: Batcher<LogId, Head>,
     timers: Timers,
@@ -105,6 +107,7 @@ impl Router {
             changes: ChangeFeed::new(appender.host.clone()),
             extensions: Extensions::default(),
             heads: Batcher::new(appender.host.clone(), appender.store.clone(), HEADS),
+            fairness: crate::fairness::Fairness::new(&appender.host, &config),
             appender,
             config,
             root,
@@ -243,6 +246,7 @@ impl Router {
 
     /// Sends a command to its channel's owner. The result goes to `reply`. If the command is lost, `reply` is dropped.
     pub fn submit(&self, log: &LogId, command: Command, reply: ReplyTo) {
+        let Some(reply) = self.unless_shed(log, &command, reply) else { return };
         if command.attempt == 0 {
             self.0.retry_budget.deposit();
         }
@@ -255,8 +259,7 @@ impl Router {
         }
     }
 
-    /// Sends a command to a channel on this node.
-    pub fn submit_local(&self, log: &LogId, mut command: Command, reply: ReplyTo) {
+    fn send_command(&self, log: &LogId, mut command: Command, reply: ReplyTo) {
         if cluster::planted!(FreshKeyOnResend) && command.attempt > 0 {
             command = self.keyed(Command { key: String::new(), ..command });
         }

@@ -73,6 +73,12 @@ impl ChannelState {
         let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
         self.args.pilot.host.spawn("channel append", async move {
             let (log, tail) = (append.log.clone(), append.tail);
+            let turn = router.fairness().commits.enter(&append).await;
+            // The turn ends with the append, or earlier if the append stalls.
+            let stalled = move |error| {
+                drop(turn);
+                stalled(error);
+            };
             match AssertUnwindSafe(appender.append(append, stalled)).catch_unwind().await {
                 Ok(outcome) => {
                     if !guard.send(ChannelMessage::Landed(outcome)) {

@@ -306,6 +306,7 @@ impl ChannelState {
     fn on_applied(&mut self) {
         let Some(hot) = &mut self.hot else { return };
         let staged = hot.log.mark_applied();
+        self.args.router.fairness().limiter.record_audience(&self.args.id, hot.aggregate.size());
         report_events(&self.args, &staged);
         let durable = hot.log.durable();
         let rolled = bucket_of(durable) != bucket_of(durable - staged.len() as u64);

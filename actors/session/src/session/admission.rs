@@ -1,0 +1,57 @@
+//! A session's part of admission: runs the handshake at low priority, and within the subscription budget.
+
+use super::{FrameSocket, Session, handshake};
+use crate::gateway::SessionPermit;
+use actors_model::login::Login;
+use actors_slack::{native, rtm};
+use proto::close::{Close, CloseCode};
+use proto::frame::{self, WireForm};
+
+/// The close frame for a client that is not admitted.
+pub(super) struct Rejection(pub Close);
+
+impl From<CloseCode> for Rejection {
+    fn from(code: CloseCode) -> Self {
+        Self(Close { code, delay_ms: None, address: None })
+    }
+}
+
+/// Runs [`handshake::open`] in the turns of the session's shard.
+pub(super) async fn open<S: FrameSocket>(
+    permit: SessionPermit,
+    socket: S,
+    form: WireForm,
+    login: Option<Login>,
+) -> Option<(Box<Session>, S)> {
+    let (gateway, shard, is_pinned) = (permit.gateway().clone(), permit.shard(), permit.is_pinned());
+    let opening = Box::pin(handshake::open(permit, socket, form, login));
+    let (session, socket) = gateway.admission().turns(shard).run(opening).await?;
+    if !is_pinned {
+        gateway.admission().settle(session.cursors.count());
+    }
+    Some((session, socket))
+}
+
+/// Waits for the subscription budget. A client that exceeds it learns when and where to try again.
+pub(super) async fn wait_for_budget<S: FrameSocket>(
+    permit: &SessionPermit,
+    socket: &mut S,
+    (re, form): (u64, WireForm),
+    login: &Login,
+) -> Result<(), Rejection> {
+    if permit.is_pinned() {
+        return Ok(());
+    }
+    let Err(refusal) = permit.gateway().admission().wait_for_budget(&login.workspace).await else { return Ok(()) };
+    let (reply, address) = match form {
+        // An RTM client gets its next URL from `rtm.connect`.
+        WireForm::Rtm => (frame::text(rtm::refused(None, -1, refusal.code()).as_bytes()), None),
+        _ => {
+            let address = permit.context().placement.retry_url(&login.workspace, &login.user, "connect");
+            (native::refuse(re, &refusal, form), Some(address))
+        }
+    };
+    let _ = socket.send(&[reply]).await;
+    let delay_ms = Some(refusal.retry_after_ms());
+    Err(Rejection(Close { code: CloseCode::TooManyConnections, delay_ms, address }))
+}
