@@ -364,7 +364,8 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
                 relay_sender.clone(),
                 context.router.trace_buffer().clone(),
                 &sender,
-            );
+            )
+            .with_overload(context.router.overload().clone());
             host.spawn_on(number, "shard", host.critical("shard", shard.run(mailbox, ping)));
             sender
         })

@@ -4,6 +4,7 @@ pub mod cells;
 pub mod chaos;
 pub mod echo;
 pub mod failover;
+pub mod fairness;
 pub mod membership;
 pub mod reconnect_storm;
 pub mod supervision;
@@ -118,6 +119,16 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),
+    },
+    Scenario {
+        name: "noisy-tenant",
+        about: "one workspace offers a hundred times the load of another, and is delayed and refused",
+        run: |world, settings| Box::pin(fairness::noisy_tenant::run(world, settings)),
+    },
+    Scenario {
+        name: "overload",
+        about: "three times the store's capacity: the shedding order, fair shares, goodput and recovery",
+        run: |world, settings| Box::pin(fairness::overload::run(world, settings)),
     },
     Scenario {
         name: "membership",

@@ -5,6 +5,7 @@ mod archive;
 mod cassandra;
 mod core;
 mod disk;
+mod fairness;
 mod fold;
 mod inline;
 mod kill;

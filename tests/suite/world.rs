@@ -173,6 +173,17 @@ fn clients_reconnect_within_the_read_budget() {
 }
 
 #[test]
+fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() {
+    for (scenario, count) in
+        [("noisy-tenant", "fairness.noisy_refused"), ("overload", "fairness.recovery_ms")]
+    {
+        for line in run_twice(scenario, "", "1..1") {
+            assert!(field(&line, "counts")[count].as_u64() > Some(0), "{line}");
+        }
+    }
+}
+
+#[test]
 fn twenty_chaos_runs_replay_to_the_byte() {
     let lines = run_twice("chaos", "", "1..20");
     let hashes: BTreeSet<String> = lines.iter().map(|line| field(line, "hash").to_string()).collect();

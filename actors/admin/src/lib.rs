@@ -7,6 +7,7 @@ pub mod audit;
 pub mod bootstrap;
 mod emoji;
 mod find;
+mod limits;
 mod list;
 mod retention;
 mod show;
@@ -77,6 +78,8 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "workspace.list" => admin.list_workspaces().await,
         "write_behind.show" => write_behind::show(&admin).await,
         "write_behind.set" => write_behind::set(&admin).await,
+        "limits.show" => limits::show(&admin).await,
+        "limits.set" => limits::set(&admin).await,
         "retention.show" => retention::show(&admin).await,
         "retention.set" => retention::set(&admin).await,
         "user.create" => admin.create_user().await,

@@ -62,7 +62,9 @@ fn rate(admin: &AdminRequest<'_>, name: &str, before: Option<u64>) -> Result<Opt
 fn describe(context: &Context, workspace: &WorkspaceId, overrides: Overrides) -> Value {
     let mut result = json!({ "workspace": workspace.as_str() });
     let names = ["messages_per_s", "bytes_per_s", "fan_out_per_s"];
-    for ((name, rate), default) in names.into_iter().zip(overrides.rates()).zip(default_rates(&context.config)) {
+    for ((name, rate), default) in
+        names.into_iter().zip(overrides.rates()).zip(default_rates(&context.config))
+    {
         let shown = |rate: u64| if rate == 0 { json!("unlimited") } else { json!(rate) };
         result[name] = rate.map_or(json!("default"), shown);
         result[format!("default_{name}")] = shown(default);

@@ -110,6 +110,30 @@ pub struct Config {
     /// Maximum number of (app, method) pairs whose calls a node counts. Beyond that, the least recently used
     /// counters may be reset.
     pub api_rates_max: usize,
+    /// Default limit on a workspace's commands per second on one node. The default limits apply only while another
+    /// workspace is waiting, and never to imports. `waggle admin workspace limit` overrides them. 0: no limit.
+    pub workspace_messages_per_s: u64,
+    /// The same for bytes of message content per second.
+    pub workspace_bytes_per_s: u64,
+    /// The same for deliveries per second. A command counts once for each member of its conversation.
+    pub workspace_fan_out_per_s: u64,
+    /// A workspace may use this much time's worth of its limits at once, in ms.
+    pub workspace_burst_ms: u64,
+    /// Above its burst, a workspace's commands are delayed by up to this time, in ms. Further ones are refused.
+    pub workspace_delay_ms: u64,
+    /// While several workspaces write, a node has about this many bytes of appends in the store, and the others
+    /// take turns. An event counts as 2 KiB more than its size. A smaller window shortens a quiet workspace's wait,
+    /// and a larger one allows more throughput. 0: appends do not take turns.
+    pub commit_window_bytes: u64,
+    /// An overloaded node refuses sends once work waits for this long, in ms. It sheds presence from a quarter of
+    /// this time, typing from half, and unread updates from three quarters. 0: nothing is shed.
+    pub overload_delay_ms: u64,
+    /// Number of subscriptions per second that a gateway grants to connecting clients. A client counts as at least
+    /// 20. The budget shrinks above half CPU load, to a quarter at full load. 0: no limit.
+    pub subscriptions_per_s: u64,
+    /// Above this many WebSocket connection attempts in a second, a gateway refuses all of them for a second. A
+    /// client that exceeds the subscription budget counts as ten more. 0: no limit.
+    pub storm_connections_per_s: u64,
     /// Whether a gray cell is drained automatically. At most one cell is, and orders of operators take precedence.
     /// Set it on all nodes.
     pub auto_drain: bool,
@@ -164,6 +188,15 @@ impl Default for Config {
             rate_burst: 60,
             api_rate_factor: 1000,
             api_rates_max: 100_000,
+            workspace_messages_per_s: 1000,
+            workspace_bytes_per_s: 2 * 1024 * 1024,
+            workspace_fan_out_per_s: 500_000,
+            workspace_burst_ms: 2000,
+            workspace_delay_ms: 1000,
+            commit_window_bytes: 1024 * 1024,
+            overload_delay_ms: 1000,
+            subscriptions_per_s: 80_000,
+            storm_connections_per_s: 6000,
             auto_drain: false,
             auto_drain_after_ms: 10_000,
             auto_undrain_after_ms: 300_000,

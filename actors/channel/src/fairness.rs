@@ -16,11 +16,12 @@ use crate::overload::Overload;
 use cluster::host::Host;
 use commits::CommitGate;
 use rate_limiter::WorkspaceLimiter;
+use std::sync::Arc;
 
 /// A node's state for fairness and overload.
 pub struct Fairness {
     /// The workspaces' rate limits.
-    pub limiter: WorkspaceLimiter,
+    pub limiter: Arc<WorkspaceLimiter>,
     /// The workspaces' turns at the store.
     pub commits: CommitGate,
     /// The shedding level.
@@ -30,7 +31,7 @@ pub struct Fairness {
 impl Fairness {
     pub(crate) fn new(host: &Host, config: &Config) -> Self {
         Self {
-            limiter: WorkspaceLimiter::new(config),
+            limiter: Arc::new(WorkspaceLimiter::new(config)),
             commits: CommitGate::new(host.clone(), config.commit_window_bytes),
             overload: Overload::new(host.clone(), config.overload_delay_ms),
         }

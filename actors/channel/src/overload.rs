@@ -59,6 +59,12 @@ impl Shed {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Backlog(Arc<AtomicUsize>);
 
+impl Backlog {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.load(Relaxed) == 0
+    }
+}
+
 #[derive(Default)]
 struct Measurements {
     backlog: AtomicUsize,

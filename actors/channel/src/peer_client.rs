@@ -181,6 +181,15 @@ impl Peers {
     ) -> impl Future<Output = Result<PeerAnswer, PeerCallError>> + Send + use<> {
         self.call_encoded(node, call.encode())
     }
+    /// Like [`Self::call`], but also returns whether a rate limit is delaying the workspace's commands.
+    pub(crate) fn call_throttled(
+        &self,
+        node: &NodeId,
+        call: &PeerCall,
+    ) -> impl Future<Output = Result<(PeerAnswer, bool), PeerCallError>> + Send + use<> {
+        let answer = self.0.rpc.call(node, Priority::Urgent, CHANNELS, call.encode(), RESPONSE_TIMEOUT);
+        async move { Ok(PeerAnswer::decode_throttled(answer.await?)?) }
+    }
     /// Like [`Self::call`], for a call that is already encoded.
     pub(crate) fn call_encoded(
         &self,

@@ -72,7 +72,9 @@ impl Dormancy {
         let this = Self(Arc::new(Shared { host, after, awake, changed, listeners }));
         let (returns, rates, tickets) =
             (context.returns.clone(), context.rates.clone(), context.tickets.clone());
+        let limiter = context.router.fairness().limiter.clone();
         this.on_dormant(move |dormant| {
+            limiter.forget(dormant);
             returns.forget_workspaces(dormant);
             rates.forget_workspaces(dormant);
             tickets.forget_expired();

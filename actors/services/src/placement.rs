@@ -4,7 +4,7 @@ use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_store::LogId;
 use cluster::charm::CellViewHandle;
-use cluster::node::CellId;
+use cluster::node::{CellId, NodeId};
 use cluster::ownership::router::Router as Routes;
 use cluster::ownership::slots::Slot;
 use cluster::placement::{available_gateways, gateway_cell, preferred_gateway, serving_region};
@@ -92,6 +92,23 @@ impl Placement {
     /// The gateway is in this node's region, unless that is drained. In the home region it is in the workspace's home
     /// cell, if that has one. In another region all of a workspace's gateways share a cell.
     pub fn preferred_url(&self, workspace: &WorkspaceId, user: &UserId, path: &str) -> Option<String> {
+        self.preferred_url_except(None, workspace, user, path)
+    }
+
+    /// Returns the URL for a client that this gateway has no budget for: the user's preferred gateway among the others,
+    /// or else [`Self::drain_url`].
+    pub fn retry_url(&self, workspace: &WorkspaceId, user: &UserId, path: &str) -> String {
+        let me = self.routes.as_ref().map(|routes| &routes.me().id);
+        self.preferred_url_except(me, workspace, user, path).unwrap_or_else(|| self.drain_url(path))
+    }
+
+    fn preferred_url_except(
+        &self,
+        excluded: Option<&NodeId>,
+        workspace: &WorkspaceId,
+        user: &UserId,
+        path: &str,
+    ) -> Option<String> {
         let (cluster, slot) = (self.cell.as_ref()?.cluster(), Self::slot_of(workspace));
         let (regions, routes) = (cluster.regions(), self.routes.as_ref());
         let region = routes.map_or(regions.home(), |routes| serving_region(&cluster, &routes.me().id, slot));
@@ -103,6 +120,7 @@ impl Placement {
             false => preferred_gateway(in_region(), key, 1).and_then(|node| cluster.cell_of(node).cloned()),
         };
         let gateways = in_region().filter(|node| home.is_none() || cluster.cell_of(node) == home.as_ref());
+        let gateways = gateways.filter(|node| Some(*node) != excluded);
         let node = preferred_gateway(gateways, key, self.config.gateways_per_workspace)?;
         socket_url(cluster.nodes().gateways.get(node)?, path)
     }

@@ -2,6 +2,7 @@
 //! point.
 
 use crate::context::Context;
+use actors_channel::overload::{OVERLOADED, Shed};
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::conversation::mentions_everyone;
 use actors_model::login::Login;
@@ -28,6 +29,9 @@ pub async fn mark(
     key: String,
     us: Micros,
 ) -> Result<CommandResult, Refusal> {
+    if context.router.overload().sheds(Shed::Unread) {
+        return Err(OVERLOADED);
+    }
     let unavailable = |error: StoreError| Refusal::Unavailable(error.to_string());
     let log = Context::conversation(&login.workspace, channel);
     if context.store.member(&log, &login.user).await.map_err(unavailable)?.is_none() {

@@ -5,6 +5,7 @@
 //! May lose: nothing. Sessions hold their own state.
 //! Never does: open a socket.
 
+use crate::admission::Admission;
 use crate::relocation::{Connection, Registration, Relocations};
 use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
@@ -40,6 +41,10 @@ impl SessionPermit {
     pub fn pinned(mut self) -> Self {
         self.is_pinned = true;
         self
+    }
+    /// Returns whether the session is part of this node's own work.
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.is_pinned
     }
     /// Makes a client's connection move with its workspace's home, and keep the workspace awake.
     pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
@@ -99,6 +104,7 @@ struct GatewayInner {
     node: Arc<str>,
     boot: u64,
     limiter: MailboxLimiter,
+    admission: Admission,
     write_behind: OnceLock<WriteBehind>,
     active: metrics::Gauge,
     next: AtomicUsize,
@@ -126,6 +132,7 @@ impl Gateway {
         let (next, closed, suspended) = Default::default();
         let node = node.into();
         Self(Arc::new(GatewayInner {
+            admission: Admission::new(&context, shards.len()),
             context,
             shards,
             watches,
@@ -154,6 +161,10 @@ impl Gateway {
     /// Returns the write-behind queues, if this gateway has a journal.
     pub fn write_behind(&self) -> Option<&WriteBehind> {
         self.0.write_behind.get()
+    }
+    /// Returns the subscription budget and the storm breaker.
+    pub fn admission(&self) -> &Admission {
+        &self.0.admission
     }
     /// Issues a permit for one session. Shards are assigned round-robin.
     pub fn try_admit(&self) -> Result<SessionPermit, Refusal> {

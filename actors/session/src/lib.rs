@@ -4,6 +4,7 @@
 //! that needs it, and a [`session`] writes it to its client. This crate does not know about the Web API.
 
 mod activity;
+pub mod admission;
 mod compat;
 pub mod gateway;
 pub mod peer_service;

@@ -3,6 +3,7 @@
 //! A call is executed if this node owns the channel. Otherwise the caller is redirected; a call is never forwarded.
 
 use crate::relay::RelayHandle;
+use actors_channel::overload::Shed;
 use actors_channel::peer_client::Peers;
 use actors_channel::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_channel::relay_message::RelayMessage;
@@ -113,6 +114,7 @@ impl PeerService {
             PeerNotice::SlotsAnew(slots) => self.resubscribe(slots),
             // Bypass the relay, whose mailbox may be full. The owner will not send this update again.
             PeerNotice::Presence(log, presence) => self.relay.watches.on_update(&log, presence),
+            PeerNotice::Typing(..) if self.router.overload().sheds(Shed::Typing) => {}
             PeerNotice::Typing(log, user) => self.router.typing_local(&log, user),
             PeerNotice::Unsubscribe(log, boot) => {
                 if self.peers.is_current_incarnation(from, boot) {
@@ -141,6 +143,12 @@ impl PeerService {
 impl Service for PeerService {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
         let answer = match PeerCall::decode_with_activity(body) {
+            Ok((call @ PeerCall::Do { .. }, activity)) => {
+                let (router, workspace) = (self.router.clone(), call.log().workspace.clone());
+                let encode =
+                    move |answer: PeerAnswer| answer.encode_throttled(router.is_throttled(&workspace));
+                return self.handle_call(from, call, activity).map(encode).boxed();
+            }
             Ok((call, activity)) => self.handle_call(from, call, activity),
             Err(error) => {
                 tracing::warn!(peer = %from, %error, "failed to decode a peer's call");

@@ -11,6 +11,7 @@ pub mod cursors;
 pub mod mailbox;
 pub mod socket;
 
+mod admission;
 mod degraded_read;
 mod edge;
 mod events;
@@ -184,7 +185,7 @@ pub fn run<S: FrameSocket>(
     form: WireForm,
     login: Option<Login>,
 ) -> impl Future<Output = ()> + Send + 'static {
-    let opening: BoxFuture<'static, _> = Box::pin(handshake::open(permit, socket, form, login));
+    let opening: BoxFuture<'static, _> = Box::pin(admission::open(permit, socket, form, login));
     async move {
         if let Some((mut session, mut socket)) = opening.await {
             session.activity.subscribed();

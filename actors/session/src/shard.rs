@@ -6,6 +6,7 @@
 //! cursors.
 //! Never does: wait for a session.
 
+pub mod fan_out;
 mod injected_bugs;
 
 use crate::session::ToSession;
@@ -109,6 +110,7 @@ pub struct Shard {
     tick: u32,
     /// The reason for the current drain, if there is one.
     drain_reason: Option<&'static str>,
+    fan_outs: fan_out::FanOuts,
 }
 
 impl Shard {
@@ -131,23 +133,30 @@ impl Shard {
             logs: HashMap::new(),
             tick: 0,
             drain_reason: None,
+            fan_outs: fan_out::FanOuts::new(),
         }
     }
 
     /// Runs until all senders are dropped. Ticks each session once per `ping_interval`.
     pub async fn run(mut self, mut mailbox: mpsc::Receiver<ShardMessage>, ping_interval: Duration) {
         let mut turn = self.host.sleep(ping_interval / TICK_GROUPS);
+        let mut due = self.host.monotonic() + ping_interval / TICK_GROUPS;
         loop {
+            self.run_slice(&mut mailbox).await;
+            // Ticks come first, so that a stream of connecting clients cannot delay pings.
             tokio::select! {
                 biased;
+                () = &mut turn => {
+                    self.record_tick_delay(due);
+                    turn = self.host.sleep(ping_interval / TICK_GROUPS);
+                    due = self.host.monotonic() + ping_interval / TICK_GROUPS;
+                    self.tick_group();
+                }
                 message = mailbox.recv() => match message {
                     Some(message) => self.handle(message),
                     None => return,
                 },
-                () = &mut turn => {
-                    turn = self.host.sleep(ping_interval / TICK_GROUPS);
-                    self.tick_group();
-                }
+                () = std::future::ready(()), if self.fan_outs.has_work() => {}
             }
         }
     }
@@ -168,8 +177,8 @@ impl Shard {
 
     fn handle(&mut self, message: ShardMessage) {
         match message {
-            ShardMessage::Events(events) => self.events(&events),
-            ShardMessage::Typing(log, user) => self.typing(&log, &user),
+            ShardMessage::Events(events) => self.events_in_turn(&events),
+            ShardMessage::Typing(log, user) => self.typing_in_turn(log, user),
             ShardMessage::Unheard(log) => {
                 let listeners =
                     self.logs.get(&log).map(|entry| entry.subscribers.as_slice()).unwrap_or_default();
@@ -212,11 +221,16 @@ impl Shard {
             others.for_each(|session| session.send_events(events));
             self.sessions.get(latest).into_iter().for_each(|session| session.send_events_traced(events));
         }
+        let sessions = entry.subscribers.len();
+        self.record_fan_out(events, sessions);
+    }
+
+    /// Records that the events have been handed to this many sessions.
+    fn record_fan_out(&self, events: &[Arc<Delivery>], sessions: usize) {
+        let Some(last) = events.last() else { return };
         let now_us = self.host.now_us();
-        self.trace_buffer.record(
-            &last.log,
-            TraceSpan::for_events(events, TraceStage::Handed, now_us, entry.subscribers.len()),
-        );
+        self.trace_buffer
+            .record(&last.log, TraceSpan::for_events(events, TraceStage::Handed, now_us, sessions));
         let age = Duration::from_micros(now_us.saturating_sub(last.event.us));
         metrics::histogram!("message_delivery_latency_p99", "region" => "0").record(age);
     }
@@ -238,6 +252,7 @@ impl Shard {
             let log = match self.logs.get_key_value(&log) {
                 Some((shared, _)) => shared.clone(),
                 None => {
+                    self.fan_outs.on_log_added(&log);
                     self.subscribe_at_relay(log.clone());
                     log
                 }
@@ -300,6 +315,8 @@ impl Shard {
         if !entry.subscribers.is_empty() || !entry.waiting.is_empty() {
             self.logs.insert(log.clone(), LogSubscription { state: SubscriptionState::Subscribing, ..entry });
             self.subscribe_at_relay(log.clone());
+        } else {
+            self.fan_outs.on_log_removed(log);
         }
     }
 

@@ -229,6 +229,11 @@ impl SessionWatches {
         true
     }
 
+    /// Returns whether there are updates that the client has not received yet.
+    pub fn has_updates(&self) -> bool {
+        !self.pending.lock_updates().is_empty()
+    }
+
     /// Removes and returns the updates that the client has not received yet.
     pub fn take_updates(&self) -> BTreeMap<UserId, Presence> {
         std::mem::take(&mut *self.pending.lock_updates())

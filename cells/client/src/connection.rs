@@ -5,7 +5,7 @@ use super::transport::{self, Stream};
 use super::{ClientError, Shared, activity, backoff, watchdog};
 use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, StreamExt};
-use proto::close::Close;
+use proto::close::{Close, CloseCode};
 use proto::frame::{self, SERVER_FRAME_BYTES_MAX, WireForm};
 use proto::v1::client_frame::Frame as Command;
 use proto::v1::server_frame::Frame as Answer;
@@ -29,6 +29,8 @@ const PING_INTERVAL_DEFAULT_MS: u32 = 10_000;
 const READ_BYTES: usize = 4096;
 /// A connection attempt, with its TLS and WebSocket handshakes, fails after this long.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest `Retry-After` that is honoured, in seconds.
+const RETRY_AFTER_MAX_S: u32 = 60;
 
 type Socket = WebSocketStream<Box<dyn Stream>>;
 
@@ -51,14 +53,21 @@ pub(super) async fn run(shared: Arc<Shared>) {
             attempt = 0;
             continue;
         };
+        let mut named = 0;
         let (ending, failure) = match outcome {
             Ok(ending) => (ending, "the server sent no welcome".to_owned()),
             Err(OpenError::Refused(status)) => return end(&shared, ClientError::Handshake(status)),
             Err(OpenError::Failed(why)) => (ConnectionEnd::default(), why),
+            Err(OpenError::RetryAfter(seconds, why)) => {
+                named = seconds.min(RETRY_AFTER_MAX_S) * 1000;
+                (ConnectionEnd::default(), why)
+            }
         };
         offline(&shared);
         attempt = if ending.welcomed { 1 } else { attempt + 1 };
-        let mut named = 0;
+        // A gateway that is over its budget has not failed, and has said when and where to try again.
+        let is_deferred =
+            ending.close.as_ref().is_some_and(|close| close.code == CloseCode::TooManyConnections);
         if let Some(close) = ending.close {
             match close.reconnect_after_ms() {
                 Some(delay) => named = delay,
@@ -66,7 +75,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
             redirect(&shared, &close.address.unwrap_or_default());
         }
-        if !ending.welcomed {
+        if !ending.welcomed && !is_deferred {
             let mut state = shared.state();
             state.last_failure = Some(failure);
             // The gateway that the server named may be gone. The program's own URL may lead to another one.
@@ -118,6 +127,8 @@ fn offline(shared: &Shared) {
 enum OpenError {
     /// The server is unreachable or temporarily unavailable.
     Failed(String),
+    /// Like `Failed`, with the seconds of a `Retry-After` header.
+    RetryAfter(u32, String),
     /// An HTTP status that a retry would not change.
     Refused(u16),
 }
@@ -146,8 +157,16 @@ async fn open(shared: &Shared) -> Result<Socket, OpenError> {
         Err(Error::Http(response)) if matches!(response.status().as_u16(), 400..=428) => {
             Err(OpenError::Refused(response.status().as_u16()))
         }
-        Err(error) => Err(failed(error)),
+        Err(error) => Err(match retry_after_s(&error) {
+            Some(seconds) => OpenError::RetryAfter(seconds, error.to_string()),
+            None => failed(error),
+        }),
     }
+}
+
+fn retry_after_s(error: &Error) -> Option<u32> {
+    let Error::Http(response) = error else { return None };
+    response.headers().get("retry-after")?.to_str().ok()?.parse().ok()
 }
 
 fn request(shared: &Shared) -> Option<Request> {

@@ -33,6 +33,7 @@ pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
 
 use actors::node::Node;
 use actors_services::files::blobs::BlobError;
+use actors_session::admission::turns::{HandshakeTurns, yield_now};
 use admission::Admission;
 use bytes::Bytes;
 use cluster::host::{Entropy, Host};
@@ -55,6 +56,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+/// Number of connections that are accepted before the other tasks get to run.
+const ACCEPTS_PER_TURN: usize = 16;
 /// Backoff after a failed accept, for example when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -98,6 +101,8 @@ struct Shared {
     config: Config,
     socket_limits: Arc<SocketLimits>,
     admission: Admission,
+    /// Keeps TLS handshakes from delaying the channels, which run on the same threads.
+    tls_turns: HandshakeTurns,
     calls: Semaphore,
     /// Permits for concurrent uploads and downloads.
     transfers: Arc<Semaphore>,
@@ -135,6 +140,7 @@ impl Gateway {
             metrics::counter!("waggle_gateway_refusals_total", "limit" => limit).increment(0);
         }
         Self(Arc::new(Shared {
+            tls_turns: HandshakeTurns::new(host.shards()),
             host,
             ids,
             config,
@@ -202,10 +208,13 @@ impl Gateway {
         let closed = self.0.closed.clone();
         let accepting = async {
             loop {
-                match listener.accept().await {
-                    Ok((stream, peer)) => self.accepted(stream, peer),
-                    Err(error) => self.back_off(&error).await,
+                for _ in 0..ACCEPTS_PER_TURN {
+                    match listener.accept().await {
+                        Ok((stream, peer)) => self.accepted(stream, peer),
+                        Err(error) => self.back_off(&error).await,
+                    }
                 }
+                yield_now().await;
             }
         };
         closed.run_until_cancelled(accepting).await;

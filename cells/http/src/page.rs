@@ -80,6 +80,9 @@ impl Gateway {
     }
     /// `/metrics`.
     pub(super) fn metrics(&self) -> HttpResponse {
+        if let Some(node) = self.node() {
+            node.gateway.admission().publish(node.gateway.sessions(), self.0.admission.handshakes());
+        }
         answer(StatusCode::OK, "text/plain; version=0.0.4; charset=utf-8", (self.0.metrics)())
     }
 }

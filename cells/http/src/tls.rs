@@ -105,7 +105,8 @@ impl Tls {
 /// Performs the handshake within `handshake_timeout_ms`, then serves the connection.
 pub(super) async fn serve(gateway: Gateway, tls: Tls, stream: TcpStream, permit: HandshakePermit) {
     let limit = Duration::from_millis(gateway.0.config.handshake_timeout_ms);
-    let handshake = gateway.0.host.timeout(limit, Box::pin(tls.handshake(stream))).await;
+    let handshake = gateway.0.tls_turns.run(Box::pin(tls.handshake(stream)));
+    let handshake = gateway.0.host.timeout(limit, handshake).await;
     match handshake.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
         Ok(stream) => http::serve(gateway, stream, permit).await,
         Err(error) => {

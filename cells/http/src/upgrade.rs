@@ -70,6 +70,7 @@ async fn negotiate<B>(
         Route::Rtm(_) | Route::App(_) => WireForm::Rtm,
         _ => native_form(request, &mut answer)?,
     };
+    node.gateway.admission().check_breaker().map_err(|refusal| Box::new(refusal_response(&refusal)))?;
     let permit = node.gateway.try_admit().map_err(|refusal| {
         count_refusal("sessions_max");
         Box::new(refusal_response(&refusal))

@@ -6,6 +6,7 @@ mod audit;
 mod backup;
 mod cluster;
 mod console;
+mod limit;
 mod list;
 mod store;
 mod store_copy;
@@ -97,6 +98,7 @@ enum Workspace {
     },
     /// List all workspaces.
     List,
+    Limit(limit::Limit),
     /// Show or change how long messages and files are kept. Older ones are deleted permanently.
     Retention {
         /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
@@ -361,6 +363,7 @@ impl Workspace {
                 ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
             }
             Self::List => ("workspace.list", json!({})),
+            Self::Limit(limit) => limit.request(),
             Self::Retention { period, workspace } => {
                 let verb = if period.is_some() { "retention.set" } else { "retention.show" };
                 (verb, json!({ "workspace": workspace, "period": period }))

@@ -25,7 +25,7 @@ mod nemesis;
 mod owners;
 mod partitions;
 mod presence;
-mod subscriber;
+pub(crate) mod subscriber;
 pub mod write_behind;
 mod wrong_views;
 

@@ -25,6 +25,7 @@ const READ_ONLY: &[&str] = &[
     "cluster.slots",
     "cluster.status",
     "cluster.trace",
+    "limits.show",
     "retention.show",
     "search.status",
     "store.stat",
@@ -46,11 +47,14 @@ const BATCHED: &[&str] =
 /// Arguments whose text is never a secret.
 const PLAIN_ARGUMENTS: &[&str] = &[
     "alias_for",
+    "bytes",
     "cell",
     "channel",
     "client_id",
+    "fan_out",
     "kind",
     "member",
+    "messages",
     "message",
     "name",
     "node",

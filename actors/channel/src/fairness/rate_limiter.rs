@@ -16,7 +16,7 @@ use prost::Message;
 use proto::id::{ChannelId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -47,7 +47,9 @@ pub(crate) enum Verdict {
     /// It goes to its channel now, and joins this backlog.
     Run(Submission, Backlog),
     /// It is queued. If it is the first, the caller must start calling [`WorkspaceLimiter::release`].
-    Delayed { is_first: bool },
+    Delayed {
+        is_first: bool,
+    },
     Refused(ReplyTo, Refusal),
 }
 
@@ -151,7 +153,12 @@ impl WorkspaceLimiter {
     }
 
     /// Decides a command. Also returns whether the caller must read the workspace's overrides.
-    pub(crate) fn admit(&self, submission: Submission, now: Duration, overload: &Overload) -> (Verdict, bool) {
+    pub(crate) fn admit(
+        &self,
+        submission: Submission,
+        now: Duration,
+        overload: &Overload,
+    ) -> (Verdict, bool) {
         let mut state = self.state();
         let State { lanes, waiting, swept_at } = &mut *state;
         if now.saturating_sub(*swept_at) >= IDLE_PERIOD {
@@ -221,6 +228,12 @@ impl WorkspaceLimiter {
             }
             lane.audiences.insert(log.channel.clone(), members as u64);
         }
+    }
+
+    /// Forgets dormant workspaces, unless they still have commands here.
+    pub fn forget(&self, dormant: &BTreeSet<WorkspaceId>) {
+        let has_commands = |lane: &Lane| lane.is_releasing || !lane.backlog.is_empty();
+        self.state().lanes.retain(|workspace, lane| has_commands(lane) || !dormant.contains(workspace));
     }
 
     /// Applies overrides that were stored at `stored_us`, unless newer ones are known.

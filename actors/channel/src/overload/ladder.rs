@@ -23,7 +23,8 @@ impl Ladder {
     /// Takes one interval's delay and returns the new level. Refusals keep the delay low, so an interval with refusals
     /// is not calm.
     pub(super) fn advance(&mut self, delay: Duration, limit: Duration, has_refused: bool) -> u8 {
-        let wanted = (delay.as_micros() / Self::step_delay(limit).as_micros().max(1)).min(LEVEL_MAX.into()) as u8;
+        let wanted =
+            (delay.as_micros() / Self::step_delay(limit).as_micros().max(1)).min(LEVEL_MAX.into()) as u8;
         self.calm = if wanted < self.level && !has_refused { self.calm + 1 } else { 0 };
         if wanted > self.level {
             self.level += 1;

@@ -1,12 +1,13 @@
 //! Records the outcome and duration of each attempt of a command, as evidence about the owner's cell.
 //!
 //! Attempts are counted instead of commands, because retries hide most failures from clients. An attempt that meets a
-//! moving slot, a missing link or a full queue says nothing about how the cell serves, and is left out.
+//! moving slot, a missing link, a full queue or a rate limit says nothing about how the cell serves, and is left out.
 
 use super::Router;
 use crate::peer_client::{PeerCallError, Peers};
 use crate::peer_protocol::PeerAnswer;
 use actors_model::command::CommandResult;
+use actors_store::LogId;
 use cluster::gray::evidence::Evidence;
 use cluster::node::CellId;
 use cluster::ownership::slots::Slot;
@@ -33,8 +34,8 @@ impl AttemptTimer {
     }
 
     /// Records the result from a channel on this node.
-    pub(super) fn finish_local(&self, router: &Router, slot: Slot, result: &Result<CommandResult, Refusal>) {
-        if self.0.is_some() && router.is_local(slot) {
+    pub(super) fn finish_local(&self, router: &Router, log: &LogId, result: &Result<CommandResult, Refusal>) {
+        if self.0.is_some() && router.is_local(Router::slot(log)) && !router.is_throttled(&log.workspace) {
             self.finish(router, result.as_ref().map_or_else(is_served, |_| Some(true)));
         }
     }

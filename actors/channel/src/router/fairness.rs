@@ -56,7 +56,8 @@ impl Router {
         if !is_limited(&command) {
             return self.send_command(log, command, reply);
         }
-        let is_unread_update = matches!(*command.verb, Operation::Mark { .. } | Operation::NoteMention { .. });
+        let is_unread_update =
+            matches!(*command.verb, Operation::Mark { .. } | Operation::NoteMention { .. });
         if is_unread_update && self.overload().sheds(Shed::Unread) {
             return reply.answer(Err(OVERLOADED));
         }

@@ -68,7 +68,7 @@ struct ReroutingReply {
 impl Reply for ReroutingReply {
     fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>) {
         let Self { router, peers, log, command, reply, timer } = *self;
-        timer.finish_local(&router, Router::slot(&log), &result);
+        timer.finish_local(&router, &log, &result);
         let tried = match router.classify_local(Router::slot(&log), result.clone()) {
             AttemptOutcome::Final(result) => return reply.answer(result),
             tried => ready(tried).boxed(),
@@ -199,21 +199,25 @@ impl Router {
             Route::Local { .. } => {
                 let (reply, answer) = oneshot::channel();
                 self.submit_local(log, command.clone(), Box::new(reply));
-                let (router, slot) = (self.clone(), Self::slot(log));
+                let (router, slot, log) = (self.clone(), Self::slot(log), log.clone());
                 answer
                     .map(move |answer| {
-                        answer.iter().for_each(|result| timer.finish_local(&router, slot, result));
+                        answer.iter().for_each(|result| timer.finish_local(&router, &log, result));
                         answer.map_or(AttemptOutcome::Lost, |result| router.classify_local(slot, result))
                     })
                     .boxed()
             }
             Route::Remote { node, epoch } => {
                 let (log, command) = (log.clone(), command.clone());
-                let answer = peers.call(&node, &PeerCall::Do { log, epoch, hops: 0, command });
+                let answer = peers.call_throttled(&node, &PeerCall::Do { log, epoch, hops: 0, command });
                 let router = self.clone();
                 async move {
                     let answer = answer.await;
-                    timer.finish_remote(&router, &answer);
+                    let is_throttled = matches!(answer, Ok((_, true)));
+                    let answer = answer.map(|(answer, _)| answer);
+                    if !is_throttled {
+                        timer.finish_remote(&router, &answer);
+                    }
                     router.classify_remote(answer)
                 }
                 .boxed()

@@ -39,7 +39,12 @@ pub struct Budget {
 
 impl Budget {
     /// Reserves the cost of a connection and returns its wait. The error is the time after which to retry.
-    pub fn reserve(&mut self, workspace: &WorkspaceId, now: Duration, per_s: u64) -> Result<Duration, Duration> {
+    pub fn reserve(
+        &mut self,
+        workspace: &WorkspaceId,
+        now: Duration,
+        per_s: u64,
+    ) -> Result<Duration, Duration> {
         let wait = self.granted.wait(now, BURST);
         let has_waiting = self.waiting.get(workspace).is_some_and(|until| *until > now);
         if wait > if has_waiting { WAIT_MAX } else { 2 * WAIT_MAX } {

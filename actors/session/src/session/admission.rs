@@ -6,6 +6,7 @@ use actors_model::login::Login;
 use actors_slack::{native, rtm};
 use proto::close::{Close, CloseCode};
 use proto::frame::{self, WireForm};
+use proto::refusal::Refusal;
 
 /// The close frame for a client that is not admitted.
 pub(super) struct Rejection(pub Close);
@@ -32,6 +33,24 @@ pub(super) async fn open<S: FrameSocket>(
     Some((session, socket))
 }
 
+/// Sends a refusal to a client that is not admitted.
+pub(super) async fn reject<S: FrameSocket>(
+    socket: &mut S,
+    re: u64,
+    refusal: &Refusal,
+    form: WireForm,
+) -> Rejection {
+    let named = matches!(refusal, Refusal::Named(_));
+    let reply = match form {
+        // The ticket is used, expired or unknown, or its token was revoked. Use Slack's wording.
+        WireForm::Rtm if named => frame::text(rtm::expired().as_bytes()),
+        _ => native::refuse(re, refusal, form),
+    };
+    let _ = socket.send(&[reply]).await;
+    // An unavailable store does not imply an invalid token, so the client may reconnect.
+    Rejection::from(if named { CloseCode::NotAuthenticated } else { CloseCode::Restarting })
+}
+
 /// Waits for the subscription budget. A client that exceeds it learns when and where to try again.
 pub(super) async fn wait_for_budget<S: FrameSocket>(
     permit: &SessionPermit,
@@ -42,7 +61,9 @@ pub(super) async fn wait_for_budget<S: FrameSocket>(
     if permit.is_pinned() {
         return Ok(());
     }
-    let Err(refusal) = permit.gateway().admission().wait_for_budget(&login.workspace).await else { return Ok(()) };
+    let Err(refusal) = permit.gateway().admission().wait_for_budget(&login.workspace).await else {
+        return Ok(());
+    };
     let (reply, address) = match form {
         // An RTM client gets its next URL from `rtm.connect`.
         WireForm::Rtm => (frame::text(rtm::refused(None, -1, refusal.code()).as_bytes()), None),

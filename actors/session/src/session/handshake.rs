@@ -1,5 +1,6 @@
 //! The session handshake: authenticates the client and decides which logs it subscribes to, and from which cursors.
 
+use super::admission::{Rejection, reject, wait_for_budget};
 use super::mailbox::Mailbox;
 use super::pings::PingState;
 use super::{EndReason, FrameSocket, Incoming, Session};
@@ -39,9 +40,9 @@ pub(super) async fn open<S: FrameSocket>(
 ) -> Option<(Box<Session>, S)> {
     match admit(permit, &mut socket, form, login).await {
         Ok(session) => Some((session, socket)),
-        Err(code) => {
-            super::count_close(code);
-            socket.close(code.number(), code.name()).await;
+        Err(Rejection(close)) => {
+            super::count_close(close.code);
+            socket.close(close.code.number(), &close.reason()).await;
             None
         }
     }
@@ -52,7 +53,7 @@ async fn admit<S: FrameSocket>(
     socket: &mut S,
     form: WireForm,
     login: Option<Login>,
-) -> Result<Box<Session>, CloseCode> {
+) -> Result<Box<Session>, Rejection> {
     let context = permit.context();
     let (re, hello) = match form {
         WireForm::Rtm => (0, Hello::default()),
@@ -65,6 +66,7 @@ async fn admit<S: FrameSocket>(
             Err(refusal) => return Err(reject(socket, re, &refusal, form).await),
         },
     };
+    wait_for_budget(&permit, socket, (re, form), &login).await?;
     let mut session = Box::new(register_session(permit, form, login, &hello).await?);
     if let Err(refusal) = session.follow_all(&hello).await {
         session.leave_shard().await;
@@ -76,19 +78,6 @@ async fn admit<S: FrameSocket>(
     session.watch_write_behind();
     session.send_welcome(re);
     Ok(session)
-}
-
-/// Sends a refusal to a client that is not admitted, and returns the close code.
-async fn reject<S: FrameSocket>(socket: &mut S, re: u64, refusal: &Refusal, form: WireForm) -> CloseCode {
-    let named = matches!(refusal, Refusal::Named(_));
-    let reply = match form {
-        // The ticket is used, expired or unknown, or its token was revoked. Use Slack's wording.
-        WireForm::Rtm if named => frame::text(actors_slack::rtm::expired().as_bytes()),
-        _ => native::refuse(re, refusal, form),
-    };
-    let _ = socket.send(&[reply]).await;
-    // An unavailable store does not imply an invalid token, so the client may reconnect.
-    if named { CloseCode::NotAuthenticated } else { CloseCode::Restarting }
 }
 
 /// Registers a new session with its shard. The session has no subscriptions yet.

@@ -4,6 +4,7 @@ use super::Session;
 use crate::activity::ConnectionActivity;
 use crate::gateway::SessionPermit;
 use crate::watches::SessionWatches;
+use actors_channel::overload::Shed;
 use actors_model::login::Login;
 use actors_services::context::Context;
 use actors_slack::native;
@@ -56,6 +57,10 @@ impl Session {
     /// Sends the presence changes since the last call.
     pub(super) fn send_presence(&mut self) {
         let Some(watching) = &self.watching else { return };
+        if watching.has_updates() && self.context().router.overload().sheds(Shed::Presence) {
+            // The updates stay pending, the newest per user, until a tick finds the node recovered.
+            return;
+        }
         let (mut active, mut away) = (Vec::new(), Vec::new());
         for (user, presence) in watching.take_updates() {
             if presence == Presence::Active { &mut active } else { &mut away }.push(user.to_string());

@@ -6,6 +6,7 @@ use super::mailbox::MailboxPermit;
 use super::write_behind::BEHIND_JOURNAL;
 use super::{ECHOES_MAX, Incoming, PendingCommand, Session, TYPING_INTERVAL, ToSession, degraded_read};
 use actors_channel::channel::replay::Replay;
+use actors_channel::overload::Shed;
 use actors_model::command::{Command, CommandResult, Operation, Reply};
 use actors_model::markup;
 use actors_services::context::Context;
@@ -205,7 +206,9 @@ impl Session {
         let Ok(channel) = ChannelId::parse(channel) else { return };
         let now = self.context().host.monotonic();
         let lately = |(last, at): &(ChannelId, Duration)| *last == channel && now - *at < TYPING_INTERVAL;
-        if self.last_typing.as_ref().is_some_and(lately) {
+        if self.last_typing.as_ref().is_some_and(lately)
+            || self.context().router.overload().sheds(Shed::Typing)
+        {
             return;
         }
         if self.cursors.follows(&channel) && channel.conversation().is_some() {

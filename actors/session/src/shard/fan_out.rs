@@ -61,7 +61,15 @@ pub(super) struct FanOuts {
 impl FanOuts {
     pub(super) fn new() -> Self {
         let (by_log, turns, cpu) = Default::default();
-        Self { by_log, turns, count: 0, peak: HighWaterMark::of("fan_out"), workspaces: 0, overload: None, cpu }
+        Self {
+            by_log,
+            turns,
+            count: 0,
+            peak: HighWaterMark::of("fan_out"),
+            workspaces: 0,
+            overload: None,
+            cpu,
+        }
     }
 
     pub(super) fn has_work(&self) -> bool {
@@ -84,8 +92,10 @@ impl FanOuts {
             self.turns.push(&log.workspace, log.clone());
             VecDeque::new()
         });
-        if let (Some(FanOut { payload: Payload::Events(earlier), progress: None, .. }), Payload::Events(events)) =
-            (queue.back_mut(), &payload)
+        if let (
+            Some(FanOut { payload: Payload::Events(earlier), progress: None, .. }),
+            Payload::Events(events),
+        ) = (queue.back_mut(), &payload)
             && earlier.len() + events.len() <= MERGED_EVENTS_MAX
         {
             earlier.extend_from_slice(events);
@@ -161,7 +171,8 @@ impl Shard {
         let Some(queue) = self.fan_outs.by_log.get_mut(log) else { return false };
         let Some(FanOut { payload, progress, .. }) = queue.front_mut() else { return false };
         // A session that subscribes later starts at the shard's tail, which already includes these events.
-        let subscribed = || (self.logs.get(log).map(|entry| entry.subscribers.clone()).unwrap_or_default(), 0);
+        let subscribed =
+            || (self.logs.get(log).map(|entry| entry.subscribers.clone()).unwrap_or_default(), 0);
         let (subscribers, served) = progress.get_or_insert_with(subscribed);
         let (audience, end) = (subscribers.len(), served.saturating_add(limit).min(subscribers.len()));
         for (position, number) in subscribers.iter().enumerate().take(end).skip(*served) {
@@ -183,7 +194,10 @@ impl Shard {
             self.record_fan_out(events, audience);
         }
         if let Some(overload) = &self.fan_outs.overload {
-            overload.record_shard_delay(Some(&log.workspace), self.host.monotonic().saturating_sub(done.queued_at));
+            overload.record_shard_delay(
+                Some(&log.workspace),
+                self.host.monotonic().saturating_sub(done.queued_at),
+            );
         }
         has_more
     }

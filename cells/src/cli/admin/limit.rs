@@ -25,7 +25,8 @@ impl Limit {
     pub(super) fn request(self) -> (&'static str, Value) {
         let Self { workspace, messages, bytes, fan_out } = self;
         let is_change = messages.is_some() || bytes.is_some() || fan_out.is_some();
-        let args = json!({ "workspace": workspace, "messages": messages, "bytes": bytes, "fan_out": fan_out });
+        let args =
+            json!({ "workspace": workspace, "messages": messages, "bytes": bytes, "fan_out": fan_out });
         (if is_change { "limits.set" } else { "limits.show" }, args)
     }
 }

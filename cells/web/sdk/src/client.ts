@@ -247,13 +247,14 @@ export class Client {
   }
 
   private closed(code: number, reason: string): void {
-    const { name, isFatal, isHandover, delayMs, address } = readClose(code, reason);
+    const { name, isFatal, isHandover, isOverBudget, delayMs, address } = readClose(code, reason);
     const canRenew = typeof this.options.token !== "string" && !this.mustRenew;
     if ((code === 4004 || code === 4005) && canRenew) {
       this.mustRenew = true;
       this.retry(0);
     } else if (isFatal) this.close(name);
     else if (isHandover && this.state === "online") this.retry(delayMs, address ?? this.goAway?.address);
+    else if (isOverBudget) this.retry(Math.max(delayMs, this.backoff.next()), address);
     else this.failed(delayMs, address);
   }
 

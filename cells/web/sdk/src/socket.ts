@@ -22,6 +22,7 @@ export function readClose(code: number, reason: string) {
     name: name || "closed",
     isFatal: FATAL.has(code),
     isHandover: code === GOING_AWAY,
+    isOverBudget: code === TOO_MANY_CONNECTIONS,
     delayMs: Number(delay) || (code === TOO_MANY_CONNECTIONS ? TOO_MANY_CONNECTIONS_DELAY_MS : 0),
     address,
   };

@@ -210,6 +210,19 @@ test("waits as long as a close frame asks", (t) => {
   assert.equal(sockets.length, 2);
 });
 
+test("retries when and where a gateway over its budget says, also after a redirect", (t) => {
+  const { sockets, last, tick } = scripted(t);
+  for (const address of [OTHER_URL, "ws://127.0.0.1:3/connect"]) {
+    const before = sockets.length;
+    last().fire("open");
+    last().fire("close", { code: 4007, reason: `too_many_connections 9000 ${address}` });
+    tick(8999);
+    assert.equal(sockets.length, before);
+    tick(1);
+    assert.equal(last().url, address);
+  }
+});
+
 test("renews a refused token once, and then closes", async (t) => {
   const token = t.mock.fn(async (renew: boolean) => String(renew));
   const { client, last, tick } = scripted(t, { token });

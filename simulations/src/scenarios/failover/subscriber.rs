@@ -22,9 +22,9 @@ use tokio::sync::mpsc;
 const FRAMES_MAX: usize = 64;
 
 /// The server's end of a connection.
-pub(super) struct ChannelSocket {
-    pub(super) incoming: mpsc::Receiver<Incoming>,
-    pub(super) out: mpsc::Sender<Bytes>,
+pub(crate) struct ChannelSocket {
+    pub(crate) incoming: mpsc::Receiver<Incoming>,
+    pub(crate) out: mpsc::Sender<Bytes>,
 }
 
 impl FrameSocket for ChannelSocket {
@@ -168,4 +168,4 @@ fn handle_frame(history: &SharedHistory, person: usize, payload: &[u8]) -> Resul
 }
 
 /// First byte of a WebSocket ping frame.
-pub(super) const PING: u8 = 0x89;
+pub(crate) const PING: u8 = 0x89;

@@ -1,0 +1,182 @@
+//! A node on a store of limited capacity, and open-loop load on it.
+
+use crate::harness::deployment::{lock, node_id};
+use crate::harness::tenant::Tenant;
+use crate::plan;
+use crate::world::World;
+use crate::world::hooked_store::{HookedStore, StoreHook};
+use crate::world::machine::Hardware;
+use crate::world::report::Violation;
+use actors::node::Node;
+use actors_channel::config::Config;
+use actors_model::command::{Command, CommandResult, Operation, Reply};
+use actors_store::memory::MemoryStore;
+use actors_store::{Append, Appended, Store, StoreError};
+use cluster::host::Host;
+use cluster::node::{BootId, CellId, Node as Me};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use proto::refusal::Refusal;
+use proto::v1::event::Body;
+use proto::v1::{Content, Posted};
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+/// The events that the store writes per second.
+pub(super) const CAPACITY: u64 = 500;
+/// The time from writing an append to its acknowledgement, during which the store writes others.
+const SYNC_TIME: Duration = Duration::from_millis(4);
+/// The commit window, scaled to [`CAPACITY`]: about 32 events.
+const COMMIT_WINDOW_BYTES: u64 = 64 * 1024;
+/// A pause after which no workspace counts as waiting and all buckets are full.
+pub(super) const PAUSE: Duration = Duration::from_secs(5);
+
+/// Makes the store write appends one after another, in arrival order.
+#[derive(Clone)]
+struct LimitedCapacity {
+    host: Host,
+    busy_until: Arc<Mutex<Duration>>,
+}
+
+impl StoreHook for LimitedCapacity {
+    fn append(
+        &self,
+        append: &Append,
+        _: &Arc<dyn Store>,
+    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+        let (now, mut busy_until) = (self.host.monotonic(), lock(&self.busy_until));
+        *busy_until =
+            now.max(*busy_until) + Duration::from_secs(append.events.len() as u64) / CAPACITY as u32;
+        self.host.sleep(*busy_until - now + SYNC_TIME).map(|()| None).boxed()
+    }
+}
+
+/// One command of a load.
+pub(super) struct Sent {
+    at: Duration,
+    channel: usize,
+    /// The time of the answer, and the seq or the refusal.
+    answer: Option<(Duration, Result<u64, Refusal>)>,
+}
+
+/// The commands of one load, in the order in which they were sent.
+#[derive(Clone, Default)]
+pub(super) struct Load(Arc<Mutex<Vec<Sent>>>);
+
+impl Load {
+    /// Returns the number of commands that were acknowledged within a period.
+    pub(super) fn acked_in(&self, period: &Range<Duration>) -> u64 {
+        let is_acked = |sent: &&Sent| matches!(&sent.answer, Some((at, Ok(_))) if period.contains(at));
+        lock(&self.0).iter().filter(is_acked).count() as u64
+    }
+
+    /// Returns the number of refused commands.
+    pub(super) fn refused(&self) -> u64 {
+        lock(&self.0).iter().filter(|sent| matches!(sent.answer, Some((_, Err(_))))).count() as u64
+    }
+
+    /// Returns the number of commands that were waiting for their answer at a time.
+    pub(super) fn waiting_at(&self, time: Duration) -> u64 {
+        let waits = |sent: &&Sent| sent.at <= time && sent.answer.as_ref().is_none_or(|(at, _)| *at > time);
+        lock(&self.0).iter().filter(waits).count() as u64
+    }
+
+    /// Returns a percentile of the acknowledged commands' latency.
+    pub(super) fn latency(&self, percent: usize) -> Duration {
+        let of =
+            |sent: &Sent| sent.answer.as_ref().filter(|(_, seq)| seq.is_ok()).map(|(at, _)| *at - sent.at);
+        let mut all: Vec<Duration> = lock(&self.0).iter().filter_map(of).collect();
+        all.sort_unstable();
+        all.get(all.len().saturating_sub(1) * percent / 100).copied().unwrap_or(Duration::MAX)
+    }
+
+    /// Checks that every command has an answer, that each refusal has a retry time, and that each channel's seqs are
+    /// consecutive in sending order. A refused command that was applied would leave a gap.
+    pub(super) fn check_answers(&self) -> Result<(), Violation> {
+        let mut last = std::collections::BTreeMap::new();
+        lock(&self.0).iter().try_for_each(|Sent { at, channel, answer }| {
+            let is_correct = match answer {
+                Some((_, Ok(seq))) => last.insert(*channel, *seq).is_none_or(|before| before + 1 == *seq),
+                Some((_, Err(refusal))) => matches!(refusal, Refusal::Busy { retry_after_ms: 1.. }),
+                None => false,
+            };
+            check(is_correct, || format!("the command sent at {at:?} to channel {channel} got {answer:?}"))
+        })
+    }
+}
+
+struct RecordedReply {
+    world: World,
+    load: Load,
+    number: usize,
+}
+
+impl Reply for RecordedReply {
+    fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>) {
+        let answer = (self.world.now(), result.map(|done| done.seq));
+        lock(&self.load.0)[self.number].answer = Some(answer);
+    }
+    fn is_abandoned(&self) -> bool {
+        false
+    }
+}
+
+pub(super) fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+    Violation::unless(holds, "fairness", detail)
+}
+
+fn content() -> Content {
+    Content { text: "tea?".into(), ..Content::default() }
+}
+
+pub(super) fn post() -> Operation {
+    Operation::Post { content: content(), thread_us: 0, reply_broadcast: false, client_msg_id: String::new() }
+}
+
+pub(super) fn import() -> Operation {
+    let what = Box::new(Body::Posted(Posted { content: Some(content()), ..Posted::default() }));
+    Operation::Import { at_us: 0, after_us: 0, what }
+}
+
+pub(super) struct SharedNode {
+    pub(super) world: World,
+    pub(super) node: Node,
+}
+
+impl SharedNode {
+    pub(super) async fn start(world: &World, config: Config) -> Self {
+        let host = world.boot(world.machine("node", Hardware::default()));
+        let capacity = LimitedCapacity { host: host.clone(), busy_until: Arc::default() };
+        let store = Arc::new(HookedStore::new(MemoryStore::new(), capacity));
+        let me = Me { id: node_id(0), boot: BootId(1), cell: CellId::parse("shared").expect("a valid name") };
+        let config = Config { commit_window_bytes: COMMIT_WINDOW_BYTES, ..config };
+        let node = Box::pin(Node::start(host, store.clone(), store, config, me)).await;
+        Self { world: world.clone(), node: node.expect("no fault is active") }
+    }
+
+    /// Creates a workspace with two users, who are members of all its channels.
+    pub(super) async fn tenant(&self, number: usize, channels: usize) -> Tenant {
+        let channel = plan::Channel { members: vec![0, 1], private: false, silent_members: 0, aged: 0 };
+        let plan = plan::Workspace { site: 0, people: 2, channels: vec![channel; channels] };
+        Box::pin(Tenant::create(&self.node.context, number, &plan)).await.expect("no fault is active")
+    }
+
+    /// Starts to send commands to random channels at random times, whether or not the node keeps up.
+    pub(super) fn offer(&self, tenant: &Tenant, verb: fn() -> Operation, per_s: u64, span: Duration) -> Load {
+        let (world, router, load) = (self.world.clone(), self.node.context.router.clone(), Load::default());
+        let logs: Vec<_> = tenant.channels.iter().map(|channel| tenant.log(channel)).collect();
+        let (user, until, sent) = (tenant.people[0].0.clone(), world.now() + span, load.clone());
+        let rng = world.entropy(&format!("load/{}/{}", tenant.number, until.as_millis()));
+        self.node.context.host.spawn("load", async move {
+            while world.now() < until {
+                let (channel, number) = (rng.below(logs.len() as u64) as usize, lock(&sent.0).len());
+                lock(&sent.0).push(Sent { at: world.now(), channel, answer: None });
+                let reply = RecordedReply { world: world.clone(), load: sent.clone(), number };
+                router.submit(&logs[channel], router.keyed(Command::by(&user, verb())), Box::new(reply));
+                world.sleep(Duration::from_micros(1 + rng.below(2_000_000 / per_s))).await;
+            }
+        });
+        load
+    }
+}

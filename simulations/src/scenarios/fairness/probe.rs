@@ -1,0 +1,91 @@
+//! Two connected users who keep causing presence updates, typing indicators and read marks, and note what arrives.
+
+use super::fixture::{SharedNode, post};
+use crate::harness::deployment::lock;
+use crate::harness::tenant::Tenant;
+use crate::scenarios::failover::subscriber::{ChannelSocket, PING};
+use actors_channel::overload::Shed;
+use actors_model::command::Command;
+use actors_session::session::{self, Incoming};
+use proto::frame::{self, WireForm};
+use proto::v1::{
+    ClientFrame, Hello, Mark, Typing, Watch, client_frame::Frame as Ask, server_frame::Frame as Say,
+};
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// Interval between rounds. It is well below the time between two levels of shedding.
+const ROUND: Duration = Duration::from_millis(50);
+/// Capacity of a connection in each direction, in frames.
+const FRAMES_MAX: usize = 64;
+
+/// The kinds of work that were served, with the times.
+#[derive(Clone, Default)]
+pub(super) struct Probe(Arc<Mutex<Vec<(Shed, Duration)>>>);
+
+impl Probe {
+    /// Starts the users. The tenant needs two channels.
+    pub(super) async fn start(node: &SharedNode, tenant: &Tenant) -> Self {
+        let (probe, world, typist_id) = (Self::default(), node.world.clone(), tenant.people[1].0.clone());
+        let message =
+            node.node.context.execute(tenant.log(&tenant.channels[0]), Command::by(&typist_id, post()));
+        let target_us = message.await.expect("no fault is active").us;
+        let [watcher, typist] = [0, 1].map(|person| probe.connect(node, &tenant.people[person].1));
+        let channels = [0, 1].map(|channel| tenant.channels[channel].to_string());
+        node.node.context.host.spawn("probe", async move {
+            for round in 0_usize.. {
+                world.sleep(ROUND).await;
+                // Each new watch is answered with the user's presence, and each change of channel with an indicator.
+                let users = if round.is_multiple_of(2) { vec![typist_id.to_string()] } else { Vec::new() };
+                send(&watcher, Ask::Watch(Watch { users }));
+                send(&typist, Ask::Typing(Typing { channel: channels[round % 2].clone() }));
+                send(
+                    &typist,
+                    Ask::Mark(Mark { channel: channels[0].clone(), key: String::new(), target_us }),
+                );
+            }
+        });
+        probe
+    }
+
+    /// Returns whether this kind of work was served within a period.
+    pub(super) fn saw(&self, work: Shed, period: &Range<Duration>) -> bool {
+        lock(&self.0).iter().any(|(seen, at)| *seen == work && period.contains(at))
+    }
+
+    fn connect(&self, node: &SharedNode, token: &str) -> mpsc::Sender<Incoming> {
+        let ((to_server, incoming), (out, mut from_server)) =
+            (mpsc::channel(FRAMES_MAX), mpsc::channel(FRAMES_MAX));
+        let (host, permit) =
+            (&node.node.context.host, node.node.gateway.try_admit().expect("the node has room"));
+        let (shard, socket) = (permit.shard(), ChannelSocket { incoming, out });
+        host.spawn_on(shard, "session", session::run(permit, socket, WireForm::Proto, None));
+        send(&to_server, Ask::Hello(Hello { token: token.to_owned(), ..Hello::default() }));
+        let (probe, world, pongs) = (self.clone(), node.world.clone(), to_server.clone());
+        host.spawn("probe reader", async move {
+            while let Some(bytes) = from_server.recv().await {
+                if bytes.first() == Some(&PING) {
+                    let _ = pongs.try_send(Incoming::Pong);
+                }
+                let Some(payload) = frame::binary_payload(&bytes) else { continue };
+                let work = match frame::decode_server(&payload, WireForm::Proto).expect("a valid frame").frame
+                {
+                    Some(Say::Here(_)) => Shed::Presence,
+                    Some(Say::Typed(_)) => Shed::Typing,
+                    Some(Say::Ack(_)) => Shed::Unread,
+                    _ => continue,
+                };
+                lock(&probe.0).push((work, world.now()));
+            }
+        });
+        to_server
+    }
+}
+
+/// Sends a frame. If the session has stopped reading, the checks find that its work is not served.
+fn send(connection: &mpsc::Sender<Incoming>, ask: Ask) {
+    let bytes = frame::encode_client(&ClientFrame { id: 1, frame: Some(ask) }, WireForm::Proto);
+    let _ = connection.try_send(Incoming::Binary(bytes.into()));
+}

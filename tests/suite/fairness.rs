@@ -1,0 +1,6 @@
+//! Fairness between workspaces, admission and shedding.
+
+mod admission;
+mod limits;
+mod rules;
+mod scheduling;
