@@ -38,6 +38,8 @@ async function bundle() {
     entryPoints: [
       { in: "client/main.tsx", out: "app" },
       { in: "client/styles/app.css", out: "app" },
+      { in: "console/main.tsx", out: "console" },
+      { in: "console/styles/console.css", out: "console" },
     ],
     outdir: "dist",
     bundle: true,
@@ -52,6 +54,7 @@ async function bundle() {
   return new Map([
     ...outputFiles.map((file) => [basename(file.path), file.text]),
     ...readdirSync("client/static").map((name) => [name, readFileSync(`client/static/${name}`, "utf8")]),
+    ["console.html", readFileSync("console/console.html", "utf8")],
     ["emoji.json", emoji()],
     ["licenses.txt", licenses(Object.keys(metafile.inputs))],
   ]);

@@ -1,0 +1,86 @@
+// The cluster at a glance: its health, load, nodes and slots.
+
+import { CircleCheck, TriangleAlert } from "lucide";
+import { useState } from "preact/hooks";
+import { plural } from "../../client/ui/format";
+import { Icon } from "../../client/ui/Icon";
+import { Skeleton } from "../../client/ui/states";
+import { Plot } from "../charts/Plot";
+import { SlotMap } from "../charts/SlotMap";
+import type { Status } from "../state/api";
+import { cluster, failures, health } from "../state/cluster";
+import { count, duration } from "../state/format";
+import { issuesOf } from "../state/remedies";
+import { link } from "../state/router";
+import { ClusterMap } from "./ClusterMap";
+import { Panel, Table } from "./parts";
+
+function Verdict({ status }: { status: Status }) {
+  const issues = issuesOf(health.value?.troubles ?? []);
+  const [worst] = issues;
+  const up = `${status.nodes.filter((row) => row.state === "up").length} of ${plural(status.nodes.length, "node")} up`;
+  const failure = failures.value.status ?? failures.value.health;
+  const isKnown = health.value && !failure;
+  const tone = !isKnown ? "neutral" : !worst ? "good" : worst.isCritical ? "critical" : "warning";
+  const verdict = worst ? plural(issues.length, "issue") : "The cluster is healthy";
+  return (
+    <a class={`verdict ${tone}`} href={link("health")}>
+      <Icon of={tone === "good" ? CircleCheck : TriangleAlert} />
+      <strong>{isKnown ? verdict : failure ? "This page is out of date" : "Checking the health"}</strong>
+      <span class="grow">{failure ?? worst?.problem}</span>
+      <small>{up}</small>
+    </a>
+  );
+}
+
+export function Overview() {
+  const [highlighted, highlight] = useState<string>();
+  if (!cluster.value) return <Skeleton />;
+  const { status, slots, before } = cluster.value;
+  return (
+    <>
+      <Verdict status={status} />
+      <div class="plots">
+        <Plot title="Connections" format={count} topMin={10} series={[{ label: "Open", key: "connections" }]} />
+        <Plot
+          title="Throughput"
+          format={count}
+          topMin={10}
+          series={[
+            { label: "Deliveries/s", key: "deliveries" },
+            { label: "Events/s", key: "events" },
+          ]}
+        />
+        <Plot
+          title="Tail latency"
+          format={duration}
+          topMin={10_000}
+          series={[
+            { label: "Delivery p99", key: "deliveryP99Us" },
+            { label: "Persist p99", key: "persistP99Us" },
+            { label: "Delivery p50", key: "deliveryP50Us" },
+          ]}
+        />
+      </div>
+      <ClusterMap status={status} before={before} highlight={highlight} />
+      <div class="columns wide-first">
+        <SlotMap slots={slots} highlighted={highlighted} />
+        <Panel title="Busiest channels">
+          <Table
+            head={["Channel", "Workspace", "Events/s"]}
+            empty="No channel has had an event in the last seconds."
+            rows={status.hot_spots.channels.slice(0, 5).map((row) => [
+              row.id.includes(":") ? row.name : (
+                <a key="name" href={link("inspect", row.workspace_id, "channel", row.id)}>
+                  {row.name}
+                </a>
+              ),
+              row.workspace,
+              count(row.per_s),
+            ])}
+          />
+        </Panel>
+      </div>
+    </>
+  );
+}
