@@ -31,6 +31,12 @@ pub struct Config {
     pub channel_rows_max: usize,
     /// A channel is unloaded from memory after this time without writes, in ms.
     pub channel_idle_ms: u64,
+    /// A workspace becomes dormant on a node after this time without a connection or request there, in ms. Its
+    /// cached state then leaves memory. 0 disables dormancy.
+    pub dormant_after_ms: u64,
+    /// Maximum size of the edge cache, which holds workspaces' users and channel names, in bytes. The least recently
+    /// used workspaces are evicted. A user takes about 1.3 KiB.
+    pub edge_cache_bytes_max: usize,
     /// Maximum number of connections per node. Also the number of lost connections whose state is cached for
     /// resuming.
     pub sessions_max: usize,
@@ -48,6 +54,9 @@ pub struct Config {
     pub follows_max: usize,
     /// Maximum number of users whose presence one connection may watch.
     pub watches_max: usize,
+    /// A user becomes away after this time without input, in ms, if all of their clients report activity. Values
+    /// below 10000 count as 10000. 0: idle users stay active.
+    pub idle_away_ms: u64,
     /// A new connection must send its first frame within this time, in ms.
     pub hello_timeout_ms: u64,
     /// Interval between pings on an idle connection, in ms. A connection that receives events is pinged at every
@@ -109,6 +118,14 @@ pub struct Config {
     /// An automatic drain ends after the cell has been healthy for this time, in ms. The time doubles with each
     /// relapse within an hour, at most four times.
     pub auto_undrain_after_ms: u64,
+    /// Whether a gateway that loses many clients is drained automatically, until an operator undrains it. At most
+    /// one gateway is, and only if two healthy ones remain. Set it on all nodes.
+    pub gateway_auto_drain: bool,
+    /// That drain follows more than this many unplanned disconnects within a minute.
+    pub gateway_auto_drain_disconnects: u64,
+    /// The number of active channels that this node is sized for. It is not a limit: it is exported as a metric,
+    /// and an alert fires at 80 % of it.
+    pub channels_capacity: u64,
 }
 
 impl Default for Config {
@@ -123,6 +140,8 @@ impl Default for Config {
             channel_recent_max: 1000,
             channel_rows_max: 1000,
             channel_idle_ms: 60_000,
+            dormant_after_ms: 300_000,
+            edge_cache_bytes_max: 512 * 1024 * 1024,
             sessions_max: 100_000,
             session_mailbox_max: 128,
             posts_in_flight_max: 32,
@@ -130,6 +149,7 @@ impl Default for Config {
             write_behind_bytes_max: 64 * 1024 * 1024,
             follows_max: 10_000,
             watches_max: 1000,
+            idle_away_ms: 600_000,
             hello_timeout_ms: 10_000,
             ping_interval_ms: 10_000,
             write_timeout_ms: 30_000,
@@ -155,6 +175,9 @@ impl Default for Config {
             auto_drain: false,
             auto_drain_after_ms: 10_000,
             auto_undrain_after_ms: 300_000,
+            gateway_auto_drain: false,
+            gateway_auto_drain_disconnects: 10_000,
+            channels_capacity: 100_000,
         }
     }
 }

@@ -10,15 +10,18 @@
 //!
 #![doc = concat!("```no_run\n", include_str!("../examples/ping_bot.rs"), "```")]
 
+mod activity;
 mod backoff;
 mod builder;
 mod commands;
 mod connection;
+mod directory;
 mod key;
 mod outbox;
 mod receiver;
 mod state;
 mod transport;
+mod watchdog;
 
 pub use builder::{ClientBuilder, ConnectError, Events, QUEUED_EVENTS_MAX};
 pub use key::KeyGenerator;
@@ -129,6 +132,10 @@ struct Shared {
     cut: Notify,
     /// Signals that a client whose queue of events was full may be able to read again.
     readable: Notify,
+    /// Signals that the program has queued a command.
+    commanded: Notify,
+    /// Signals that the program has reported activity.
+    input: Notify,
     tls: OnceLock<Arc<rustls::ClientConfig>>,
 }
 
@@ -158,12 +165,18 @@ pub struct Client {
 impl Client {
     /// Starts a client that connects and reconnects automatically. Must be called inside a tokio runtime.
     pub fn start(options: ClientOptions) -> Self {
-        Self::spawn(options, None, false)
+        Self::spawn(options, None, false, false)
     }
 
     #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
-    fn spawn(options: ClientOptions, tls: Option<Arc<rustls::ClientConfig>>, has_queue: bool) -> Self {
+    fn spawn(
+        options: ClientOptions,
+        tls: Option<Arc<rustls::ClientConfig>>,
+        has_queue: bool,
+        profiles: bool,
+    ) -> Self {
         let mut state = ClientState::new(&options);
+        state.users = profiles.then(Default::default);
         state.queue = has_queue.then(Default::default);
         let shared = Arc::new(Shared {
             options,
@@ -172,6 +185,8 @@ impl Client {
             outgoing: Notify::new(),
             cut: Notify::new(),
             readable: Notify::new(),
+            commanded: Notify::new(),
+            input: Notify::new(),
             tls: tls.map(OnceLock::from).unwrap_or_default(),
         });
         tokio::spawn(connection::run(shared.clone()));

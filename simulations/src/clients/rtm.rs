@@ -45,6 +45,7 @@ impl RtmClient {
                 self.person.world.count("client.cuts", 1);
             }
             for (_, lost) in std::mem::take(&mut self.open) {
+                self.person.world.end_wait(&lost.key, Some("connection lost"));
                 self.person.oracle.given_up(&lost.key, "connection lost", true);
             }
             self.hang_up = false;
@@ -180,6 +181,7 @@ impl RtmClient {
         if transient {
             // Without an idempotency key, the post cannot be retried.
             self.person.world.count_refusal(&code);
+            self.person.world.end_wait(&waiting.key, Some(&code));
             return self.person.oracle.given_up(&waiting.key, &code, true);
         }
         let _over = self.person.refused(&waiting.key, &refusal, true, (RTM_POST, &waiting.channel, true));
