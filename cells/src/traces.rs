@@ -144,7 +144,7 @@ impl Exporter {
                 let sent = self.send(otlp::encode(traces, &ids)).await;
                 match &sent {
                     Err(error) if !was_failing => {
-                        tracing::warn!(%error, "cannot export traces; they are dropped until the collector accepts them");
+                        tracing::warn!(%error, "cannot export traces; dropping them until the collector responds");
                     }
                     Ok(()) if was_failing => tracing::info!("the collector accepts traces again"),
                     _ => {}

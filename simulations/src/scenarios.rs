@@ -95,6 +95,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
     },
     Scenario {
+        name: "console",
+        about: "one-time sign-in links and sampled traces, while nodes crash and pause",
+        run: |world, settings| Box::pin(failover::console::run(world, settings)),
+    },
+    Scenario {
         name: "consumers",
         about: "search indexing while nodes, the store, the index and the broker fail",
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),

@@ -21,5 +21,6 @@ mod slack;
 mod store_contract;
 mod stored_data;
 mod tidy;
+mod traces;
 mod up;
 mod world;

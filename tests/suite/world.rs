@@ -47,6 +47,15 @@ fn write_behind_loses_no_accepted_post() {
 }
 
 #[test]
+fn a_link_opens_one_session_and_a_post_gets_one_trace() {
+    for run in run_twice("console", "0.02", "1..2") {
+        for name in ["sessions", "traces", "traces_during_faults"] {
+            assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
+        }
+    }
+}
+
+#[test]
 fn indexes_end_up_with_exactly_the_existing_messages() {
     let runs = run_twice("consumers", "0.02", "1..4");
     for name in ["crashes", "failed_requests", "records", "reindexed", "searches"] {

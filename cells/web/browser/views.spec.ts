@@ -1,11 +1,10 @@
 // Checks the main views with axe-core in both themes and at both widths.
 // With WAGGLE_SCREENSHOTS set to a directory, it also saves a picture of each.
 
-import type { Page } from "@playwright/test";
 import { Client } from "@waggle/client";
-import axe from "axe-core";
 import { WebSocket } from "ws";
 import { Server } from "../testing/server";
+import { inspect } from "./accessibility";
 import { act, button, composer, expect, message, picture, say, sidebarLink, test } from "./fixtures";
 import { createSample } from "./sample";
 
@@ -13,29 +12,6 @@ const DEVICES = {
   wide: { viewport: { width: 1280, height: 760 } },
   narrow: { viewport: { width: 390, height: 780 }, hasTouch: true, isMobile: true },
 };
-
-async function inspect(page: Page, name: string): Promise<void> {
-  if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
-  await expect(page.locator(".skeleton")).toHaveCount(0);
-  for (const colorScheme of ["dark", "light"] as const) {
-    await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
-    const directory = process.env.WAGGLE_SCREENSHOTS;
-    if (directory) await page.screenshot({ path: `${directory}/${name}-${colorScheme}.png` });
-    // Only the colours differ between the themes.
-    const options: axe.RunOptions = {
-      resultTypes: ["violations"],
-      runOnly: colorScheme === "dark" ? ["color-contrast"] : undefined,
-    };
-    const serious = await page.evaluate(async (options) => {
-      const { violations } = await (window as unknown as { axe: typeof axe }).axe.run(options);
-      return violations
-        .filter(({ impact }) => impact === "serious" || impact === "critical")
-        .flatMap(({ id, nodes }) => nodes.map((node) => `${id}: ${node.html.slice(0, 150)} ${node.failureSummary}`));
-    }, options);
-    expect.soft(serious, `${name} in ${colorScheme}`).toEqual([]);
-  }
-  expect(await page.evaluate(() => document.documentElement.scrollWidth - innerWidth)).toBeLessThanOrEqual(0);
-}
 
 for (const [width, device] of Object.entries(DEVICES)) {
   test(`the main views are accessible on a ${width} screen`, async ({ visit }) => {

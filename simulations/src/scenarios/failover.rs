@@ -14,6 +14,7 @@ pub mod cassandra;
 mod cassandra_reader;
 mod cassandra_rivals;
 pub mod cell_traffic;
+pub mod console;
 mod consumer_services;
 pub mod consumers;
 mod crashes;

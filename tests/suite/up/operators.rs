@@ -1,6 +1,7 @@
 //! Remote operators, the audit log and hot spots, with real processes.
 
 mod audit;
+mod console;
 mod drain;
 mod hot_spots;
 mod remote;

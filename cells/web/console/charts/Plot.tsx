@@ -86,10 +86,17 @@ export function Plot({ title, series, format, topMin }: PlotProps) {
               {at === 0 && (
                 <path
                   class="area"
-                  d={runs(all, key).map((run) => `M${points(run, key)}V${HEIGHT}H${x(run[0])}z`).join("")}
+                  d={runs(all, key)
+                    .map((run) => `M${points(run, key)}V${HEIGHT}H${x(run[0])}z`)
+                    .join("")}
                 />
               )}
-              <path class="line" d={runs(all, key).map((run) => `M${points(run, key)}h0`).join("")} />
+              <path
+                class="line"
+                d={runs(all, key)
+                  .map((run) => `M${points(run, key)}h0`)
+                  .join("")}
+              />
             </g>
           ))}
           {pointer !== undefined && <path class="cursor" d={`M${x(shown)} 0V${HEIGHT}`} />}

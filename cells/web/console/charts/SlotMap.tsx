@@ -28,7 +28,8 @@ export function SlotMap({ slots, highlighted }: { slots: Slots; highlighted?: st
   const ownerOf = (slot: number) => slots.nodes[slots.owners[slot] ?? -1];
   const outlines = useMemo(() => {
     const byOwner = new Map<string | undefined, string>();
-    for (const slot of slots.owners.keys()) byOwner.set(ownerOf(slot), (byOwner.get(ownerOf(slot)) ?? "") + square(slot));
+    for (const slot of slots.owners.keys())
+      byOwner.set(ownerOf(slot), (byOwner.get(ownerOf(slot)) ?? "") + square(slot));
     return [...byOwner];
   }, [slots]);
   const [width, height] = [COLUMNS * PITCH, (slots.owners.length / BLOCK_SLOTS / COLUMNS) * PITCH];

@@ -33,7 +33,10 @@ export function Audit() {
   const load = (before?: string) => run<{ entries: Entry[]; next?: string }>("audit.list", { before });
   const { pages, more, placeholder } = usePages(load, "Older entries");
   const matches = (entry: Entry) =>
-    [entry.who, entry.via, entry.node, entry.verb, entry.outcome, details(entry)].join(" ").toLowerCase().includes(filter);
+    [entry.who, entry.via, entry.node, entry.verb, entry.outcome, details(entry)]
+      .join(" ")
+      .toLowerCase()
+      .includes(filter);
   const row = (entry: Entry) => [
     utc(entry.at_us),
     <strong key="who">{entry.who}</strong>,
@@ -56,7 +59,10 @@ export function Audit() {
         <div class="panel">
           <Table
             head={["Time (UTC)", "Who", "Via", "Node", "Action", "Outcome", "Details"]}
-            rows={pages.flatMap((page) => page.entries).filter(matches).map(row)}
+            rows={pages
+              .flatMap((page) => page.entries)
+              .filter(matches)
+              .map(row)}
             empty="No entry matches."
           />
           {more}

@@ -86,7 +86,9 @@ function Progress({ order, percent, ...move }: Move & { order: Order; percent: n
       <p class="muted">
         {total > 0 && `${moved.toLocaleString("en")} of ${plural(total, "slot")} moved. `}
         {left?.connections ? `${plural(left.connections, "connection")} still to move. ` : ""}
-        {end && silent.length > 0 && `No confirmation from ${silent.join(", ")}: clients there move when they reconnect.`}
+        {end &&
+          silent.length > 0 &&
+          `No confirmation from ${silent.join(", ")}: clients there move when they reconnect.`}
         {!end && "The order stays in force if you close this dialog."}
       </p>
       {error && <p class="form-error">The progress is unknown: {error}</p>}
@@ -104,7 +106,9 @@ function Plan({ plan }: { plan: Order }) {
     <>
       <p class="callout">
         Dry run: {plural(plan.slots, "slot")} would move.
-        {plan.next && plan.connections !== undefined && ` ${plural(plan.connections, "client")} would go to ${plan.next}.`}{" "}
+        {plan.next &&
+          plan.connections !== undefined &&
+          ` ${plural(plan.connections, "client")} would go to ${plan.next}.`}{" "}
         Nothing has changed yet.
       </p>
       {plan.moves.length > 0 && (
@@ -141,7 +145,9 @@ function MoveDialog(move: Move) {
   const [isSent, setSent] = useState(false);
   const confirm = () => {
     setSent(true);
-    void send(move, share).then((order) => setState({ order }), fail).finally(refresh);
+    void send(move, share)
+      .then((order) => setState({ order }), fail)
+      .finally(refresh);
   };
   const title = `${move.isDrain ? "Drain" : "Undrain"} ${move.target}`;
   const isCell = cluster.value?.status.cells.some(({ cell }) => cell === move.target);

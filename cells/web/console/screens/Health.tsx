@@ -1,8 +1,8 @@
 // The cluster's issues, each with its remedy.
 
 import { CircleCheck } from "lucide";
-import { Empty, Failure, Skeleton } from "../../client/ui/states";
 import { RequestError } from "../../client/state/http";
+import { Empty, Failure, Skeleton } from "../../client/ui/states";
 import { failures, health, refresh } from "../state/cluster";
 import { issuesOf } from "../state/remedies";
 import { MoveButton } from "./Drain";

@@ -59,7 +59,12 @@ const anchor = (workspace: string, kind: "channel" | "user", { id, name }: Named
 
 function Workspaces() {
   const { value } = useLoaded(workspaces, []);
-  const row = ({ id, name }: Named) => [<a key={id} href={link("inspect", id)}>{name}</a>, <code key="id">{id}</code>];
+  const row = ({ id, name }: Named) => [
+    <a key={id} href={link("inspect", id)}>
+      {name}
+    </a>,
+    <code key="id">{id}</code>,
+  ];
   return value ? (
     <Panel title="Workspaces">
       <Table head={["Name", "Id"]} rows={value.map(row)} />
@@ -69,7 +74,10 @@ function Workspaces() {
 
 function Workspace({ workspace }: Scope) {
   const { value, placeholder } = useLoaded(() => run<WorkspaceFacts>("workspace.show", { workspace }), []);
-  const page = <Page,>(verb: string) => (after?: string) => run<Page & { next?: string }>(verb, { workspace, after });
+  const page =
+    <Page,>(verb: string) =>
+    (after?: string) =>
+      run<Page & { next?: string }>(verb, { workspace, after });
   const channels = usePages(page<{ channels: ChannelRow[] }>("channel.list"), "More channels");
   const users = usePages(page<{ users: UserRow[] }>("user.list"), "More users");
   if (!value) return placeholder;
@@ -91,11 +99,13 @@ function Workspace({ workspace }: Scope) {
           {channels.placeholder || (
             <Table
               head={["Name", "Kind", "Members"]}
-              rows={channels.pages.flatMap((page) => page.channels).map((row) => [
-                anchor(workspace, "channel", row),
-                `${row.private ? "private" : "public"}${row.archived ? ", archived" : ""}`,
-                row.members,
-              ])}
+              rows={channels.pages
+                .flatMap((page) => page.channels)
+                .map((row) => [
+                  anchor(workspace, "channel", row),
+                  `${row.private ? "private" : "public"}${row.archived ? ", archived" : ""}`,
+                  row.members,
+                ])}
             />
           )}
           {channels.more}
@@ -104,10 +114,9 @@ function Workspace({ workspace }: Scope) {
           {users.placeholder || (
             <Table
               head={["Name", "Role"]}
-              rows={users.pages.flatMap((page) => page.users).map((row) => [
-                anchor(workspace, "user", row),
-                `${row.role}${row.deactivated ? ", deactivated" : ""}`,
-              ])}
+              rows={users.pages
+                .flatMap((page) => page.users)
+                .map((row) => [anchor(workspace, "user", row), `${row.role}${row.deactivated ? ", deactivated" : ""}`])}
             />
           )}
           {users.more}
@@ -126,7 +135,9 @@ function Owner({ workspace, log }: Scope & { log: string }) {
   const past = moves.map(({ at_us, from, to, because }) => `${utc(at_us)} UTC: from ${from} to ${to}: ${because}`);
   return (
     <Panel title="Placement">
-      <Facts of={{ Owner: owner ? <NodeName node={owner} /> : "none", Cell: cell, Slot: slot, Block: block, Epoch: epoch }} />
+      <Facts
+        of={{ Owner: owner ? <NodeName node={owner} /> : "none", Cell: cell, Slot: slot, Block: block, Epoch: epoch }}
+      />
       <ul class="reasons">
         {[...why, ...past].map((reason) => (
           <li key={reason}>{reason}</li>

@@ -70,7 +70,9 @@ export function Overview() {
             head={["Channel", "Workspace", "Events/s"]}
             empty="No channel has had an event in the last seconds."
             rows={status.hot_spots.channels.slice(0, 5).map((row) => [
-              row.id.includes(":") ? row.name : (
+              row.id.includes(":") ? (
+                row.name
+              ) : (
                 <a key="name" href={link("inspect", row.workspace_id, "channel", row.id)}>
                   {row.name}
                 </a>

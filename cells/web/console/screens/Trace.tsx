@@ -50,7 +50,10 @@ function Waterfall({ spans, startUs, totalUs }: { spans: Span[]; startUs: number
       <ol>
         {spans.map((span) => {
           const { gateways, sessions } = span.counts;
-          const many = gateways === undefined ? sessions !== undefined && plural(sessions, "session") : plural(gateways, "gateway");
+          const many =
+            gateways === undefined
+              ? sessions !== undefined && plural(sessions, "session")
+              : plural(gateways, "gateway");
           return (
             <li key={`${span.name} ${span.node}`} aria-label={`${span.name} on ${span.node}`}>
               <span class="grow" style={{ paddingLeft: depth(span) * 14 }}>
@@ -102,7 +105,8 @@ function Result({ workspace, message }: { workspace: string; message: string }) 
       {silent.length > 0 && <p class="callout">No spans from {silent.join(", ")}, which did not respond.</p>}
       {skewed.map(({ node, ahead_us }) => (
         <p key={node} class="note">
-          The clock of {node} is {duration(Math.abs(ahead_us))} {ahead_us > 0 ? "ahead" : "behind"}. Its times are corrected.
+          The clock of {node} is {duration(Math.abs(ahead_us))} {ahead_us > 0 ? "ahead" : "behind"}. Its times are
+          corrected.
         </p>
       ))}
     </Panel>
@@ -110,7 +114,8 @@ function Result({ workspace, message }: { workspace: string; message: string }) 
 }
 
 /** Turns a permalink into CHANNEL/TS, which the audit log can store. */
-const reference = (text: string) => text.replace(/^.*\/archives\/(\w+)\/p(\d+)(\d{6}).*$/, "$1/$2.$3").replace(/^#/, "");
+const reference = (text: string) =>
+  text.replace(/^.*\/archives\/(\w+)\/p(\d+)(\d{6}).*$/, "$1/$2.$3").replace(/^#/, "");
 
 export function Trace() {
   const [, workspace, message] = path.value;

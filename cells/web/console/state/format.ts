@@ -4,7 +4,11 @@ const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignif
 const NONE = "–";
 
 export const count = (value: number | undefined) =>
-  value === undefined ? NONE : value < 10_000 ? Number(value.toFixed(value < 10 ? 1 : 0)).toLocaleString("en") : compact.format(value);
+  value === undefined
+    ? NONE
+    : value < 10_000
+      ? Number(value.toFixed(value < 10 ? 1 : 0)).toLocaleString("en")
+      : compact.format(value);
 
 export function duration(us: number | undefined): string {
   if (us === undefined) return NONE;
@@ -13,7 +17,11 @@ export function duration(us: number | undefined): string {
 }
 
 export function uptime(ms: number): string {
-  const units = [[86_400_000, "d"], [3_600_000, "h"], [60_000, "min"]] as const;
+  const units = [
+    [86_400_000, "d"],
+    [3_600_000, "h"],
+    [60_000, "min"],
+  ] as const;
   const [size, unit] = units.find(([size]) => ms >= size) ?? [1000, "s"];
   return `${Math.floor(ms / size)} ${unit}`;
 }

@@ -36,7 +36,13 @@ export function issueOf(sentence: string): Issue {
   for (const [pattern, isCritical, remedy, move] of RULES) {
     const [found, target] = sentence.match(pattern) ?? [];
     if (found === undefined) continue;
-    return { problem, remedy, isCritical, command, move: move && target ? { target, isDrain: move === "drain" } : undefined };
+    return {
+      problem,
+      remedy,
+      isCritical,
+      command,
+      move: move && target ? { target, isDrain: move === "drain" } : undefined,
+    };
   }
   return { problem, command, isCritical: false, remedy: "See the problems in the runbook, docs/runbook.md." };
 }

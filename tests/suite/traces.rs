@@ -1,0 +1,291 @@
+//! The export of traces by OTLP, from real processes to the receiver in `tests/servers/otlp` and to failing ones.
+
+use crate::mock_server::MockServer;
+use crate::native::fixture::{NodeFixture, TestUser, connected, serve_options};
+use crate::serve::{text, waggle};
+use crate::stored_data::eventually;
+use crate::up::{owner, processes};
+use actors::node::trace::TraceParent;
+use anyhow::{Context, Result, ensure};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Stdio;
+use tests::client::{ClientOptions, KeyGenerator};
+use tests::harness::{LaunchMode, ScratchDir, ServeOptions, http, port::stable_port, step};
+use tokio::net::TcpListener;
+use tokio::process::{Child, Command};
+
+const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
+const CALLER: &str = "00f067aa0ba902b7";
+const ENDPOINT: &str = "WAGGLE_TRACES__ENDPOINT";
+const ONE_IN: &str = "WAGGLE_TRACES__SAMPLE_ONE_IN";
+
+/// The receiver. Dropping it kills the process.
+struct Sink {
+    _process: Child,
+    folder: ScratchDir,
+    url: String,
+}
+
+#[derive(Debug)]
+struct Span {
+    node: String,
+    name: String,
+    trace: String,
+    id: String,
+    parent: String,
+    nanos: [u64; 2],
+    attributes: Value,
+}
+
+fn list(value: &Value) -> Vec<Value> {
+    value.as_array().cloned().unwrap_or_default()
+}
+
+/// Returns a list of OTLP attributes as an object.
+fn attributes(pairs: &Value) -> Value {
+    let mut object = json!({});
+    for pair in list(pairs) {
+        let value = pair["value"].as_object().and_then(|value| value.values().next()).cloned();
+        object[pair["key"].as_str().unwrap_or_default()] = value.unwrap_or_default();
+    }
+    object
+}
+
+impl Span {
+    fn parse(resource: &Value, span: &Value) -> Self {
+        let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let hex =
+            |key: &str| actors_services::auth::hex(&BASE64_STANDARD.decode(string(&span[key])).unwrap());
+        Self {
+            node: string(&attributes(&resource["attributes"])["service.instance.id"]),
+            name: string(&span["name"]),
+            trace: hex("traceId"),
+            id: hex("spanId"),
+            parent: hex("parentSpanId"),
+            nanos: ["startTimeUnixNano", "endTimeUnixNano"].map(|key| string(&span[key]).parse().unwrap()),
+            attributes: attributes(&span["attributes"]),
+        }
+    }
+}
+
+impl Sink {
+    async fn start(port: u16) -> Result<Self> {
+        let (folder, url) = (ScratchDir::new()?, format!("http://127.0.0.1:{port}"));
+        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("servers/otlp"));
+        command.args(["run", &port.to_string()]).arg(folder.root().join("traces")).kill_on_drop(true);
+        let mut process = command.stdin(Stdio::null()).stdout(folder.log()?).stderr(folder.log()?).spawn()?;
+        eventually("the OTLP receiver", async || {
+            ensure!(process.try_wait()?.is_none(), "the OTLP receiver exited: {}", folder.log_tail(2000));
+            Ok(http::send("POST", &format!("{url}/"), &[], Vec::new()).await.is_ok())
+        })
+        .await?;
+        Ok(Self { _process: process, folder, url })
+    }
+
+    fn text(&self) -> String {
+        std::fs::read_to_string(self.folder.root().join("traces")).unwrap_or_default()
+    }
+
+    fn spans(&self) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for line in self.text().split_inclusive('\n').filter(|line| line.ends_with('\n')) {
+            for resource in list(&serde_json::from_str::<Value>(line).unwrap()["resourceSpans"]) {
+                let of_node = list(&resource["scopeSpans"][0]["spans"]);
+                spans.extend(of_node.iter().map(|span| Span::parse(&resource["resource"], span)));
+            }
+        }
+        spans
+    }
+
+    /// Waits for the trace of a message, and returns its spans with the root first.
+    async fn trace_of(&self, ts: &str) -> Result<Vec<Span>> {
+        let find = || self.spans().into_iter().find(|span| span.attributes["waggle.ts"] == ts);
+        eventually("a trace", async || Ok(find().is_some())).await?;
+        let root = find().context("the root")?;
+        let mut spans: Vec<Span> = self.spans().into_iter().filter(|span| span.trace == root.trace).collect();
+        spans.sort_by_key(|span| span.id != root.id);
+        Ok(spans)
+    }
+}
+
+/// Posts through the Web API and returns the message's `ts`.
+async fn post(url: &str, author: &TestUser, channel: &str, traceparent: Option<&str>) -> Result<String> {
+    let bearer = format!("Bearer {}", author.token);
+    let mut headers = vec![("authorization", bearer.as_str()), ("content-type", "application/json")];
+    headers.extend(traceparent.map(|value| ("traceparent", value)));
+    let body = json!({ "channel": channel, "text": "confidential" }).to_string().into_bytes();
+    let reply = http::send("POST", &format!("{url}api/chat.postMessage"), &headers, body).await?.json()?;
+    Ok(reply["ts"].as_str().with_context(|| format!("the post returned {reply}"))?.to_owned())
+}
+
+async fn counted(fixture: &NodeFixture, outcome: &str) -> Result<u64> {
+    let (page, label) = (fixture.node.get("metrics").await?.text(), format!("outcome=\"{outcome}\""));
+    let line = page.lines().find(|line| line.starts_with("waggle_traces_total") && line.contains(&label));
+    Ok(line.and_then(|line| line.rsplit(' ').next()).unwrap_or("0").parse()?)
+}
+
+async fn node_with_channel(env: &[(&str, &str)]) -> Result<(NodeFixture, TestUser, String)> {
+    let fixture = NodeFixture::with(env).await?;
+    let ann = fixture.person("ann").await?;
+    let channel = fixture.channel("tea", &[&ann]).await?;
+    Ok((fixture, ann, channel))
+}
+
+#[tokio::test]
+async fn sink_gets_one_tree_from_the_callers_span_through_the_append_to_each_gateways_push() -> Result<()> {
+    let sink = Sink::start(stable_port()?).await?;
+    let options = serve_options(&[(ENDPOINT, sink.url.as_str()), (ONE_IN, "0")]);
+    let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..options }).await?;
+    let ann = fixture.person("ann").await?;
+    let channel = fixture.channel("tea", &[&ann]).await?;
+    let mut gateways = processes(&fixture.node)?;
+    gateways.retain(|(name, ..)| name.starts_with("node-"));
+    let mut listeners = Vec::new();
+    for (_, _, url) in gateways.iter().chain(&gateways) {
+        let client =
+            connected(ClientOptions::new(http::socket_url(url, "connect"), ann.token.clone())).await?;
+        step("the client to subscribe", client.following(1)).await??;
+        listeners.push(client);
+    }
+    let owner = owner(&fixture.node, "tea").await?;
+    let (entry, _, url) = gateways.iter().find(|(name, ..)| *name != owner).context("another node")?;
+    let (unsampled, invalid) = (format!("00-{TRACE}-{CALLER}-00"), format!("00-{TRACE}-01"));
+    for traceparent in [None, Some(unsampled.as_str()), Some(invalid.as_str())] {
+        post(url, &ann, &channel, traceparent).await?;
+    }
+    let ts = post(url, &ann, &channel, Some(&format!("00-{TRACE}-{CALLER}-01"))).await?;
+
+    let spans = sink.trace_of(&ts).await?;
+    let root = &spans[0];
+    assert_eq!(
+        [root.trace.as_str(), root.parent.as_str(), root.node.as_str()],
+        [TRACE, CALLER, entry.as_str()]
+    );
+    assert_eq!(
+        json!([root.attributes["waggle.channel"], root.attributes["waggle.complete"]]),
+        json!([channel, true])
+    );
+    let mut expected = BTreeSet::from([format!("append on {owner} under post on {entry}")]);
+    for (node, ..) in &gateways {
+        expected.insert(format!("deliver on {node} under append on {owner}"));
+        expected.extend(["enqueue", "push"].map(|name| format!("{name} on {node} under deliver on {node}")));
+    }
+    let mut found = BTreeSet::new();
+    for span in &spans[1..] {
+        let parent = spans.iter().find(|parent| parent.id == span.parent).context("a span's parent")?;
+        found.insert(format!("{} on {} under {} on {}", span.name, span.node, parent.name, parent.node));
+        assert!(root.nanos[0] < span.nanos[1] && span.nanos[0] <= span.nanos[1], "{span:?}");
+        assert!(span.name != "deliver" || span.attributes["waggle.sessions"] == "2", "{span:?}");
+    }
+    assert_eq!(found, expected);
+    assert_eq!(sink.spans().len(), 1 + expected.len(), "only the sampled post is exported, and only once");
+    assert!(!sink.text().contains("confidential") && !sink.text().contains(&ann.id));
+
+    let through_front = format!("00-{CALLER}{CALLER}-{CALLER}-01");
+    let ts = post(&fixture.node.base_url, &ann, &channel, Some(&through_front)).await?;
+    assert_eq!(sink.trace_of(&ts).await?[0].trace, CALLER.repeat(2));
+    Ok(())
+}
+
+#[tokio::test]
+async fn sink_gets_a_share_of_native_posts_once_it_has_started() -> Result<()> {
+    let port = stable_port()?;
+    let url = format!("http://127.0.0.1:{port}");
+    let (fixture, ann, channel) = node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "5")]).await?;
+    let (base, sampled) = (&fixture.node.base_url, format!("00-{TRACE}-{CALLER}-01"));
+    post(base, &ann, &channel, Some(&sampled)).await?;
+    eventually("the export to fail", async || Ok(counted(&fixture, "failed").await? == 1)).await?;
+
+    let (sink, client) = (Sink::start(port).await?, fixture.client(&ann).await?);
+    for _ in 0..200 {
+        step("an ack", client.post(&channel, "tea?", &KeyGenerator::default().make())).await??;
+    }
+    sink.trace_of(&post(base, &ann, &channel, Some(&sampled)).await?).await?;
+    let spans = sink.spans();
+    let roots: Vec<&Span> =
+        spans.iter().filter(|span| span.name == "post" && span.parent.is_empty()).collect();
+    // The mean is 40, and each bound is more than five standard deviations away.
+    assert!((10..=75).contains(&roots.len()), "{} of 200 posts were traced", roots.len());
+    assert_eq!(roots.iter().map(|root| &root.trace).collect::<BTreeSet<_>>().len(), roots.len());
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_collector_that_never_responds_delays_no_post_and_the_queues_stay_bounded() -> Result<()> {
+    let collector = TcpListener::bind("127.0.0.1:0").await?;
+    let url = format!("http://{}", collector.local_addr()?);
+    let limits = [("WAGGLE_TRACES__PER_SECOND_MAX", "1"), ("WAGGLE_TRACES__TIMEOUT_MS", "3600000")];
+    let (fixture, ann, channel) =
+        node_with_channel(&[(ENDPOINT, url.as_str()), (ONE_IN, "1"), limits[0], limits[1]]).await?;
+    let base = &fixture.node.base_url;
+    post(base, &ann, &channel, None).await?;
+    let _held = step("the exporter to connect", collector.accept()).await??;
+    // The exporter now waits for an hour. Every post is acknowledged meanwhile, until both queues have overflowed.
+    eventually("both queues to overflow", async || {
+        post(base, &ann, &channel, None).await?;
+        Ok(counted(&fixture, "over_limit").await? > 0 && counted(&fixture, "queue_full").await? > 0)
+    })
+    .await?;
+    assert_eq!(counted(&fixture, "exported").await? + counted(&fixture, "failed").await?, 0);
+    assert_eq!(fixture.node.stop().await?, 0, "the pending export does not hold up a shutdown");
+    Ok(())
+}
+
+#[tokio::test]
+async fn headers_are_sent_and_an_overloaded_collector_is_tried_three_times() -> Result<()> {
+    let (collector, folder) = (MockServer::start(|_| Some((503, String::new()))).await?, ScratchDir::new()?);
+    let (file, url) = (folder.root().join("headers").display().to_string(), format!("{}otlp", collector.url));
+    std::fs::write(&file, "X-Api-Key: open sesame\r\n\n")?;
+    let env = [(ENDPOINT, url.as_str()), (ONE_IN, "1"), ("WAGGLE_TRACES__HEADERS_FILE", file.as_str())];
+    let (fixture, ann, channel) = node_with_channel(&env).await?;
+    post(&fixture.node.base_url, &ann, &channel, None).await?;
+    eventually("the export to fail", async || Ok(counted(&fixture, "failed").await? == 1)).await?;
+    let requests = collector.take();
+    assert_eq!(requests.len(), 3);
+    assert!(requests.iter().all(|sent| sent.path == "/otlp" && sent.headers["x-api-key"] == "open sesame"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn invalid_settings_are_named() -> Result<()> {
+    let folder = ScratchDir::new()?;
+    let (data, file) = (folder.path().display().to_string(), folder.root().join("headers"));
+    std::fs::write(&file, "hunter2\n")?;
+    let headers = format!("traces.headers_file={}", file.display());
+    for (setting, expected) in [
+        ("traces.endpoint=localhost:4318", "traces.endpoint: expected an http(s) URL"),
+        ("traces.endpoint=http://ada:hunter2@127.0.0.1:1", "put credentials into traces.headers_file"),
+        ("traces.per_second_max=0", "is not between 1 and 2000"),
+        (headers.as_str(), "line 1 of traces.headers_file"),
+    ] {
+        let words = ["serve", "--data", data.as_str(), "--listen", "127.0.0.1:0", "--set", setting];
+        let output = waggle(&words, &[(ENDPOINT, "http://127.0.0.1:1")]).await?;
+        let printed = text(&output.stderr);
+        assert!(
+            !output.status.success() && printed.contains(expected) && !printed.contains("hunter2"),
+            "{printed}"
+        );
+    }
+    Ok(())
+}
+
+#[test]
+fn only_a_well_formed_traceparent_is_used() {
+    let parse = |header: &str| TraceParent::parse(header).map(|parent| (parent.span_id, parent.is_sampled));
+    assert_eq!(parse(&format!("00-{TRACE}-{CALLER}-03")), Some((0x00f0_67aa_0ba9_02b7, true)));
+    assert_eq!(parse(&format!("01-{TRACE}-{CALLER}-02-later")), Some((0x00f0_67aa_0ba9_02b7, false)));
+    for invalid in [
+        String::new(),
+        format!("ff-{TRACE}-{CALLER}-01"),
+        format!("00-{TRACE}-{CALLER}-01-later"),
+        format!("00-{TRACE}-{CALLER}-+1"),
+        format!("00-{}-{CALLER}-01", TRACE.to_uppercase()),
+        format!("00-{:032}-{CALLER}-01", 0),
+        format!("00-{TRACE}-{:016}-01", 0),
+    ] {
+        assert_eq!(parse(&invalid), None, "{invalid}");
+    }
+}

@@ -1,0 +1,166 @@
+//! Who may use the operator console, on which nodes, and what the audit log records. Its pages are tested in Chromium.
+
+use super::remote::{issue, run_at};
+use super::{audit_log, field_of, run};
+use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
+use crate::up::{processes, wait_until_healthy};
+use anyhow::{Context, Result, ensure};
+use futures::future::try_join_all;
+use serde_json::{Value, json};
+use tests::harness::{HttpReply, LaunchMode, Node, ServeOptions, http, send_signal};
+
+/// Sends a request as the page of the server at `url` does.
+async fn call(url: &str, path: &str, cookie: &str, body: Value) -> Result<HttpReply> {
+    let headers =
+        [("origin", url.trim_end_matches('/')), ("cookie", cookie), ("content-type", "application/json")];
+    http::send("POST", &format!("{url}web/{path}"), &headers, body.to_string().into_bytes()).await
+}
+
+async fn operate(url: &str, cookie: &str, verb: &str, args: Value) -> Result<HttpReply> {
+    call(url, "console/run", cookie, json!({ "verb": verb, "args": args })).await
+}
+
+async fn link_key(node: &Node, name: &str) -> Result<String> {
+    let link = node.admin(&["console", "link", "--name", name]).await?;
+    let key = link.strip_prefix(&format!("{}console/#/signin/", node.base_url));
+    Ok(key.with_context(|| format!("the link is {link}"))?.to_owned())
+}
+
+async fn use_link(url: &str, key: &str) -> Result<HttpReply> {
+    call(url, "console/sign-in", "", json!({ "key": key })).await
+}
+
+fn cookie_of(reply: &HttpReply) -> Result<String> {
+    let header = reply.header("set-cookie").with_context(|| format!("no cookie in {}", reply.text()))?;
+    Ok(header.split(';').next().unwrap_or_default().to_owned())
+}
+
+async fn sign_in(node: &Node, name: &str) -> Result<String> {
+    cookie_of(&use_link(&node.base_url, &link_key(node, name).await?).await?)
+}
+
+async fn status(url: &str, cookie: &str) -> Result<u16> {
+    Ok(operate(url, cookie, "cluster.status", json!({})).await?.status)
+}
+
+/// Returns the entries that were made through the console, oldest first.
+async fn console_entries(node: &Node) -> Result<Vec<String>> {
+    let entries = audit_log(&node.operator).await?;
+    let line =
+        |entry: &Value| ["who", "verb", "outcome"].map(|key| entry[key].as_str().unwrap_or("?")).join(" ");
+    Ok(entries.iter().filter(|entry| entry["via"] == "console").map(line).collect())
+}
+
+#[tokio::test]
+async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let (node, url, ann) = (&fixture.node, fixture.node.base_url.as_str(), fixture.person("ann").await?);
+    assert!(node.get("console/").await?.text().contains("/console.js"));
+    let user_link = node.admin(&["user", "link", "ann", "--workspace", WORKSPACE]).await?;
+    let code = user_link.rsplit('/').next().context("a code")?;
+    assert_eq!(use_link(url, code).await?.status, 401);
+    let user = cookie_of(&call(url, "link/confirm", "", json!({ "code": code })).await?)?;
+    let key = link_key(node, "ada").await?;
+    let entry = key.split('-').next().context("a timestamp")?;
+    let renamed = user.replace("waggle_session", "waggle_console");
+    let others = [ann.token.clone(), key.clone(), format!("{entry}-"), format!("{}-0", i64::MAX)];
+    let others = others.map(|value| format!("waggle_console={value}"));
+    for cookie in [String::new(), user, renamed].into_iter().chain(others) {
+        let refused = operate(url, &cookie, "audit.list", json!({})).await?;
+        assert!(refused.status == 401 && refused.text().contains("waggle admin console link"), "{cookie}");
+    }
+    assert_eq!(use_link(url, &format!("{entry}-{:064}", 0)).await?.status, 401);
+
+    let signed_in = use_link(url, &key).await?;
+    let (attributes, cookie) = (signed_in.header("set-cookie").unwrap_or_default(), cookie_of(&signed_in)?);
+    assert!(attributes.contains("HttpOnly") && attributes.contains("SameSite=Strict"), "{attributes}");
+    let session = cookie.trim_start_matches("waggle_console=");
+    assert_eq!([use_link(url, &key).await?.status, use_link(url, session).await?.status], [401, 401]);
+    let (sign_out, with_cookie) = (format!("{url}web/console/sign-out"), ("cookie", cookie.as_str()));
+    for headers in [vec![with_cookie], vec![with_cookie, ("origin", "http://127.0.0.1:1")]] {
+        assert_eq!(http::send("POST", &sign_out, &headers, b"{}".to_vec()).await?.status, 403);
+    }
+    assert_eq!(http::send("GET", &sign_out, &[with_cookie], Vec::new()).await?.status, 405);
+    assert_eq!(call(url, "console/run", &cookie, json!([])).await?.status, 400);
+    for verb in ["token.create", "console.link", "user.link", "archive.history", ""] {
+        let args = json!({ "workspace": WORKSPACE, "user": "ann" });
+        assert_eq!(operate(url, &cookie, verb, args).await?.status, 403, "{verb}");
+    }
+    assert_eq!(status(url, &cookie).await?, 200);
+    let log = Value::from(audit_log(&node.operator).await?).to_string();
+    for secret in [key.as_str(), session].map(|key| key.rsplit('-').next().unwrap_or(key)) {
+        assert!(!log.contains(secret) && !log.contains(&actors_services::auth::hash(secret)), "{log}");
+    }
+    assert_eq!(console_entries(node).await?, ["ada console.sign_in done"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_session_outlasts_a_restart_until_it_is_revoked_and_sees_no_message_text() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let ann = fixture.person("ann").await?;
+    let channel = fixture.channel("tea", &[&ann]).await?;
+    let posted = json!({ "channel": channel, "text": "confidential" });
+    let ts = fixture.node.ok("chat.postMessage", &ann.token, posted).await?["ts"].clone();
+    let (ada, bo) = (sign_in(&fixture.node, "ada").await?, sign_in(&fixture.node, "bo").await?);
+    let fixture = fixture.restart().await?;
+    let (node, url) = (&fixture.node, fixture.node.base_url.as_str());
+    let shown =
+        operate(url, &ada, "channel.show", json!({ "workspace": WORKSPACE, "channel": "tea" })).await?;
+    assert_eq!(shown.json()?["result"]["messages"][0]["ts"], ts);
+    assert!(!shown.text().contains("confidential"));
+    let missing = operate(url, &bo, "user.show", json!({ "workspace": WORKSPACE, "user": "nobody" })).await?;
+    assert_eq!(missing.json()?["error"], "there is no user \"nobody\"");
+    assert_eq!(console_entries(node).await?[2..], ["ada channel.show done", "bo user.show refused"]);
+
+    let unused = link_key(node, "ada").await?;
+    assert_eq!(node.admin(&["console", "revoke", "--name", "ada"]).await?, r#"{"sessions_ended":1}"#);
+    assert_eq!([status(url, &ada).await?, use_link(url, &unused).await?.status], [401, 401]);
+    assert_eq!(status(url, &bo).await?, 200);
+    node.admin(&["console", "revoke"]).await?;
+    assert_eq!(status(url, &bo).await?, 401);
+    let (code, printed) =
+        run(&[&["admin", "--node", &node.operator, "console", "link", "--name", "a\nb"]]).await?;
+    assert!(code == Some(2) && printed.contains("printable characters"), "{printed}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store_is_frozen() -> Result<()> {
+    let cluster = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
+    wait_until_healthy(&cluster).await?;
+    let gateways = processes(&cluster)?.into_iter().filter(|(name, ..)| name.starts_with("node-"));
+    let urls: Vec<String> = gateways.map(|(_, _, url)| url).chain([cluster.base_url.clone()]).collect();
+    let key = link_key(&cluster, "ada").await?;
+    let replies = try_join_all(urls.iter().chain(&urls).map(|url| Box::pin(use_link(url, &key)))).await?;
+    let mut statuses: Vec<u16> = replies.iter().map(|reply| reply.status).collect();
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 401, 401, 401, 401, 401]);
+    let cookie = replies.iter().find_map(|reply| cookie_of(reply).ok()).context("a cookie")?;
+    for url in &urls {
+        assert_eq!(status(url, &cookie).await?, 200, "{url}");
+    }
+
+    let certificate = issue("bo", &cluster.data.path().join("credentials")).await?;
+    let address = field_of(&cluster, "node-1", "address")?;
+    let (code, printed) =
+        run_at(&address, &certificate, "admin", &["console", "link", "--name", "ada"]).await?;
+    assert!(code == Some(2) && printed.contains("name in the certificate"), "{printed}");
+    let (code, printed) = run_at(&address, &certificate, "admin", &["console", "link", "--json"]).await?;
+    ensure!(code == Some(0), "{printed}");
+    assert_eq!(serde_json::from_str::<Value>(&printed)?["name"], "bo");
+
+    let store = cluster.pid_of("store")?;
+    send_signal(store, libc::SIGSTOP)?;
+    let during =
+        tokio::join!(Box::pin(status(&urls[0], &cookie)), Box::pin(status(&urls[0], "waggle_console=1-0")));
+    send_signal(store, libc::SIGCONT)?;
+    assert_eq!([during.0?, during.1?], [200, 500]);
+    wait_until_healthy(&cluster).await?;
+    assert_eq!(call(&urls[0], "console/sign-out", &cookie, json!({})).await?.status, 200);
+    assert_eq!([status(&urls[0], &cookie).await?, status(&urls[1], &cookie).await?], [401, 401]);
+    let mut entries = console_entries(&cluster).await?;
+    entries.retain(|entry| entry != "ada console.sign_in refused");
+    assert_eq!(entries, ["ada console.sign_in done", "ada console.sign_out done"]);
+    Ok(())
+}
