@@ -198,10 +198,14 @@ impl Call {
     }
     /// Adds a warning to the response. The first one is also logged, because a webhook's response has no place for it.
     pub fn warn(&self, code: &'static str, message: String) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
-        if warnings.is_empty() {
+        if self.warnings.lock().unwrap_or_else(PoisonError::into_inner).is_empty() {
             tracing::warn!(workspace = %self.workspace(), user = %self.user(), code, "{message}");
         }
+        self.advise(code, message);
+    }
+    /// Adds a warning to the response without logging it, for a message that may quote the caller's text.
+    pub fn advise(&self, code: &'static str, message: String) {
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
         if warnings.len() < WARNINGS_MAX {
             warnings.push((code, message));
         }

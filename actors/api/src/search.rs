@@ -79,7 +79,7 @@ async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
         Failure::validation(code, &[error.to_string()])
     })?;
     let resolved = resolve(&call.context, &call.me.login, &Search::of(&call.context), &query).await?;
-    resolved.notes.iter().for_each(|note| call.warn("query_not_understood", note.clone()));
+    resolved.notes.iter().for_each(|note| call.advise("query_not_understood", note.clone()));
     Ok((text, resolved))
 }
 

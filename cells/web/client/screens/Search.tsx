@@ -9,8 +9,7 @@ import { conversation, label } from "../state/conversations";
 import { api, myId } from "../state/http";
 import { fromSlack, type Message, type SlackMessage, toUs } from "../state/message";
 import { navigate, permalink } from "../state/router";
-import { activeUsers } from "../state/users";
-import { Button, SearchField } from "../ui/controls";
+import { Button, SearchField, Tabs } from "../ui/controls";
 import { dateAndTime, plural } from "../ui/format";
 import { closeOverlay } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
@@ -18,10 +17,21 @@ import { PageHeader } from "./PageHeader";
 
 const PAGE_RESULTS = 20;
 const HIGHLIGHTS_MAX = 500;
+/** A match in a message's text, between the server's two marks. */
+const MARKED = /\ue000([^\ue001]*)\ue001/g;
+const SORTS = { Newest: "timestamp", "Most relevant": "score" } as const;
+type Sort = keyof typeof SORTS;
 
 interface Results {
   total: number;
+  partial?: boolean;
   matches: (SlackMessage & { permalink: string; channel: { id: string; name?: string } })[];
+}
+
+interface Reply {
+  messages: Results;
+  warning?: string;
+  response_metadata?: { messages?: string[] };
 }
 
 /** A message outside its list, with a link to it. */
@@ -50,9 +60,13 @@ export function MessageCard({ channel, message, place }: { channel: string; mess
   );
 }
 
-/** Marks the query's words in the results without changing the document. */
-function highlight(root: HTMLElement, query: string): void {
-  const words = query.split(/[\s"]+/).filter((word) => word && !/^-|:/.test(word));
+/** Marks the matches without changing the document. The server marks only plain text, so the query covers blocks. */
+function highlight(root: HTMLElement, query: string, results: Results): void {
+  const typed = query.split(/[\s"*]+/).filter((word) => word && !/^-|:/.test(word));
+  const marked = results.matches.flatMap((match) => [...(match.text ?? "").matchAll(MARKED)].map((found) => found[1]));
+  const words = [...new Set([...marked, ...typed])].filter((word): word is string => !!word);
+  words.sort((a, b) => b.length - a.length);
+  CSS.highlights?.delete("match");
   if (words.length === 0) return;
   const pattern = new RegExp(words.map((word) => word.replace(/[.*+?^${}()|[\]\\]/g, "\\$&")).join("|"), "gi");
   const ranges: Range[] = [];
@@ -70,76 +84,65 @@ function highlight(root: HTMLElement, query: string): void {
   CSS.highlights?.set("match", new Highlight(...ranges));
 }
 
-/** Replaces the user name after `from:` by the id that the server expects. */
-function withUserIds(query: string): string {
-  return query.replace(/\bfrom:@?(\S+)/g, (whole, name) => {
-    const found = activeUsers().find((user) => user.name === name.toLowerCase());
-    return found ? `from:<@${found.id}>` : whole;
-  });
+interface Search {
+  query: string;
+  sort: Sort;
+  isMentions?: boolean;
 }
 
-function ResultPage({
-  query,
-  page,
-  isMentions,
-  onPage,
-}: {
-  query: string;
-  page: number;
-  isMentions?: boolean;
-  onPage(page: number): void;
-}) {
+function ResultPage({ query, sort, isMentions, page, onPage }: Search & { page: number; onPage(page: number): void }) {
   const root = useRef<HTMLDivElement>(null);
-  const args = { query: withUserIds(query), page, count: PAGE_RESULTS };
-  const { value, placeholder } = useLoaded(() => api<{ messages: Results }>("search.messages", args), []);
-  useLayoutEffect(() => void (root.current && highlight(root.current, query)));
+  const tz_offset = -60 * new Date().getTimezoneOffset();
+  const args = { query, page, count: PAGE_RESULTS, sort: SORTS[sort], highlight: true, tz_offset };
+  const { value, placeholder } = useLoaded(() => api<Reply>("search.messages", args), []);
+  useLayoutEffect(() => void (root.current && value && highlight(root.current, query, value.messages)));
   if (!value) return placeholder;
-  const { total, matches } = value.messages;
-  if (total === 0 && isMentions)
-    return (
-      <Empty icon={AtSign} title="No mentions yet">
-        <p>Messages that mention you will be listed here.</p>
-      </Empty>
-    );
-  if (total === 0)
-    return (
-      <Empty icon={SearchX} title="No messages match">
-        <p>Try fewer or different words. Search covers recent messages.</p>
-      </Empty>
-    );
+  const { total, matches, partial } = value.messages;
+  const notes = value.warning ? (value.response_metadata?.messages ?? []) : [];
   return (
     <div ref={root}>
-      <p class="note" role="status">
-        {plural(total, "message")}, newest first
-      </p>
+      {notes.map((note) => (
+        <p key={note} class="note" role="alert">
+          {note.replace(/^\[WARN\] /, "")}
+        </p>
+      ))}
+      {total > 0 ? (
+        <p class="note" role="status">
+          {partial && "At least "}
+          {plural(total, "message")}
+        </p>
+      ) : isMentions ? (
+        <Empty icon={AtSign} title="No mentions yet">
+          <p>Messages that mention you will be listed here.</p>
+        </Empty>
+      ) : (
+        <Empty icon={SearchX} title="No messages match">
+          <p>Try fewer or different words.</p>
+        </Empty>
+      )}
       {matches.map((match) => {
         const threadUs = toUs(match.permalink.match(/thread_ts=([\d.]+)/)?.[1] ?? "0") || undefined;
         const known = conversation(match.channel.id);
         const place = known?.info ? label(known) : `#${match.channel.name}`;
-        return (
-          <MessageCard
-            key={match.permalink}
-            channel={match.channel.id}
-            message={{ ...fromSlack(match), threadUs }}
-            place={place}
-          />
-        );
+        const message = { ...fromSlack({ ...match, text: match.text?.replace(MARKED, "$1") }), threadUs };
+        return <MessageCard key={match.permalink} channel={match.channel.id} message={message} place={place} />;
       })}
       <div class="dialog-actions">
-        {page > 1 && <Button onClick={() => onPage(page - 1)}>Newer</Button>}
-        {page * PAGE_RESULTS < total && <Button onClick={() => onPage(page + 1)}>Older</Button>}
+        {page > 1 && <Button onClick={() => onPage(page - 1)}>Previous</Button>}
+        {page * PAGE_RESULTS < total && <Button onClick={() => onPage(page + 1)}>Next</Button>}
       </div>
     </div>
   );
 }
 
-function ResultPages(props: { query: string; isMentions?: boolean }) {
+function ResultPages(props: Search) {
   const [page, setPage] = useState(1);
   return <ResultPage key={page} {...props} page={page} onPage={setPage} />;
 }
 
 export function SearchPage({ query }: { query: string }) {
   const [round, setRound] = useState(0);
+  const [sort, setSort] = useState<Sort>("Newest");
   const form = useRef<HTMLFormElement>(null);
   useLayoutEffect(() => {
     const input = form.current?.querySelector("input");
@@ -161,11 +164,15 @@ export function SearchPage({ query }: { query: string }) {
           <SearchField label="Search messages" enterkeyhint="search" />
         </form>
         {query.trim() ? (
-          <ResultPages key={`${round}/${query}`} query={query} />
+          <>
+            <Tabs names={Object.keys(SORTS) as Sort[]} current={sort} onSelect={setSort} />
+            <ResultPages key={`${round}/${sort}/${query}`} query={query} sort={sort} />
+          </>
         ) : (
           <Empty icon={Search} title="Search your conversations">
             <p class="prose">
-              Narrow a search with <code>in:general</code>, <code>from:ada</code>, <code>has:file</code> or{" "}
+              Narrow a search with <code>in:general</code>, <code>from:ada</code>, <code>with:ada</code>,{" "}
+              <code>has:file</code>, <code>after:yesterday</code>, <code>-word</code>, <code>start*</code> or{" "}
               <code>"an exact phrase"</code>.
             </p>
           </Empty>
@@ -182,7 +189,7 @@ export function MentionsPage() {
         <h1>Mentions</h1>
       </PageHeader>
       <div class="page">
-        <ResultPages query={`<@${myId()}>`} isMentions />
+        <ResultPages query={`<@${myId()}>`} sort="Newest" isMentions />
       </div>
     </div>
   );

@@ -23,6 +23,7 @@ const SENTENCES: Record<string, string> = {
   bad_image: "That file is not a PNG, JPEG or GIF picture.",
   file_too_large: "The file is larger than this server accepts.",
   too_many_reactions: "This message cannot take more reactions.",
+  query_too_long: "The search is too long. Use fewer words.",
   queue_full: "Too many changes are waiting for a connection. Try again once you are back online.",
 };
 

@@ -37,7 +37,8 @@ async function post<Result>(path: string, init: RequestInit): Promise<Result> {
   const body = await fetch(path, { method: "POST", signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...init })
     .then((response) => response.json())
     .catch(() => ({ error: "unreachable" }));
-  if (!body.ok) throw new RequestError(body.error, body.message);
+  if (!body.ok)
+    throw new RequestError(body.error, body.message ?? (body.error === "invalid_query" ? body.errors?.[0] : undefined));
   return body;
 }
 
