@@ -3,7 +3,6 @@
 import http.client
 import itertools
 import json
-import os
 import random
 import re
 import tempfile
@@ -11,6 +10,7 @@ import threading
 import time
 import urllib.parse
 import zipfile
+from pathlib import Path
 
 import machine
 from archive import BEGAN_S, admin
@@ -84,13 +84,12 @@ def latencies_ms(port: int, token: str, queries: list[dict[str, str]]) -> list[f
 
 
 def heap_mib(pid: int) -> float:
-    with open(f"/proc/{pid}/status") as lines:
-        return int(re.findall(r"RssAnon:\s+(\d+)", lines.read())[0]) / 1024
+    return int(re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) / 1024
 
 
 def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
     with tempfile.TemporaryDirectory(dir=machine.OUT) as folder, Node(None, PLAIN) as node:
-        operator, path, first = Operator(node.operator), os.path.join(folder, "in.zip"), 0
+        operator, path, first = Operator(node.operator), f"{folder}/in.zip", 0
         operator.ask("workspace.create", name="bench")
         for name, size in [("small", 100_000), ("large", 1_000_000)]:
             end = int(size * scale) // CHANNELS * CHANNELS

@@ -84,13 +84,13 @@ function highlight(root: HTMLElement, query: string, results: Results): void {
   CSS.highlights?.set("match", new Highlight(...ranges));
 }
 
-interface Search {
+interface Asked {
   query: string;
   sort: Sort;
   isMentions?: boolean;
 }
 
-function ResultPage({ query, sort, isMentions, page, onPage }: Search & { page: number; onPage(page: number): void }) {
+function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: number; onPage(page: number): void }) {
   const root = useRef<HTMLDivElement>(null);
   const tz_offset = -60 * new Date().getTimezoneOffset();
   const args = { query, page, count: PAGE_RESULTS, sort: SORTS[sort], highlight: true, tz_offset };
@@ -135,7 +135,7 @@ function ResultPage({ query, sort, isMentions, page, onPage }: Search & { page: 
   );
 }
 
-function ResultPages(props: Search) {
+function ResultPages(props: Asked) {
   const [page, setPage] = useState(1);
   return <ResultPage key={page} {...props} page={page} onPage={setPage} />;
 }
