@@ -4,7 +4,7 @@
 
 use super::broker::Broker;
 use super::{Backlog, Scope};
-use actors_store::LogId;
+use actors_store::{LogId, audit_log};
 use bytes::Bytes;
 use cluster::host::Host;
 use cluster::node::NodeId;
@@ -71,7 +71,7 @@ impl ChangeFeed {
 
     /// Records that a log of this node has new events, or had some when this node took it over.
     pub fn record(&self, log: &LogId) {
-        if log.channel.conversation().is_some() {
+        if log.channel.conversation().is_some() && log.workspace.as_str() != audit_log::WORKSPACE {
             self.for_each(None, |backlog| backlog.add(log, self.host.now_us()));
         }
     }
