@@ -15,6 +15,7 @@ pub mod links;
 pub mod machine;
 pub mod network;
 pub mod panics;
+pub mod partitions;
 mod pipe;
 mod queue;
 pub mod recorder;

@@ -14,6 +14,7 @@ mod logs;
 mod power_loss;
 mod retention;
 mod views;
+mod wal;
 
 use crate::inline::InlineRuntime;
 use actors_store::Store;
@@ -28,6 +29,7 @@ use cluster::ownership::claims::Claims;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use simulations::world::disk::SimDisk;
+use simulations::world::partitions::open_store;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -62,7 +64,7 @@ fn on_remote_store(test: impl AsyncFnOnce(RemoteStore)) {
 
 fn on_redb(test: impl AsyncFnOnce(RedbStore)) {
     let machine = InlineRuntime::new();
-    let store = RedbStore::open(machine.host(), SimDisk::new(), config()).expect("an empty disk");
+    let store = open_store(machine.host(), SimDisk::new(), config()).expect("an empty disk");
     machine.run(test(store));
 }
 

@@ -64,6 +64,11 @@ impl Disk {
         Self { backend: Arc::new(backend), fault: Arc::default() }
     }
 
+    /// Wraps another backend, whose errors are recorded with this one's.
+    pub fn sibling(&self, backend: impl StorageBackend) -> Self {
+        Self { backend: Arc::new(backend), fault: self.fault.clone() }
+    }
+
     /// Takes the first error recorded since the last call.
     pub fn take_fault(&self) -> Option<DiskError> {
         self.fault.lock().unwrap_or_else(PoisonError::into_inner).take()

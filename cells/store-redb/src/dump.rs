@@ -1,10 +1,10 @@
 //! Reads a whole store from one snapshot while it is in use, and writes such rows into a new file.
 
-use crate::disk::{Disk, DiskFile};
 use crate::engine::{Engine, EngineError, catch_panic, close};
 use crate::keys::KeyReader;
+use crate::open::open_with_wal_file;
 use crate::tables::{Definition, defs, open, open_header};
-use crate::{OpenError, RedbStore, format, open_locked};
+use crate::{OpenError, RedbStore, format, wal};
 use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::{self, item_row::What};
@@ -120,6 +120,8 @@ fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
 
 fn table_names(snapshot: &ReadTransaction) -> Result<Vec<String>, EngineError> {
     let mut names: Vec<String> = snapshot.list_tables()?.map(|table| table.name().to_owned()).collect();
+    // The rows are complete without the write-ahead log.
+    names.retain(|name| name != wal::TABLE_NAME);
     names.sort();
     Ok(names)
 }
@@ -136,8 +138,11 @@ pub(crate) fn page(snapshot: &ReadTransaction, after: Option<&RawRow>) -> Result
         let opened = snapshot.open_table(table(&name))?;
         for row in ReadableTable::range::<&[u8]>(&opened, (from, Bound::Unbounded))? {
             let (key, value) = row?;
-            let row =
+            let mut row =
                 RawRow { table: name.clone(), key: key.value().to_vec(), value: value.value().to_vec() };
+            if name == defs::format.name() && row.key == format::FORMAT_KEY {
+                row.value = FORMAT.to_be_bytes().into();
+            }
             bytes += row.size();
             rows.push(row);
             if bytes >= PAGE_BYTES {
@@ -206,13 +211,18 @@ impl Snapshot {
 pub struct OfflineStore(Option<Database>);
 
 impl OfflineStore {
-    /// Opens and locks the file, or creates it.
+    /// Opens and locks the file, or creates it. After a crash, moves the write-ahead log's appends into the file.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        let opened = open_locked(path)
-            .and_then(|file| format::open(&Disk::new(DiskFile(file)), LOAD_CACHE_BYTES, false));
-        let database =
-            opened.map_err(|why| OpenError::At { path: path.display().to_string(), why: Box::new(why) })?;
-        Ok(Self(Some(database)))
+        let opened = open_with_wal_file(path, 0).and_then(|(disk, wal)| {
+            let opened = format::open(&disk, Some(&wal), LOAD_CACHE_BYTES, false).and_then(|database| {
+                let store = Self(Some(database));
+                let detached = store.run(|database| wal::detach(database).and_then(|()| Ok(wal.clear()?)));
+                detached.map(|()| store).map_err(|error| OpenError::Io(io::Error::other(error)))
+            });
+            wal.release();
+            opened
+        });
+        opened.map_err(|why| OpenError::At { path: path.display().to_string(), why: Box::new(why) })
     }
 
     pub(crate) fn run<T>(

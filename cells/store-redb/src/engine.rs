@@ -6,12 +6,13 @@
 
 use crate::disk::Disk;
 use crate::tables::Tables;
+use crate::wal::{self, Position, Wal};
 use crate::{StorageConfig, format};
 use actors_store::StoreError;
 use cluster::host::Host;
-use redb::{Database, ReadTransaction, ReadableDatabase};
+use redb::{Database, ReadTransaction, ReadableDatabase, WriteTransaction};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
 /// After a failed attempt to reopen the database, requests are refused for this long.
@@ -59,6 +60,17 @@ impl EngineError {
             Self::Panicked(text) => StoreError::Damaged(format!("the database panicked: {text}")),
         }
     }
+}
+
+/// What a transaction has written.
+#[derive(Debug)]
+pub enum Written {
+    /// Nothing.
+    Nothing,
+    /// Only appends, which are given as a payload for the write-ahead log.
+    Appends(Vec<u8>),
+    /// Something that needs a checkpoint.
+    Other,
 }
 
 /// The outcome of a write that is not known to have succeeded.
@@ -111,6 +123,10 @@ impl Drop for State {
 pub struct Engine {
     host: Host,
     disk: Disk,
+    wal: Option<Wal>,
+    /// The place for the next record of the log, with the number of the database that made the last checkpoint. The
+    /// first write to each database is a checkpoint.
+    wal_position: Mutex<Option<(u64, Position)>>,
     config: StorageConfig,
     state: RwLock<State>,
 }
@@ -134,8 +150,13 @@ struct State {
 
 impl Engine {
     /// Opens, or creates, the database on this disk.
-    pub fn open(host: Host, disk: Disk, config: StorageConfig) -> Result<Self, crate::OpenError> {
-        let database = format::open(&disk, config.cache_bytes, config.verify_on_open)?;
+    pub fn open(
+        host: Host,
+        disk: Disk,
+        wal: Option<Wal>,
+        config: StorageConfig,
+    ) -> Result<Self, crate::OpenError> {
+        let database = format::open(&disk, wal.as_ref(), config.cache_bytes, config.verify_on_open)?;
         let database = Some(database);
         let state = State {
             database,
@@ -147,7 +168,7 @@ impl Engine {
             abandoned: 0,
             closed: false,
         };
-        Ok(Self { host, disk, config, state: RwLock::new(state) })
+        Ok(Self { host, disk, wal, wal_position: Mutex::default(), config, state: RwLock::new(state) })
     }
 
     /// Runs `work` on a snapshot.
@@ -188,11 +209,11 @@ impl Engine {
         state.opened == opened && !state.closed
     }
 
-    /// Runs `work` in a write transaction. `work` also returns whether it wrote anything. If the commit fails,
+    /// Runs `work` in a write transaction. `work` also returns what it wrote. If the commit fails,
     /// `was_applied` checks on a snapshot whether it was applied anyway, and returns `None` if it cannot tell.
     pub fn transact<T>(
         &self,
-        work: impl FnOnce(&mut Tables) -> Result<(T, bool), EngineError>,
+        work: impl FnOnce(&mut Tables) -> Result<(T, Written), EngineError>,
         was_applied: impl Fn(&ReadTransaction, &T) -> Result<Option<bool>, EngineError>,
     ) -> Result<T, TransactionFailure> {
         let state = self.usable(true).map_err(TransactionFailure::NotApplied)?;
@@ -201,18 +222,14 @@ impl Engine {
         };
         let mut outcome = None;
         let result = catch_panic(|| {
-            let mut transaction = database.begin_write()?; // durability: immediate, redb's default
-            transaction.set_quick_repair(true);
-            crate::injected_bugs::lazy_commit(&mut transaction);
-            let (answer, wrote) = work(&mut Tables::open(&transaction)?)?;
-            if wrote {
-                outcome = Some(answer);
-                transaction.commit()?;
-                Ok(None)
-            } else {
+            let transaction = database.begin_write()?;
+            let (answer, written) = work(&mut Tables::open(&transaction)?)?;
+            if let Written::Nothing = written {
                 transaction.abort()?;
-                Ok(Some(answer))
+                return Ok(Some(answer));
             }
+            outcome = Some(answer);
+            self.commit(transaction, &written, state.opened).map(|()| None)
         });
         let engine_error = match result {
             Ok(answer) => return Ok(answer.or(outcome).expect("one of the two was just set")),
@@ -234,6 +251,48 @@ impl Engine {
         }
     }
 
+    /// Makes a transaction durable, through the write-ahead log if possible.
+    fn commit(
+        &self,
+        mut transaction: WriteTransaction,
+        written: &Written,
+        opened: u64,
+    ) -> Result<(), EngineError> {
+        let wal = self.wal.as_ref().filter(|wal| wal.is_enabled());
+        let last = self.wal_position().take();
+        let position = last.filter(|(database, _)| *database == opened).map(|(_, position)| position);
+        let next = match (wal.zip(position), written) {
+            (Some((wal, at)), Written::Appends(payload)) if wal.fits(at, payload) => {
+                wal::commit_in_memory(&mut transaction);
+                Some(wal.write(at, payload)?)
+            }
+            _ => {
+                let previous = last.map_or(0, |(_, position)| position.generation);
+                let begin = |wal: &Wal| wal.begin(previous.wrapping_add(self.host.entropy().next_u64() | 1));
+                let next = wal.map(begin).transpose()?;
+                if self.wal.is_some() {
+                    wal::set_generation(&transaction, next.map(|position| position.generation))?;
+                }
+                transaction.set_quick_repair(true);
+                crate::injected_bugs::lazy_commit(&mut transaction);
+                metrics::counter!("waggle_store_checkpoints_total").increment(1);
+                next
+            }
+        };
+        transaction.commit()?;
+        *self.wal_position() = next.map(|position| (opened, position));
+        Ok(())
+    }
+
+    fn wal_position(&self) -> MutexGuard<'_, Option<(u64, Position)>> {
+        self.wal_position.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the write-ahead log holds appends that this engine wrote since its last checkpoint.
+    pub fn needs_checkpoint(&self) -> bool {
+        self.wal_position().is_some_and(|(_, position)| !position.is_at_start())
+    }
+
     /// Determines whether a failed commit was applied.
     ///
     /// Opening the file for writing syncs its header, so whatever is found then is durable. If the disk rejects writes,
@@ -245,7 +304,7 @@ impl Engine {
         if self.usable(true).is_ok() {
             return self.read(was_applied).ok().flatten();
         }
-        let read_only = format::open_read_only(&self.disk, self.config.cache_bytes).ok();
+        let read_only = format::open_read_only(&self.disk, self.wal.as_ref(), self.config.cache_bytes).ok();
         let mut state = self.write_state();
         let found = read_only.as_ref().map(|database| catch_panic(|| was_applied(&database.begin_read()?)));
         if let Some(Ok(Some(false))) = found {
@@ -268,7 +327,14 @@ impl Engine {
         let mut state = self.write_state();
         if !state.closed {
             state.closed = true;
+            let usable = state.database.as_ref().filter(|_| state.writable && !state.damaged);
+            if let Some((wal, database)) = self.wal.as_ref().zip(usable) {
+                // After a failure, the next open recovers from the log.
+                let detached = catch_panic(|| wal::detach(database).and_then(|()| Ok(wal.clear()?)));
+                state.damaged |= detached.is_err_and(|error| error.is_damage());
+            }
             state.drop_database();
+            self.wal.iter().for_each(Wal::release);
             self.disk.release();
         }
     }
@@ -301,7 +367,7 @@ impl Engine {
         }
         let now = self.host.monotonic();
         if state.failed.as_ref().is_none_or(|(at, _)| now >= *at + REOPEN_INTERVAL) {
-            match format::open(&self.disk, self.config.cache_bytes, false) {
+            match format::open(&self.disk, self.wal.as_ref(), self.config.cache_bytes, false) {
                 Ok(database) => {
                     state.drop_database();
                     (state.database, state.writable, state.unsettled) = (Some(database), true, false);
@@ -315,7 +381,8 @@ impl Engine {
         }
         if !write
             && !state.unsettled
-            && let Ok(database) = format::open_read_only(&self.disk, self.config.cache_bytes)
+            && let Ok(database) =
+                format::open_read_only(&self.disk, self.wal.as_ref(), self.config.cache_bytes)
         {
             state.drop_database();
             (state.database, state.writable) = (Some(database), false);

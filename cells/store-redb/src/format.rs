@@ -4,37 +4,69 @@ use crate::disk::Disk;
 use crate::engine::{EngineError, catch_panic, close};
 use crate::overlay::Overlay;
 use crate::tables::{Tables, defs};
+use crate::wal::{self, Wal};
 use crate::{OpenError, slots};
-use redb::{Database, DatabaseError, ReadableDatabase, StorageBackend, StorageError, TableError};
+use redb::{
+    Database, DatabaseError, ReadableDatabase, StorageBackend, StorageError, TableError, WriteTransaction,
+};
 use std::io;
 
 /// Version of tables, keys and rows that this build reads and writes.
 pub const FORMAT: u32 = 4;
+/// The format of a file that depends on its write-ahead log. A clean close returns it to [`FORMAT`].
+pub const WITH_WAL: u32 = 5;
 /// Cache size for the trial open. It is zero, so no cached pages remain for redb to close with after the overlay is
 /// disconnected.
 const TRIAL_CACHE_BYTES: usize = 0;
-const FORMAT_KEY: &[u8] = b"format";
+/// The key of the format's row.
+pub const FORMAT_KEY: &[u8] = b"format";
 
 /// Opens the database on this disk, or creates it on an empty one.
 ///
 /// A trial open runs on an overlay first, so a file that fails to open is never written to. If `verify` is set, the
 /// trial reads every page.
-pub fn open(disk: &Disk, cache_bytes: usize, verify: bool) -> Result<Database, OpenError> {
+pub fn open(disk: &Disk, wal: Option<&Wal>, cache_bytes: usize, verify: bool) -> Result<Database, OpenError> {
     if disk.len().map_err(OpenError::Io)? > 0 && !disk.clear_unfinished().map_err(OpenError::Io)? {
         let overlay = overlay(disk)?;
         let handle = overlay.leash();
-        let trial = open_on(overlay, TRIAL_CACHE_BYTES, verify)?;
+        let trial = recover(open_on(overlay, TRIAL_CACHE_BYTES, verify)?, wal, false)?;
         // Closing writes. On damage that the open did not detect, redb would panic twice and abort the process. With
         // the overlay disconnected, closing just fails.
         handle.end();
         close(trial).map_err(|engine_error| OpenError::Damaged(engine_error.refusal().to_string()))?;
     }
-    open_on(disk.clone(), cache_bytes, false).inspect(|_| drop(disk.take_fault()))
+    recover(open_on(disk.clone(), cache_bytes, false)?, wal, true).inspect(|_| drop(disk.take_fault()))
 }
 
 /// Opens the database read-only. Nothing is written to the disk.
-pub fn open_read_only(disk: &Disk, cache_bytes: usize) -> Result<Database, OpenError> {
-    open_on(overlay(disk)?, cache_bytes, false)
+pub fn open_read_only(disk: &Disk, wal: Option<&Wal>, cache_bytes: usize) -> Result<Database, OpenError> {
+    recover(open_on(overlay(disk)?, cache_bytes, false)?, wal, false)
+}
+
+/// Repeats the appends of the write-ahead log, if the database depends on it.
+fn recover(database: Database, wal: Option<&Wal>, make_durable: bool) -> Result<Database, OpenError> {
+    let replay = || match wal::generation(&database)? {
+        Some(generation) => wal.ok_or_else(wal::missing)?.replay(&database, generation, make_durable),
+        None => Ok(()),
+    };
+    match catch_panic(replay) {
+        Ok(()) => Ok(database),
+        Err(EngineError::Redb(redb::Error::Io(error))) => {
+            let _ = close(database); // the next open recovers the file
+            Err(OpenError::Io(error))
+        }
+        Err(engine_error) => {
+            // Closing a damaged file can abort the process.
+            std::mem::forget(database);
+            Err(OpenError::Damaged(engine_error.refusal().to_string()))
+        }
+    }
+}
+
+/// Writes the file's format version.
+pub fn set(transaction: &WriteTransaction, format: u32) -> Result<(), EngineError> {
+    transaction.open_table(defs::format)?.insert(FORMAT_KEY, format.to_be_bytes().as_slice())?;
+    Ok(())
 }
 
 fn overlay(disk: &Disk) -> Result<Overlay, OpenError> {
@@ -68,6 +100,7 @@ fn check_and_migrate(database: &Database) -> Result<u32, EngineError> {
     };
     let is_first = match found {
         Some(Ok(earlier @ 1..FORMAT)) => earlier == 1,
+        Some(Ok(WITH_WAL)) if wal::generation(database)?.is_some() => return Ok(FORMAT),
         Some(Ok(format)) => return Ok(format),
         Some(Err(_)) => return Err(EngineError::Damaged("the format row is not a number".into())),
         None => false,

@@ -1,7 +1,7 @@
 //! The embedded storage engine. It keeps logs, views and claims in one redb file, and group-commits appends across
 //! channels.
 //!
-//! Owns: the file.
+//! Owns: the file, and its write-ahead log.
 //! Promises: an acknowledged append is on disk; a refused one leaves no trace; reading a damaged row returns an error
 //! that names it, never substitute data.
 //! May lose: writes that were not acknowledged.
@@ -18,6 +18,7 @@ mod format;
 mod injected_bugs;
 mod journal;
 mod keys;
+mod open;
 mod overlay;
 mod pages;
 mod reads;
@@ -26,11 +27,14 @@ mod slots;
 mod snapshots;
 mod tables;
 mod views;
+mod wal;
 mod writer;
 
 pub use bulk::RedbBulk;
 pub use claims::SharedClaims;
 pub use journal::RedbJournal;
+pub use open::OpenError;
+use open::open_locked;
 
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
@@ -46,7 +50,6 @@ use actors_store::page::rows_max;
 use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::ownership::slots::Slot;
-use disk::{Disk, DiskFile};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use keys::Key;
@@ -57,13 +60,9 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     SlotRow, TokenRow, UserRow, WorkspaceRow,
 };
-use redb::{ReadTransaction, StorageBackend};
+use redb::ReadTransaction;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::fs::{File, OpenOptions, TryLockError};
-use std::io;
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
 use std::sync::Arc;
 use tables::defs;
 
@@ -84,6 +83,9 @@ pub struct StorageConfig {
     pub commit_rows_max: usize,
     /// A group commit takes no more appends once it holds this many bytes.
     pub commit_bytes_max: usize,
+    /// Size of the write-ahead log, in bytes, up to 256 MiB. A larger one makes writes cheaper, and pauses for
+    /// checkpoints and recovery longer. 0: every commit writes the database file.
+    pub wal_bytes: u64,
 }
 
 impl Default for StorageConfig {
@@ -95,36 +97,9 @@ impl Default for StorageConfig {
             queue_bytes_max: 64 * 1024 * 1024,
             commit_rows_max: 1024,
             commit_bytes_max: 8 * 1024 * 1024,
+            wal_bytes: 4 * 1024 * 1024,
         }
     }
-}
-
-/// The reason a store could not be opened. The file is unchanged.
-#[derive(Debug, thiserror::Error)]
-pub enum OpenError {
-    /// Another process has locked the file.
-    #[error("another process is using this store")]
-    Locked,
-    /// The file is not a database, or it is truncated or corrupt.
-    #[error("the store is damaged and was left unchanged: {0}")]
-    Damaged(String),
-    /// The file was written by an incompatible version.
-    #[error("the store has format {found}, but this build reads format {}", format::FORMAT)]
-    Format {
-        /// The file's format version.
-        found: u32,
-    },
-    /// The operating system reported an error.
-    #[error("cannot read the store: {0}")]
-    Io(io::Error),
-    /// Another error, with the file's path added.
-    #[error("{path}: {why}")]
-    At {
-        /// The file.
-        path: String,
-        /// The underlying error.
-        why: Box<OpenError>,
-    },
 }
 
 /// The embedded engine. Clones share it. The file closes when the last clone is dropped, or earlier with
@@ -137,21 +112,6 @@ pub struct RedbStore {
 }
 
 impl RedbStore {
-    /// Opens the store on a backend, or creates it on an empty one. Blocks for a few reads and, on a new backend, two
-    /// syncs.
-    pub fn open(host: Host, backend: impl StorageBackend, config: StorageConfig) -> Result<Self, OpenError> {
-        let engine = Arc::new(Engine::open(host.clone(), Disk::new(backend), config.clone())?);
-        let writer = Writer::start(&host, engine.clone(), &config);
-        Ok(Self { host, engine, writer })
-    }
-
-    /// Opens the store in a file, or creates the file with mode 0600. The file stays locked while it is open, so a
-    /// second process fails immediately.
-    pub fn open_file(host: Host, path: &Path, config: StorageConfig) -> Result<Self, OpenError> {
-        let opened = open_locked(path).and_then(|file| Self::open(host, DiskFile(file), config));
-        opened.map_err(|why| OpenError::At { path: path.display().to_string(), why: Box::new(why) })
-    }
-
     /// Returns the commit statistics since the store was opened.
     pub fn counts(&self) -> &CommitStats {
         self.writer.counts()
@@ -213,21 +173,6 @@ impl RedbStore {
         }
         .boxed()
     }
-}
-
-/// Opens the file and locks it against other processes. Syncs the folder, so a new file's name is durable.
-fn open_locked(path: &Path) -> Result<File, OpenError> {
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false).mode(0o600);
-    let file = options.open(path).map_err(OpenError::Io)?;
-    file.try_lock().map_err(|error| match error {
-        TryLockError::WouldBlock => OpenError::Locked,
-        TryLockError::Error(error) => OpenError::Io(error),
-    })?;
-    if let Some(folder) = path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-        File::open(folder).and_then(|folder| folder.sync_all()).map_err(OpenError::Io)?;
-    }
-    Ok(file)
 }
 
 fn count(operation: &'static str) {

@@ -4,9 +4,10 @@
 //! Promises: jobs are applied in submission order; each gets its own result; a job that hits a damaged row fails alone.
 //! May lose: nothing that was acknowledged.
 
-use crate::engine::{Engine, EngineError, TransactionFailure};
+use crate::engine::{Engine, EngineError, TransactionFailure, Written};
 use crate::retention::RetentionStep;
 use crate::tables::Tables;
+use crate::wal;
 use crate::{StorageConfig, reads, slots};
 use actors_store::{Append, Appended, LogId, StoreError};
 use cluster::host::{FaultPoint, Host};
@@ -26,6 +27,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 /// After a disk-full error, writes are refused without an attempt for this long.
 const FULL_RETRY: Duration = Duration::from_millis(250);
+/// Time without writes after which the write-ahead log's appends are written to the database file.
+const CHECKPOINT_IDLE: Duration = Duration::from_secs(2);
 /// The number of rows that one retention step counts as in a commit.
 const RETAIN_WEIGHT: usize = 512;
 
@@ -261,7 +264,7 @@ type WriteResults = Vec<Result<WriteOutcome, StoreError>>;
 
 impl GroupCommitter {
     async fn run(mut self, mut jobs: mpsc::Receiver<WriteJob>) {
-        while let Some(first) = jobs.recv().await {
+        while let Some(first) = self.next_job(&mut jobs).await {
             let mut batch = self.gather(first, &mut jobs);
             let closing = batch.pop_if(|job| matches!(job.work, WriteOp::Close));
             // Survive a panic. Nothing restarts the writer, so the node would keep running and never write again.
@@ -282,6 +285,24 @@ impl GroupCommitter {
                 return;
             }
         }
+    }
+
+    /// Waits for a job, and makes a checkpoint if none arrives for a while.
+    async fn next_job(&self, jobs: &mut mpsc::Receiver<WriteJob>) -> Option<WriteJob> {
+        if jobs.is_empty() && self.engine.needs_checkpoint() {
+            if let Ok(job) = self.host.timeout(CHECKPOINT_IDLE, jobs.recv()).await {
+                return job;
+            }
+            let engine = self.engine.clone();
+            let checkpoint = move || engine.transact(|_| Ok(((), Written::Other)), |_, _| Ok(None));
+            if let Some(Err(error)) = self.host.blocking(checkpoint).await {
+                tracing::warn!(
+                    ?error,
+                    "a checkpoint of the store failed; the write-ahead log keeps its appends"
+                );
+            }
+        }
+        jobs.recv().await
     }
 
     /// Takes the waiting jobs, up to the limits of one commit.
@@ -371,12 +392,18 @@ fn transact(
     let mut wrote = false;
     let apply = |tables: &mut Tables| {
         let mut done = Vec::with_capacity(works.len());
+        let mut payload = Some(Vec::with_capacity(works.iter().map(WriteOp::bytes).sum()));
         for work in works {
             let (outcome, touched) = work.run(tables)?;
+            match (work, &mut payload) {
+                _ if !touched => {}
+                (WriteOp::Append(append), Some(payload)) => wal::encode(append, payload),
+                _ => payload = None,
+            }
             wrote |= touched;
             done.push(outcome);
         }
-        Ok((done, wrote))
+        Ok((done, if wrote { payload.map_or(Written::Other, Written::Appends) } else { Written::Nothing }))
     };
     let was_applied = |snapshot: &ReadTransaction, done: &Vec<WriteOutcome>| {
         for (work, done) in works.iter().zip(done).rev() {

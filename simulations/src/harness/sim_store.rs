@@ -8,6 +8,7 @@ use crate::world::World;
 use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
 use crate::world::hooked_store::HookedStore;
 use crate::world::machine::{Crash, MachineId};
+use crate::world::partitions;
 use crate::world::report::Violation;
 use actors_store::Store;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
@@ -93,7 +94,7 @@ impl SimStore {
         self.disk_at_crash(machine);
         let config = StorageConfig { cache_bytes: CACHE_BYTES, ..StorageConfig::default() };
         let broken = |error: OpenError| availability::failed("cannot open the store", error);
-        RedbStore::open(host.clone(), self.disk(), config).map_err(broken)
+        partitions::open_store(host.clone(), self.disk(), config).map_err(broken)
     }
 
     fn with_faults(&self, engine: RedbStore, node: Host, store: Option<Host>) -> FaultyStore {

@@ -22,7 +22,7 @@ use crate::world::machine::Crash;
 use crate::world::panics::{ENGINE_MAY_PANIC, PLANNED_PANICS};
 use crate::world::report::{PLANNED, Violation};
 use actors_channel::channel::FOLLOW_UP;
-use cells_store_redb::{RedbStore, StorageConfig};
+use cells_store_redb::StorageConfig;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use std::{
     sync::{Arc, PoisonError, atomic::Ordering::Relaxed},
@@ -296,7 +296,7 @@ async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Result<(), Violation> 
         (0..flips).for_each(|_| disk.flip(rng.below(bytes.max(1)) as usize));
         let host = harness.world.boot(site.disk_machine());
         let config = StorageConfig { cache_bytes: 1 << 20, ..StorageConfig::default() };
-        let Ok(store) = RedbStore::open(host, disk, config) else {
+        let Ok(store) = crate::world::partitions::open_store(host, disk, config) else {
             harness.world.count("rot.refused", 1);
             continue;
         };

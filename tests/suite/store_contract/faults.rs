@@ -8,6 +8,7 @@ use cells_store_redb::RedbStore;
 use cluster::ownership::claims::{Claim, Claims};
 use proto::v1::SlotRow;
 use simulations::world::disk::SimDisk;
+use simulations::world::partitions::open_store;
 use std::time::Duration;
 
 struct DiskFixture {
@@ -20,7 +21,7 @@ struct DiskFixture {
 impl DiskFixture {
     fn new() -> Self {
         let (machine, disk) = (InlineRuntime::new(), SimDisk::new());
-        let store = RedbStore::open(machine.host(), disk.clone(), config()).expect("an empty disk");
+        let store = open_store(machine.host(), disk.clone(), config()).expect("an empty disk");
         let mut log = LogBuilder::new("C1");
         machine.run(log.fill(&store, 200));
         Self { machine, disk, store, log }
@@ -37,7 +38,7 @@ impl DiskFixture {
     /// Returns the tail that a store opened on a copy of the current disk contents has.
     fn tail_after_restart(&self) -> u64 {
         let disk = SimDisk::holding(self.disk.bytes());
-        let store = RedbStore::open(self.machine.host(), disk, config()).expect("the file opens");
+        let store = open_store(self.machine.host(), disk, config()).expect("the file opens");
         self.machine.run(store.head(&self.log.id)).expect("a head").expect("rows").1.tail
     }
 }
@@ -96,15 +97,21 @@ fn while_the_disk_is_full_writes_are_refused_without_touching_it() {
     assert_eq!(bench.append(bench.log.clone().posts(&["now"])), Ok(Appended::Applied));
 }
 
+/// Returns the points at which a commit can fail, with a text that fits into the write-ahead log or needs a checkpoint.
+fn commits() -> impl Iterator<Item = (u64, String)> {
+    let (small, large) = ((0..4).map(|changes| (changes, 10)), (0..60).map(|changes| (changes, 40_000)));
+    small.chain(large).map(|(changes, bytes)| (changes, "x".repeat(bytes)))
+}
+
 /// Makes the disk fail after each possible number of writes within one commit, then repairs it.
 #[test]
 fn reported_outcome_is_correct_wherever_a_commit_fails() {
     let mut outcomes = [0; 4];
-    for changes in 0..60 {
+    for (changes, text) in commits() {
         let mut bench = DiskFixture::new();
         let tail = bench.tail();
         bench.disk.break_in(Some(changes));
-        let append = bench.log.posts_with_rows(&["the disk breaks under this"]);
+        let append = bench.log.posts_with_rows(&[&text]);
         let answer = bench.append(append.clone());
         let reads = bench.machine.run(bench.store.head(&bench.log.id));
         match (&answer, &reads) {
@@ -140,11 +147,11 @@ fn reported_outcome_is_correct_wherever_a_commit_fails() {
 #[test]
 fn single_disk_fault_never_leaves_the_outcome_unknown() {
     let mut settled = 0;
-    for changes in 0..60 {
+    for (changes, text) in commits() {
         let mut bench = DiskFixture::new();
         let tail = bench.tail();
         bench.disk.fail_once_in(changes);
-        let append = bench.log.posts_with_rows(&["one change fails"]);
+        let append = bench.log.posts_with_rows(&[&text]);
         match bench.append(append.clone()) {
             Ok(Appended::Applied) => assert_eq!(bench.tail(), tail + 1),
             Err(StoreError::Unavailable(_)) => {

@@ -15,6 +15,7 @@ use futures::future::join_all;
 use proto::v1::{Event, SlotRow};
 use redb::StorageBackend;
 use simulations::world::disk::{DiskHistory, POWER_LOSS_MODES, SimDisk};
+use simulations::world::partitions::open_store;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io;
@@ -57,7 +58,7 @@ impl RunRecord {
 /// Runs the load on a store over this backend. `position` returns the current position in the disk's history.
 fn load(backend: impl StorageBackend, position: impl Fn() -> usize) -> RunRecord {
     let machine = InlineRuntime::new();
-    let store = RedbStore::open(machine.host(), backend, config()).expect("an empty disk");
+    let store = open_store(machine.host(), backend, config()).expect("an empty disk");
     let record = RefCell::new(RunRecord::default());
     let channel = async |n: usize| {
         let mut log = LogBuilder::new(&format!("C{n:03}"));
@@ -167,7 +168,7 @@ struct SurvivingEvents {
 fn check(bytes: Vec<u8>, at: usize, record: &RunRecord) -> Result<SurvivingEvents, String> {
     let machine = InlineRuntime::new();
     let disk = SimDisk::holding(bytes);
-    let store = RedbStore::open(machine.host(), disk, config())
+    let store = open_store(machine.host(), disk, config())
         .map_err(|why| format!("the store does not open: {why}"))?;
     machine.run(async {
         let mut events = 0;

@@ -1,0 +1,103 @@
+//! Opens a store on files or other backends.
+
+use crate::disk::{Disk, DiskFile};
+use crate::engine::Engine;
+use crate::wal::{Wal, WalFile};
+use crate::writer::Writer;
+use crate::{RedbStore, StorageConfig, format};
+use cluster::host::Host;
+use redb::StorageBackend;
+use std::fs::{File, OpenOptions, TryLockError};
+use std::io;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::sync::Arc;
+
+/// The reason a store could not be opened. The file is unchanged.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// Another process has locked the file.
+    #[error("another process is using this store")]
+    Locked,
+    /// The file is not a database, or it is truncated or corrupt.
+    #[error("the store is damaged and was left unchanged: {0}")]
+    Damaged(String),
+    /// The file was written by an incompatible version.
+    #[error("the store has format {found}, but this build reads format {}", format::FORMAT)]
+    Format {
+        /// The file's format version.
+        found: u32,
+    },
+    /// The operating system reported an error.
+    #[error("cannot read the store: {0}")]
+    Io(io::Error),
+    /// Another error, with the file's path added.
+    #[error("{path}: {why}")]
+    At {
+        /// The file.
+        path: String,
+        /// The underlying error.
+        why: Box<OpenError>,
+    },
+}
+
+impl RedbStore {
+    /// Opens the store on a backend, or creates it on an empty one. It has no write-ahead log. Blocks for a few reads
+    /// and, on a new backend, two syncs.
+    pub fn open(host: Host, backend: impl StorageBackend, config: StorageConfig) -> Result<Self, OpenError> {
+        Self::start(host, Disk::new(backend), None, config)
+    }
+
+    /// Like [`Self::open`], with a second backend for the write-ahead log.
+    pub fn open_with_wal(
+        host: Host,
+        (backend, wal): (impl StorageBackend, impl StorageBackend),
+        config: StorageConfig,
+    ) -> Result<Self, OpenError> {
+        let disk = Disk::new(backend);
+        let wal = Wal::new(disk.sibling(wal), config.wal_bytes);
+        Self::start(host, disk, Some(wal), config)
+    }
+
+    /// Opens the store in a file, or creates the file with mode 0600. The file stays locked while it is open, so a
+    /// second process fails immediately. Until the store is closed, a file with the added extension `wal` belongs to it.
+    pub fn open_file(host: Host, path: &Path, config: StorageConfig) -> Result<Self, OpenError> {
+        let opened = open_with_wal_file(path, config.wal_bytes).and_then(|(disk, wal)| {
+            Self::start(host, disk, Some(wal.clone()), config).inspect_err(|_| wal.release())
+        });
+        opened.map_err(|why| OpenError::At { path: path.display().to_string(), why: Box::new(why) })
+    }
+
+    fn start(host: Host, disk: Disk, wal: Option<Wal>, config: StorageConfig) -> Result<Self, OpenError> {
+        let engine = Arc::new(Engine::open(host.clone(), disk, wal, config.clone())?);
+        let writer = Writer::start(&host, engine.clone(), &config);
+        Ok(Self { host, engine, writer })
+    }
+}
+
+/// Opens and locks a store's file, and opens or creates its write-ahead log.
+pub(crate) fn open_with_wal_file(path: &Path, wal_bytes: u64) -> Result<(Disk, Wal), OpenError> {
+    let disk = Disk::new(DiskFile(open_locked(path)?));
+    let file =
+        WalFile::open(path).and_then(|file| sync_folder(path).map(|()| file)).map_err(OpenError::Io)?;
+    let wal = Wal::new(disk.sibling(file), wal_bytes);
+    Ok((disk, wal))
+}
+
+/// Opens the file and locks it against other processes. Syncs the folder, so a new file's name is durable.
+pub(crate) fn open_locked(path: &Path) -> Result<File, OpenError> {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false).mode(0o600);
+    let file = options.open(path).map_err(OpenError::Io)?;
+    file.try_lock().map_err(|error| match error {
+        TryLockError::WouldBlock => OpenError::Locked,
+        TryLockError::Error(error) => OpenError::Io(error),
+    })?;
+    sync_folder(path).map_err(OpenError::Io)?;
+    Ok(file)
+}
+
+fn sync_folder(file: &Path) -> io::Result<()> {
+    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
+    File::open(folder.unwrap_or(Path::new(".")))?.sync_all()
+}

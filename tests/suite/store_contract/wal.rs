@@ -1,0 +1,92 @@
+//! The embedded engine's write-ahead log: its cost in syncs and writes, recovery, and a log that is damaged or missing.
+
+use super::builders::LogBuilder;
+use super::{TempFolder, config};
+use crate::inline::InlineRuntime;
+use actors_store::Store;
+use cells_store_redb::dump::OfflineStore;
+use cells_store_redb::{OpenError, RedbStore, StorageConfig};
+use cluster::host::Entropy;
+use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
+use std::fs;
+
+fn open(machine: &InlineRuntime, disks: &(SimDisk, SimDisk), wal_bytes: u64) -> Result<RedbStore, OpenError> {
+    RedbStore::open_with_wal(machine.host(), disks.clone(), StorageConfig { wal_bytes, ..config() })
+}
+
+fn post(machine: &InlineRuntime, store: &RedbStore, log: &mut LogBuilder, count: usize) {
+    for _ in 0..count {
+        let append = log.clone().posts_with_rows(&["a message"]);
+        machine.run(log.apply(store, append));
+    }
+}
+
+fn tail(machine: &InlineRuntime, store: &RedbStore, log: &LogBuilder) -> u64 {
+    let page = machine.run(store.log(&log.id, 0, 1000)).expect("the log is intact");
+    assert_eq!(page.events.len() as u64, page.tail);
+    page.tail
+}
+
+#[test]
+fn an_append_costs_one_sync_and_no_write_to_the_database() {
+    let (machine, disks) = (InlineRuntime::new(), (SimDisk::recording(), SimDisk::recording()));
+    let (store, mut log) = (open(&machine, &disks, 1 << 20).unwrap(), LogBuilder::new("C1"));
+    post(&machine, &store, &mut log, 1);
+    let (database, wal, syncs) = (disks.0.position(), disks.1.position(), disks.1.syncs());
+    post(&machine, &store, &mut log, 100);
+    assert_eq!((disks.0.position(), disks.1.position(), disks.1.syncs()), (database, wal + 200, syncs + 100));
+}
+
+#[test]
+fn the_two_files_may_lose_their_unsynced_writes_independently() {
+    let (rng, mut log) = (Entropy::from_u64(5), LogBuilder::new("C1"));
+    let mut disks = (SimDisk::new(), SimDisk::new());
+    for round in 0..48 {
+        let machine = InlineRuntime::new();
+        // A log of 4 KiB holds eight records. Some runs turn it off, which must still recover the previous one.
+        let store = open(&machine, &disks, if round % 5 == 4 { 0 } else { 4096 }).unwrap();
+        assert_eq!(tail(&machine, &store, &log), log.tail, "round {round}");
+        post(&machine, &store, &mut log, rng.below(20) as usize);
+        let [database, wal] = [round % 4, round / 4 % 4].map(|mode| POWER_LOSS_MODES[mode]);
+        disks = (disks.0.cut(database, &rng), disks.1.cut(wal, &rng));
+    }
+}
+
+#[test]
+fn a_damaged_or_missing_log_is_reported_and_nothing_is_changed() {
+    let (machine, disks) = (InlineRuntime::new(), (SimDisk::new(), SimDisk::new()));
+    post(&machine, &open(&machine, &disks, 1 << 20).unwrap(), &mut LogBuilder::new("C1"), 5);
+    let flipped = SimDisk::holding(disks.1.bytes());
+    flipped.flip(512 + 40);
+    for (wal, reason) in [(flipped, "invalid record at byte 512"), (SimDisk::new(), "is missing")] {
+        let (copies, before) = ((SimDisk::holding(disks.0.bytes()), wal.clone()), wal.bytes());
+        let error = open(&machine, &copies, 1 << 20).map(drop).unwrap_err();
+        assert!(matches!(&error, OpenError::Damaged(why) if why.contains(reason)), "{error}");
+        assert!(copies.0.bytes() == disks.0.bytes() && wal.bytes() == before);
+    }
+}
+
+#[test]
+fn only_a_crashed_store_needs_its_log() {
+    let (machine, [running, crashed]) = (InlineRuntime::new(), [TempFolder::new(), TempFolder::new()]);
+    let wal = |folder: &TempFolder| folder.0.join("store.redb.wal");
+    let open = |folder: &TempFolder| RedbStore::open_file(machine.host(), &folder.file(), config());
+    let (store, mut log) = (open(&running).unwrap(), LogBuilder::new("C1"));
+    post(&machine, &store, &mut log, 5);
+    fs::copy(running.file(), crashed.file()).unwrap();
+    let error = OfflineStore::open(&crashed.file()).map(drop).unwrap_err().to_string();
+    assert!(
+        error.contains("store.redb") && error.contains("Put it back") && !wal(&crashed).exists(),
+        "{error}"
+    );
+    fs::copy(wal(&running), wal(&crashed)).unwrap();
+    OfflineStore::open(&crashed.file()).unwrap().close().unwrap();
+    machine.run(store.close());
+
+    for folder in [&running, &crashed] {
+        assert!(!wal(folder).exists());
+        let store = open(folder).unwrap();
+        assert_eq!(tail(&machine, &store, &log), 5);
+        machine.run(store.close());
+    }
+}
