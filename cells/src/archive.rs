@@ -9,7 +9,7 @@ mod layout;
 mod reader;
 
 pub use export::export;
-pub use import::{check_import, import};
+pub use import::{check_import, import, import_with_files};
 
 use crate::operator::Request;
 use crate::operator::client::{OperatorClientError, send_request};

@@ -58,6 +58,28 @@ pub struct Config {
     /// Without an access key, use the role of this machine, container or pod. The node then contacts the
     /// cloud's metadata or token service.
     pub s3_cloud_credentials: bool,
+    /// Address of ClamAV's daemon: HOST:PORT, or the absolute path of its socket. If set, an upload is served
+    /// only after its scan. All gateways need this setting.
+    pub scanner: String,
+    /// Number of concurrent scans per gateway.
+    pub scan_workers: usize,
+    /// A scan that takes longer moves to the slow queue, which scans one file at a time, in ms. After about twice
+    /// this time, other gateways take over the scans of one that has stopped.
+    pub scan_timeout_ms: u64,
+    /// A scan in the slow queue that takes longer is cancelled and repeated later, in ms.
+    pub slow_scan_timeout_ms: u64,
+    /// Number of images that a gateway decodes concurrently. Each can take 160 MiB.
+    pub thumbnail_workers: usize,
+    /// Whether search covers the text of PDF, office and plain-text files.
+    pub index_text: bool,
+    /// Whether identical content is stored once per workspace.
+    pub deduplicate: bool,
+    /// URL of a CDN whose origin is the gateways. If set, downloads are redirected to signed URLs below it.
+    pub cdn_url: String,
+    /// The secret that signs those URLs: at least 32 characters, and the same on all gateways.
+    pub cdn_secret: String,
+    /// Maximum lifetime of a signed URL, in seconds. A CDN can serve a deleted file for this long.
+    pub cdn_url_seconds: u64,
 }
 
 impl Default for Config {
@@ -73,6 +95,16 @@ impl Default for Config {
             s3_secret_access_key: String::new(),
             s3_session_token: String::new(),
             s3_cloud_credentials: false,
+            scanner: String::new(),
+            scan_workers: 4,
+            scan_timeout_ms: 30_000,
+            slow_scan_timeout_ms: 600_000,
+            thumbnail_workers: 2,
+            index_text: true,
+            deduplicate: true,
+            cdn_url: String::new(),
+            cdn_secret: String::new(),
+            cdn_url_seconds: 600,
         }
     }
 }
@@ -165,10 +197,13 @@ impl BlobStore for FolderBlobs {
     // `remove` and `list` use the file system directly, because the object store hides the remains of incomplete
     // writes.
     fn remove(&self, name: &str) -> BlobFuture<()> {
-        let path = self.root.join(name);
+        let (path, is_in_file_folder) = (self.root.join(name), name.matches('/').count() > 1);
         self.blocking(move || match fs::metadata(&path) {
             Ok(there) if there.is_dir() => fs::remove_dir_all(&path),
-            Ok(_) => fs::remove_file(&path),
+            Ok(_) => fs::remove_file(&path).inspect(|()| {
+                // A file's folder goes with its last blob. This fails while it has others.
+                let _ = path.parent().filter(|_| is_in_file_folder).map(fs::remove_dir);
+            }),
             Err(error) => Err(error),
         })
     }

@@ -40,6 +40,9 @@ enum Command {
     Config(config::Config),
     /// Print a shell completion script.
     Completions(completions::Completions),
+    /// Print the text of the document on standard input. A node runs this as a child process.
+    #[command(hide = true)]
+    ExtractText(crate::file_pipeline::text::ExtractText),
 }
 
 impl Cli {
@@ -52,6 +55,7 @@ impl Cli {
             Command::Cluster(cluster) => cluster.run(),
             Command::Config(config) => config.run(),
             Command::Completions(completions) => completions.run(),
+            Command::ExtractText(extract) => extract.run(),
         }
     }
 }

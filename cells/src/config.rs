@@ -218,6 +218,7 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
     let mut config: Config =
         table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
     config.files.complete_s3(&sources.environment).map_err(ConfigError::Senseless)?;
+    config.files.check_pipeline().map_err(ConfigError::Senseless)?;
     config.check()?;
     Ok(config)
 }

@@ -4,8 +4,11 @@
 //! set an app's URL must not reach services that only this machine can reach.
 
 mod connector;
+mod download;
 
-use actors_services::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
+use actors_services::http_client::{
+    DeliveryError, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
+};
 use bytes::Bytes;
 use cluster::host::Host;
 use connector::{GuardedConnector, HostExecutor};
@@ -133,6 +136,9 @@ impl HyperHttpClient {
 impl OutboundHttpClient for HyperHttpClient {
     fn post(&self, webhook: WebhookRequest) -> BoxFuture<'static, Result<WebhookResponse, DeliveryError>> {
         self.clone().deliver(webhook).boxed()
+    }
+    fn download(&self, url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+        download::get(self.clone(), url.to_owned()).boxed()
     }
 }
 

@@ -12,6 +12,7 @@ pub mod cli;
 mod compat;
 pub mod config;
 pub mod events;
+mod file_pipeline;
 pub mod http_client;
 pub mod operator;
 pub mod search;

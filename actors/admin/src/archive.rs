@@ -5,6 +5,7 @@
 
 mod conversations;
 mod export;
+mod files;
 mod message;
 mod messages;
 mod users;
@@ -47,6 +48,9 @@ pub(super) async fn run(admin: &AdminRequest<'_>, verb: &str) -> Option<Result<V
         }
         "archive.messages" | "archive.check_messages" => messages::import_messages(admin, mode).await,
         "archive.reactions" | "archive.check_reactions" => messages::import_reactions(admin, mode).await,
+        "archive.check_files" => files::check(admin),
+        "archive.files" => Box::pin(files::import_files(admin)).await,
+        "archive.file_content" => Box::pin(files::receive(admin)).await,
         "archive.settle" => conversations::finalize(admin).await,
         "archive.list_users" => export::users(admin).await,
         "archive.list" => export::conversations(admin).await,

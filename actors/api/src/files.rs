@@ -16,7 +16,7 @@ use actors_services::auth;
 use actors_services::context::Context;
 use actors_services::files::access::AccessibleFile;
 use actors_services::files::upload::{FileUploadError, UploadMetadata};
-use actors_services::files::{BlobNames, FileStore, access, upload};
+use actors_services::files::{BlobNames, FileStore, access, content, scan, upload};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::file::FileShare;
@@ -55,9 +55,9 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
 pub async fn info(call: &Call) -> ApiResult {
     let (id, found) = requested_file(call).await?;
     let (mut shape, mut answer) = (file_json(call, &found), json::object(json!({ "comments": [] })));
-    if found.file.snippet {
+    if found.file.snippet && scan::check(&found.file).is_ok() {
         let end = found.file.size.min(CONTENT_BYTES_MAX);
-        let original = BlobNames::new(call.workspace(), &id).original();
+        let original = BlobNames::new(call.workspace(), &id).content(&found.file);
         if let Some(reading) = store(call)?.blobs.read(&original, Some(0..end)).await? {
             let content = reading.read_to_end().await?;
             let content = String::from_utf8_lossy(&content);
@@ -92,7 +92,7 @@ pub async fn delete(call: &Call) -> ApiResult {
     }
     let log = Context::user(call.workspace(), call.user());
     ITEM_ERRORS.remove(call, log, ItemKind::File, id.to_string()).await?;
-    store.blobs.remove(&names.folder()).await?;
+    Box::pin(content::release(&call.context, store, call.workspace(), &id)).await?;
     store.blobs.remove(&names.deletion_record()).await?;
     Ok(Object::new())
 }

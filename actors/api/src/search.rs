@@ -1,8 +1,9 @@
 //! `search.*`: finds the messages and files that the caller may read.
 
+mod files;
+
 use crate::page::NumberedPage;
 use crate::{ApiResult, Call, args, chat};
-use actors_search::document::{Document, tag};
 use actors_search::highlight::highlight;
 use actors_search::index::{HITS_MAX, Hit, Order};
 use actors_search::query::resolve::{Resolved, resolve};
@@ -11,16 +12,14 @@ use actors_search::service::{Search, Searchable};
 use actors_services::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
-use actors_slack::json::file::FileShare;
 use actors_slack::json::{Object, conversation, message};
+use files::files_of;
 use futures::{StreamExt, TryStreamExt, stream};
-use proto::id::{ConversationId, FileId, UserId};
+use proto::id::UserId;
 use proto::ts;
 use proto::v1::MessageKind;
 use serde_json::{Value, json};
 
-/// Maximum number of files that one search scans, newest first.
-const FILES_MAX: usize = 1000;
 /// Maximum number of matches that are read from the store at a time.
 const READS_MAX: usize = 8;
 /// Maximum offset of a time zone from UTC, in seconds.
@@ -51,16 +50,17 @@ pub async fn messages(call: &Call) -> ApiResult {
     Ok(json::object(json!({ "query": text, "messages": Box::pin(messages_of(call, &query)).await? })))
 }
 
-/// `search.files`: matches files by name and title, newest first.
+/// `search.files`: matches files by name, title and text, newest first.
 pub async fn files(call: &Call) -> ApiResult {
     let (text, query) = Box::pin(query(call)).await?;
-    Ok(json::object(json!({ "query": text, "files": files_of(call, &query).await? })))
+    Ok(json::object(json!({ "query": text, "files": Box::pin(files_of(call, &query)).await? })))
 }
 
 /// `search.all`: searches both messages and files.
 pub async fn all(call: &Call) -> ApiResult {
     let (text, query) = Box::pin(query(call)).await?;
-    let (messages, files) = (Box::pin(messages_of(call, &query)).await?, files_of(call, &query).await?);
+    let (messages, files) =
+        (Box::pin(messages_of(call, &query)).await?, Box::pin(files_of(call, &query)).await?);
     // Posts were a Slack document type that Waggle does not have.
     let posts = json!({ "total": 0, "matches": [] });
     Ok(json::object(json!({ "query": text, "messages": messages, "files": files, "posts": posts })))
@@ -118,36 +118,6 @@ async fn messages_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
         let why =
             "The search index is behind or down, so only recent messages were searched. Try again later.";
         call.warn("partial_results", why.to_owned());
-    }
-    Ok(results)
-}
-
-async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
-    let mut found = crate::files::newest(call, FILES_MAX).await?;
-    let is_partial = found.len() == FILES_MAX;
-    found.retain(|found| {
-        let Ok(id) = FileId::parse(&found.file.id) else { return false };
-        let parts = [found.file.name.clone(), found.file.title.clone()];
-        let is_match = |channel: &ConversationId| {
-            let mut document = Document::of_parts(channel, id.created_us(), found.owner.as_str(), &parts);
-            document.tags.push(tag::FILE.to_owned());
-            query.condition.matches(&document)
-        };
-        let is_shared_match =
-            |share: &FileShare| query.conversations.contains(&share.seen.id) && is_match(&share.seen.id);
-        // A file that is not shared counts as being in its owner's conversation with themselves.
-        let own = proto::id::direct(call.workspace(), std::slice::from_ref(&found.owner));
-        found.shares.iter().any(is_shared_match) || (!query.names_conversations && is_match(&own))
-    });
-    if is_ascending(call) {
-        found.reverse();
-    }
-    let paging = NumberedPage::read(&call.args, found.len())?;
-    let matches = found[paging.range()].iter().map(|found| crate::files::file_json(call, found).into());
-    let mut results = paging.search_results(matches.collect());
-    if is_partial {
-        results["partial"] = true.into();
-        call.warn("partial_results", format!("Only the newest {FILES_MAX} files were searched."));
     }
     Ok(results)
 }

@@ -219,6 +219,9 @@ pub fn parking_key_for(verb: &Operation) -> Option<Micros> {
         | Operation::React { target_us, .. }
         | Operation::Unreact { target_us, .. } => Some(*target_us),
         Operation::Drop { kind: ItemKind::SharedFile, id } => parse_share_id(id).map(|(_, us)| us),
+        Operation::Keep { id, item, .. } if actors_store::row_keys::kind_of(item) == ItemKind::SharedFile => {
+            parse_share_id(id).map(|(_, us)| us)
+        }
         Operation::Import { what, .. } => match &**what {
             Body::Posted(_) => Some(IMPORT_PARKING_KEY),
             Body::Reacted(reacted) => Some(reacted.target_us),

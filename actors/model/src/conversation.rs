@@ -161,6 +161,7 @@ impl Conversation {
             Operation::Unarchive if !row.archived => Decision::refuse("not_archived"),
             Operation::Unarchive => append_silent(Body::Unarchived(v1::Unarchived {})),
             Operation::Drop { kind: ItemKind::SharedFile, id } => self.drop_file(command, id),
+            Operation::Keep { id, item, .. } if files::is_update(command, item) => self.update_file(id, item),
             _ => self.items.decide(command),
         }
     }

@@ -1,6 +1,8 @@
 //! The items that a log stores by id alongside its messages: pins, bookmarks, emoji and so on. The rules are the same
 //! for all kinds of logs. Pure: an item that is not cached is requested from the caller.
 
+mod files;
+
 use crate::aggregate::{Decision, EventDraft, EventEffects, MissingRow};
 use crate::command::{Command, Operation};
 use crate::row_cache::RowCache;
@@ -28,6 +30,7 @@ pub const USER_KINDS: &[ItemKind] = &[
     ItemKind::Scheduled,
     ItemKind::Reminder,
     ItemKind::File,
+    ItemKind::FileRecord,
     ItemKind::App,
     ItemKind::Heard,
     ItemKind::Answered,
@@ -66,6 +69,9 @@ pub fn stored_item(event: &Event, kept: &ItemKept) -> ItemRow {
         (item.creator, item.created_us) = (event.sender.clone(), event.us);
     }
     (item.updater, item.updated_us) = (event.sender.clone(), event.us);
+    if let Some(What::FileRecord(record)) = &mut item.what {
+        record.text_seq = if record.text.is_empty() { 0 } else { event.seq };
+    }
     item
 }
 
@@ -102,7 +108,10 @@ impl ItemTable {
             return Decision::Need(MissingRow::Item(kind, id.clone()));
         };
         match (&*command.verb, existing) {
-            (Operation::Keep { id, item, when }, existing) => decide_put(id, item, *when, existing.as_ref()),
+            (Operation::Keep { id, item, when }, existing) => {
+                let merged = files::merged(command, item, existing.as_ref());
+                decide_put(id, merged.as_ref().unwrap_or(item), *when, existing.as_ref())
+            }
             (_, None) => Decision::refuse("item_not_found"),
             (_, Some(_)) => append(Body::ItemDropped(ItemDropped { kind: kind.into(), id: id.clone() })),
         }
@@ -121,7 +130,10 @@ impl ItemTable {
         if kind == ItemKind::Unknown {
             return EventEffects::default();
         }
-        self.put(kind, id, item, event.seq)
+        let redaction = self.get(kind, id).flatten().and_then(files::redaction);
+        let mut effects = self.put(kind, id, item, event.seq);
+        effects.views.extend(redaction);
+        effects
     }
 
     /// Looks up a cached item. Returns `None` if it must be read from the store, and `Some(None)` if it does not exist.

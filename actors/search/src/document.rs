@@ -89,6 +89,12 @@ impl Document {
         Some(document)
     }
 
+    /// Adds the words of a file's text. Its links and mentions are not the message's, so they add no tags.
+    pub fn add_text(&mut self, text: &str) {
+        self.words.extend(words::texts(text).into_iter().chain([SEPARATOR.to_owned()]));
+        self.words.truncate(WORDS_MAX);
+    }
+
     /// Builds a document from separate pieces of text.
     pub fn of_parts(channel: &ConversationId, us: Micros, sender: &str, parts: &[String]) -> Self {
         let mut tags = vec![tag::message(channel, us), tag::conversation(channel), tag::sender(sender)];

@@ -3,26 +3,36 @@
 //! A file's metadata is stored in its owner's user log. The file id ends with the owner's id ([`proto::id::FileId`]),
 //! so the metadata is found without an index. Any user who can see a message with the file may download it. The content
 //! is stored in [`BlobStore`]: under `new/` during the upload, and under `kept/` once the owner has completed it. An
-//! abandoned or interrupted upload leaves data only under `new/`, and [`sweep`] removes it.
+//! abandoned or interrupted upload leaves data only under `new/`, and [`sweep`] removes it. Files with
+//! identical bytes share one blob ([`content`]), and the [`pipeline`] scans and indexes completed files.
 
 pub mod access;
 pub mod blobs;
+pub mod cdn;
+pub mod content;
 pub mod download;
+pub mod import;
 pub mod inventory;
 pub mod memory;
 pub mod photos;
+pub mod pipeline;
+mod pool;
+mod records;
+pub mod scan;
+mod shares;
 pub mod sweep;
+pub mod text;
 pub mod thumbs;
 pub mod upload;
 
 use crate::context::Context;
 use blobs::{BlobError, BlobStore};
+use pipeline::{Pipeline, PipelineOptions};
 use prost::Message;
 use proto::id::{FileId, WorkspaceId};
 use proto::ts::Micros;
-use proto::v1::Upload;
+use proto::v1::{File, Upload};
 use std::sync::{Arc, OnceLock};
-use tokio::sync::Semaphore;
 
 /// The folder for incomplete uploads.
 const UPLOADS_FOLDER: &str = "new";
@@ -47,8 +57,21 @@ pub struct SharedFileStore(Arc<OnceLock<FileStore>>);
 impl SharedFileStore {
     /// Enables uploads and starts the sweep for abandoned ones. Later calls are ignored.
     pub fn open(&self, context: &Context, blobs: Arc<dyn BlobStore>, limits: FileLimits) {
-        let store = FileStore { blobs, limits, images: Arc::new(Semaphore::new(thumbs::CONCURRENT_DECODES)) };
+        self.open_with(context, blobs, limits, PipelineOptions::default());
+    }
+    /// Like [`Self::open`], with a scanner or other options. Also resumes the unfinished scans of any node.
+    pub fn open_with(
+        &self,
+        context: &Context,
+        blobs: Arc<dyn BlobStore>,
+        limits: FileLimits,
+        options: PipelineOptions,
+    ) {
+        let store = FileStore { blobs, limits, pipeline: Arc::new(Pipeline::new(options)) };
         if self.0.set(store.clone()).is_ok() {
+            context
+                .host
+                .spawn("file recovery", pipeline::recover_periodically(context.clone(), store.clone()));
             context.host.spawn("file sweep", sweep::run_periodically(context.clone(), store));
         }
     }
@@ -65,8 +88,8 @@ pub struct FileStore {
     pub blobs: Arc<dyn BlobStore>,
     /// The upload limits.
     pub limits: FileLimits,
-    /// Permits that limit concurrent thumbnail generation.
-    images: Arc<Semaphore>,
+    /// The workers and their options.
+    pipeline: Arc<Pipeline>,
 }
 
 impl FileStore {
@@ -131,6 +154,13 @@ impl BlobNames {
     /// Names the content as uploaded.
     pub fn original(&self) -> String {
         format!("{FILES_FOLDER}/{}/whole", self.0)
+    }
+    /// Names the blob that holds this file's content. It is another file's original if their bytes are identical.
+    pub fn content(&self, file: &File) -> String {
+        match self.0.split_once('-').filter(|_| !file.stored_under.is_empty()) {
+            Some((workspace, _)) => format!("{FILES_FOLDER}/{workspace}-{}/whole", file.stored_under),
+            None => self.original(),
+        }
     }
     /// Names the thumbnail with this side length in pixels.
     pub(crate) fn thumb(&self, side: u32) -> String {

@@ -1,6 +1,8 @@
 //! The outbound HTTP client interface, used for apps that receive events at a request URL.
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
+use futures::stream::BoxStream;
 use std::sync::{Arc, OnceLock};
 
 /// A POST request to an app's URL.
@@ -25,6 +27,16 @@ pub struct WebhookResponse {
     pub body: Vec<u8>,
 }
 
+/// The response to a GET request, whose body is still to be read.
+pub struct RemoteFile {
+    /// The HTTP status code.
+    pub status: u16,
+    /// The `Content-Type` header, or an empty string.
+    pub content_type: String,
+    /// The body. It ends with an error if it is incomplete.
+    pub pieces: BoxStream<'static, Result<Bytes, DeliveryError>>,
+}
+
 /// The reason a request got no response.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DeliveryError {
@@ -43,6 +55,10 @@ pub enum DeliveryError {
 pub trait OutboundHttpClient: Send + Sync + 'static {
     /// Sends one request, without retries.
     fn post(&self, letter: WebhookRequest) -> BoxFuture<'static, Result<WebhookResponse, DeliveryError>>;
+    /// Starts a download. The caller limits its size and duration.
+    fn download(&self, _url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+        Box::pin(std::future::ready(Err(DeliveryError::Unreached("this node cannot download files".into()))))
+    }
 }
 
 /// The node's HTTP client, shared by all clones. Until it is set, nothing is delivered over HTTP.

@@ -10,7 +10,7 @@ pub use period::{ITEM_ID, Period, PeriodError};
 
 use crate::context::Context;
 use crate::files::blobs::BlobError;
-use crate::files::{BlobNames, FileStore, access};
+use crate::files::{BlobNames, FileStore, access, content};
 use actors_channel::channel::load::all_pages;
 use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
@@ -203,7 +203,9 @@ async fn expire_files(
         all_pages(|after| context.store.items(&log, ItemKind::File, after, READ_ROWS_MAX)).await?
     {
         let (Ok(file), Some(What::KeptFile(kept))) = (FileId::parse(&id), row.what) else { continue };
-        if row.created_us >= before_us {
+        // An imported file has the age that it had in its archive.
+        let imported_us = kept.file.as_ref().map(|file| file.created_us).filter(|us| *us != 0);
+        if imported_us.unwrap_or(row.created_us) >= before_us {
             continue;
         }
         for channel in kept.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()) {
@@ -220,7 +222,7 @@ async fn expire_files(
             Err(Refusal::Named("item_not_found")) => {}
             Err(refusal) => return Err(refusal.into()),
         }
-        files.blobs.remove(&names.folder()).await?;
+        Box::pin(content::release(context, files, workspace, &file)).await?;
         files.blobs.remove(&names.deletion_record()).await?;
     }
     Ok(())

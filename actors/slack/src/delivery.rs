@@ -59,6 +59,18 @@ fn redact_credential(event: &mut Event) {
             *kept = v1::ItemKept::default();
         }
         Some(Body::ItemDropped(dropped)) if dropped.kind() == ItemKind::Credential => dropped.id.clear(),
+        Some(Body::ItemKept(kept)) => redact_file(kept),
+        _ => {}
+    }
+}
+
+/// Removes what the file pipeline knows about other users' files.
+fn redact_file(kept: &mut v1::ItemKept) {
+    match kept.item.as_mut().and_then(|item| item.what.as_mut()) {
+        Some(v1::item_row::What::FileRecord(_)) => *kept = v1::ItemKept::default(),
+        Some(v1::item_row::What::KeptFile(v1::KeptFile { file: Some(file), .. })) => {
+            file.stored_under.clear()
+        }
         _ => {}
     }
 }

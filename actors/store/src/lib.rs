@@ -232,8 +232,10 @@ pub fn redact(event: &mut Event) {
         Some(Body::FellDue(fell)) => fell.item.as_mut(),
         _ => None,
     };
-    if let Some(ItemRow { what: Some(What::Scheduled(message)), .. }) = item {
-        message.content = gone();
+    match item.and_then(|item| item.what.as_mut()) {
+        Some(What::Scheduled(message)) => message.content = gone(),
+        Some(What::FileRecord(record)) => record.text.clear(),
+        _ => {}
     }
     match &mut event.body {
         Some(Body::Posted(posted)) => posted.content = gone(),

@@ -30,6 +30,7 @@ pub fn kind_of(item: &ItemRow) -> ItemKind {
         Some(What::Scheduled(_)) => ItemKind::Scheduled,
         Some(What::Reminder(_)) => ItemKind::Reminder,
         Some(What::KeptFile(_)) => ItemKind::File,
+        Some(What::FileRecord(_)) => ItemKind::FileRecord,
         Some(What::Closed(_)) => ItemKind::Closed,
         Some(What::Grant(_)) => ItemKind::Grant,
         Some(What::Credential(_)) => ItemKind::Credential,

@@ -47,7 +47,36 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
             return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1));
         }
     };
-    let (status, range) = match requested_range(request.headers(), file.size) {
+    match file.signed_url(gateway.0.host.now_us()).filter(|_| may_redirect(route, request.headers())) {
+        Some(url) => redirect(url),
+        None => respond(route, request.method(), request.headers(), &file, permit).await,
+    }
+}
+
+/// Returns whether the client can follow a redirect to another origin. The web client's policy allows that only for
+/// images and navigations.
+fn may_redirect(route: Route<'_>, headers: &HeaderMap) -> bool {
+    let has = |name: &str, value: &str| headers.get(name).is_some_and(|given| given == value);
+    !matches!(route, Route::WebFile(_)) || has("sec-fetch-dest", "image") || has("sec-fetch-mode", "navigate")
+}
+
+fn redirect(url: String) -> HttpResponse {
+    let mut answer = Response::new(crate::full_body(""));
+    *answer.status_mut() = StatusCode::FOUND;
+    set(answer.headers_mut(), header::LOCATION, url);
+    answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
+    answer
+}
+
+/// Sends the content of an open file.
+async fn respond(
+    route: Route<'_>,
+    method: &Method,
+    request_headers: &HeaderMap,
+    file: &Download,
+    permit: tokio::sync::OwnedSemaphorePermit,
+) -> HttpResponse {
+    let (status, range) = match requested_range(request_headers, file.size) {
         RequestedRange::All => (StatusCode::OK, 0..file.size),
         RequestedRange::Part(range) => (StatusCode::PARTIAL_CONTENT, range),
         RequestedRange::Unsatisfiable => {
@@ -56,7 +85,7 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
             return answer;
         }
     };
-    let response_body = if request.method() == Method::HEAD {
+    let response_body = if method == Method::HEAD {
         crate::full_body("")
     } else {
         match file.read(range.clone()).await {
@@ -78,8 +107,11 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
         let part = format!("bytes {}-{}/{}", range.start, range.end - 1, file.size);
         set(headers, header::CONTENT_RANGE, part);
     }
-    describe(headers, &file);
+    describe(headers, file);
     allow_caching(headers, route);
+    if let Some(seconds) = file.cache_seconds() {
+        set(headers, header::CACHE_CONTROL, format!("public, max-age={seconds}, immutable"));
+    }
     answer
 }
 
@@ -143,6 +175,8 @@ fn refusal(failure: &Failure) -> HttpResponse {
             StatusCode::UNAUTHORIZED
         }
         "missing_scope" | "bad_origin" => StatusCode::FORBIDDEN,
+        "file_quarantined" | "invalid_signature" | "url_expired" => StatusCode::FORBIDDEN,
+        "file_scan_pending" => return page::refusal(StatusCode::CONFLICT, &failure.code, Some(1)),
         "file_not_found" => StatusCode::NOT_FOUND,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };

@@ -1,5 +1,6 @@
 //! `waggle admin import`: imports the users, then each conversation in turn, with messages before reactions.
 
+mod files;
 mod plan;
 mod users;
 
@@ -48,9 +49,28 @@ pub fn check_import(
     Ok(summary)
 }
 
+/// Like [`import`], and also stores the files of the messages. They come from the archive if it contains them, and
+/// otherwise the node downloads them. A dry run only counts them.
+pub fn import_with_files(
+    file: &Path,
+    client: AdminClient<'_>,
+    dry_run: bool,
+    progress: &mut dyn FnMut(String),
+) -> Result<ArchiveSummary, ArchiveError> {
+    let import =
+        Import { files: Some(files::AttachedFiles::default()), ..Import::new(client, dry_run, progress) };
+    let summary = import.run(file)?;
+    if dry_run {
+        progress("this was a dry run: nothing was changed".to_owned());
+    }
+    Ok(summary)
+}
+
 struct Import<'a> {
     client: AdminClient<'a>,
     dry_run: bool,
+    /// Set if the contents of files are imported.
+    files: Option<files::AttachedFiles>,
     ids: IdMap,
     /// The ids of the archive's users, and of the existing users that they were matched to.
     taken_users: BTreeSet<String>,
@@ -111,15 +131,26 @@ struct ConversationImport {
 impl<'a> Import<'a> {
     fn new(client: AdminClient<'a>, dry_run: bool, progress: &'a mut dyn FnMut(String)) -> Self {
         let (ids, summary, [taken_users, taken_channels, pending_users]) = Default::default();
-        Self { client, dry_run, ids, taken_users, taken_channels, pending_users, summary, progress }
+        Self {
+            client,
+            dry_run,
+            files: None,
+            ids,
+            taken_users,
+            taken_channels,
+            pending_users,
+            summary,
+            progress,
+        }
     }
 
     fn run(mut self, file: &Path) -> Result<ArchiveSummary, ArchiveError> {
         let mut source = ArchiveReader::open(file)?;
-        let layout = Layout::new(&source.paths)?;
+        let mut layout = Layout::new(&source.paths)?;
         let listed = users::listed_ids(&mut source, &layout.user_lists)?;
         // An empty check fails early if the node or the workspace is missing.
         self.client.request("archive.check_users", json!({}))?;
+        self.find_files(&source, &mut layout)?;
         let planned = self.plan(&mut source, &layout)?;
         if layout.user_lists.is_empty() {
             self.require_known_members(&planned)?;
@@ -180,6 +211,7 @@ impl<'a> Import<'a> {
         if !self.dry_run {
             self.finalize(&mut state, &local_id)?;
         }
+        self.import_files(source, days, &local_id)?;
         (self.progress)(format!("{}: {} messages", state.label, state.messages));
         Ok(())
     }

@@ -74,6 +74,30 @@ impl ArchiveReader {
             }
         }
     }
+    /// Calls `take` for each piece of an entry's bytes, until it returns false or an error. Returns a description of
+    /// the problem if the entry cannot be read to its end.
+    pub(super) fn each_piece(
+        &mut self,
+        entry: usize,
+        piece_bytes: u64,
+        mut take: impl FnMut(&[u8]) -> Result<bool, ArchiveError>,
+    ) -> Result<Option<String>, ArchiveError> {
+        let (inner, packed) = match self.open_entry(entry) {
+            Ok(opened) => opened,
+            Err(error) => return Ok(Some(error.to_string())),
+        };
+        let (object, mut piece) = (Cell::new(0), Vec::new());
+        let mut reader = LimitedReader { inner, object: &object, packed, unpacked: 0 };
+        loop {
+            object.set(0);
+            piece.clear();
+            match reader.by_ref().take(piece_bytes).read_to_end(&mut piece) {
+                Err(error) => return Ok(Some(error.to_string())),
+                Ok(count) if count == 0 || !take(&piece)? => return Ok(None),
+                Ok(_) => {}
+            }
+        }
+    }
     /// Calls `take` for each object in an entry's array, until it returns an error.
     ///
     /// Returns a description of the problem if the entry is invalid. The objects before the problem have already been

@@ -46,7 +46,7 @@ pub(super) async fn open_for_node(
 /// Enables uploads on a gateway, and starts retention.
 pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn BlobStore>>) {
     if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
-        context.files.open(context, blobs, config.files.limits());
+        context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
     }
     context.host.spawn("retention", actors_services::retention::run_periodically(context.clone()));
 }

@@ -283,10 +283,10 @@ impl ClusterPlan {
     }
 }
 
-/// Returns the `files` section. It names the bucket, so that a manually restarted node does not fall back to the
-/// folder. Credentials are not written.
+/// Returns the `files` section. It names the bucket and the scanner, so that a manually restarted node keeps using
+/// them. Credentials are not written.
 fn file_settings(folder: Value, sets: &[String]) -> Vec<(&'static str, Value)> {
-    let given = ["store", "s3_endpoint", "s3_region"].into_iter().filter_map(|key| {
+    let given = ["store", "s3_endpoint", "s3_region", "scanner"].into_iter().filter_map(|key| {
         let value = sets.iter().rev().find_map(|set| set.strip_prefix(&format!("files.{key}=")))?;
         Some((key, Value::String(value.to_owned())))
     });

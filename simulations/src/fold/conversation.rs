@@ -97,6 +97,9 @@ impl ConversationFold {
             Body::ItemDropped(dropped) if dropped.kind() == ItemKind::SharedFile => {
                 self.drop_file(event, &dropped.id)
             }
+            Body::ItemKept(
+                kept @ ItemKept { item: Some(ItemRow { what: Some(What::SharedFile(_)), .. }), .. },
+            ) if event.sender.is_empty() => self.items.update_share(event, kept),
             Body::ItemKept(_) | Body::ItemDropped(_) => {
                 self.items.apply(event)?;
                 if let Body::ItemKept(ItemKept {
@@ -177,11 +180,15 @@ impl ConversationFold {
         let row = row.ok_or_else(|| invalid_event(event, "edits a missing message"))?;
         let plain = row.kind() == MessageKind::Plain;
         unless(plain, event, || "edits a system message or tombstone".into())?;
-        let own = row.sender == event.sender;
+        // The system updates a message's files, for example with the result of a scan.
+        let is_system = edited.unfurled && event.sender.is_empty();
+        let own = row.sender == event.sender || is_system;
         unless(own, event, || format!("is an edit by {} of a message by {}", event.sender, row.sender))?;
         let (before, after) =
             (row.content.clone().unwrap_or_default(), edited.content.clone().unwrap_or_default());
-        unless(after.redacted || after.files == before.files, event, || "changes a message's files".into())?;
+        unless(is_system || after.redacted || after.files == before.files, event, || {
+            "changes a message's files".into()
+        })?;
         row.content = edited.content.clone();
         if !edited.unfurled {
             row.edited_us = event.us;

@@ -90,11 +90,19 @@ impl Items {
     pub(super) fn share(&mut self, event: &Event, row: &MessageRow) {
         for (id, file) in files(row) {
             let (filetype, snippet, thread_us) = (file.filetype.clone(), file.snippet, row.thread_us);
-            let what = Some(What::SharedFile(SharedFile { filetype, snippet, thread_us }));
+            let what =
+                Some(What::SharedFile(SharedFile { filetype, snippet, thread_us, ..Default::default() }));
             let (creator, updater) = (event.sender.clone(), event.sender.clone());
             let item = ItemRow { creator, created_us: event.us, updater, updated_us: event.us, what };
             self.0.insert((ItemKind::SharedFile, id), item);
         }
+    }
+    /// Applies the system's update of a shared file, which replaces the whole item.
+    pub(super) fn update_share(&mut self, event: &Event, kept: &proto::v1::ItemKept) -> Result<(), String> {
+        let what = kept.item.clone().and_then(|item| item.what);
+        let item = ItemRow { created_us: event.us, updated_us: event.us, what, ..ItemRow::default() };
+        let was = self.0.insert((ItemKind::SharedFile, kept.id.clone()), item);
+        unless(was.is_some() || event.past, event, || "shares a file without a message".into())
     }
     /// Removes a message's files from the shared files.
     pub(super) fn unshare(&mut self, row: &MessageRow) {
@@ -113,6 +121,7 @@ fn kind(what: &What) -> ItemKind {
         What::Scheduled(_) => ItemKind::Scheduled,
         What::Reminder(_) => ItemKind::Reminder,
         What::KeptFile(_) => ItemKind::File,
+        What::FileRecord(_) => ItemKind::FileRecord,
         What::Closed(_) => ItemKind::Closed,
         What::Grant(_) => ItemKind::Grant,
         What::Credential(_) => ItemKind::Credential,

@@ -175,6 +175,7 @@ fn file(file: &Value, posted_us: Micros) -> File {
         deleted: file["mode"] == "tombstone",
         created_us: dates.into_iter().find(|us| *us != 0).unwrap_or(posted_us),
         user: short("user"),
+        ..File::default()
     }
 }
 

@@ -7,6 +7,7 @@ use serde_json::Value;
 const READ_ONLY: &[&str] = &[
     "app.list",
     "archive.check_conversation",
+    "archive.check_files",
     "archive.check_messages",
     "archive.check_reactions",
     "archive.check_users",
@@ -40,8 +41,15 @@ const READ_ONLY: &[&str] = &[
 const HAS_DRY_RUN: &[&str] = &["cluster.drain", "cluster.rebalance", "cluster.undrain", "store.migrate"];
 
 /// Verbs that one command sends many times.
-const BATCHED: &[&str] =
-    &["archive.conversation", "archive.messages", "archive.reactions", "archive.settle", "archive.users"];
+const BATCHED: &[&str] = &[
+    "archive.conversation",
+    "archive.file_content",
+    "archive.files",
+    "archive.messages",
+    "archive.reactions",
+    "archive.settle",
+    "archive.users",
+];
 
 /// Arguments whose text is never a secret.
 const PLAIN_ARGUMENTS: &[&str] = &[

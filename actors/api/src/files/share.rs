@@ -1,18 +1,19 @@
 //! Completing uploads. Each upload becomes a file of its owner, and a message shares it in each target conversation.
 
 use super::{ITEM_ERRORS, file_json, store, upload_metadata};
-use crate::{ApiResult, Call, access, account, args};
+use crate::{ApiResult, Call, access, args};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::markup;
 use actors_services::context::Context;
 use actors_services::files::upload::{FileUpload, FileUploadError, sanitize_name};
-use actors_services::files::{BlobNames, access as files, thumbs};
+use actors_services::files::{BlobNames, access as files, pipeline, thumbs};
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::{json, rtm};
 use proto::id::FileId;
+use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Content, File, ItemKind, KeptFile};
@@ -77,23 +78,26 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
     }
     let mut files = Vec::with_capacity(named.len());
     for (id, title) in &named {
-        files.push(complete(call, id, title.clone(), &to).await?);
+        files.push(Box::pin(complete(call, id, title.clone(), &to)).await?);
     }
     let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
-    let content = Content { text, files, ..rtm::author(&call.me.login) };
+    let shown = files.iter().map(pipeline::for_message).collect();
+    let content = Content { text, files: shown, ..rtm::author(&call.me.login) };
+    // The pipeline may have changed these files since an earlier attempt posted them.
+    let may_differ = files.iter().any(|file| file.scan != 0 || thumbs::is_image(file));
     for conversation in &to {
         let (content, client_msg_id) = (content.clone(), String::new());
         let verb = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id };
         // The idempotency key ensures that an upload is shared only once per conversation.
         let command = Command::by(call.user(), verb).keyed(named[0].0.as_str());
-        call.execute(call.log(&conversation.id), command).await?;
+        match call.execute(call.log(&conversation.id), command).await {
+            Err(failure) if may_differ && failure.code == Refusal::KeyReused.code() => {}
+            done => _ = done?,
+        }
     }
     let mut shapes = Vec::with_capacity(named.len());
-    for (id, _) in &named {
-        let names = BlobNames::new(call.workspace(), id);
-        for record in [names.request_record(), names.arrival_record()] {
-            store(call)?.blobs.remove(&record).await?;
-        }
+    for ((id, _), file) in named.iter().zip(&files) {
+        Box::pin(pipeline::start(&call.context, store(call)?, call.workspace(), id, file)).await?;
         let found = files::find(&call.context, &call.me.login, id).await?;
         shapes.push(file_json(call, &found.ok_or_else(|| Failure::named(ITEM_ERRORS.missing))?));
     }
@@ -144,6 +148,7 @@ async fn complete(
             Some(What::KeptFile(KeptFile { file: Some(file), channels: shared_in, .. }))
                 if channels.iter().all(|channel| shared_in.contains(channel)) =>
             {
+                pipeline::record(&call.context, store, call.workspace(), &file).await?;
                 Ok(file)
             }
             _ => Err(Failure::argument("files", "the upload was already completed for other conversations")),
@@ -152,24 +157,9 @@ async fn complete(
     let arrived = store.read_record(&names.arrival_record()).await?;
     let arrived =
         arrived.filter(|_| store.is_upload_open(id, call.context.host.now_us())).ok_or_else(not_found)?;
-    store.blobs.rename(&arrived.bytes, &names.original()).await?;
-    let mut file = arrived.file.unwrap_or_default();
+    let mut file = Box::pin(pipeline::prepare(&call.context, store, call.workspace(), id, arrived)).await?;
     file.title = title.map_or(file.title, |title| sanitize_name(&title));
-    thumbs::add(&call.context, store, &names, &mut file).await?;
-    file.url = format!(
-        "{}files-pri/{}/{}",
-        account::base_url(&call.context),
-        names.as_str(),
-        url_safe_name(&file.name)
-    );
     let stored = What::KeptFile(KeptFile { file: Some(file.clone()), channels, public: String::new() });
     ITEM_ERRORS.put(call, log, (id.to_string(), stored), PutCondition::Absent).await?;
     Ok(file)
-}
-
-/// Returns a file name in the form used in URLs.
-fn url_safe_name(name: &str) -> String {
-    let plain =
-        |c: char| if c.is_ascii_alphanumeric() || "-.".contains(c) { c.to_ascii_lowercase() } else { '_' };
-    name.chars().map(plain).collect()
 }

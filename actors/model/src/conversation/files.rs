@@ -9,7 +9,9 @@ use actors_store::ViewWrite;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
-use proto::v1::{Event, File, ItemDropped, ItemKind, ItemRow, MessageRow, SharedFile};
+use proto::v1::{
+    Edited, Event, File, FileScan, ItemDropped, ItemKept, ItemKind, ItemRow, MessageRow, SharedFile,
+};
 
 /// Returns the id under which a conversation lists a file that is attached to one of its messages.
 pub fn share_id(file: &str, us: Micros) -> String {
@@ -26,7 +28,12 @@ pub fn parse_share_id(id: &str) -> Option<(&str, Micros)> {
 pub(super) fn shared(event: &Event, row: &MessageRow) -> impl Iterator<Item = ViewWrite> {
     files(row).map(|file| {
         let (filetype, snippet) = (file.filetype.clone(), file.snippet);
-        let what = What::SharedFile(SharedFile { filetype, snippet, thread_us: row.thread_us });
+        let what = What::SharedFile(SharedFile {
+            filetype,
+            snippet,
+            thread_us: row.thread_us,
+            ..Default::default()
+        });
         let (creator, updater) = (event.sender.clone(), event.sender.clone());
         let row = ItemRow { creator, created_us: event.us, updater, updated_us: event.us, what: Some(what) };
         ViewWrite::Item { id: share_id(&file.id, event.us), row }
@@ -44,7 +51,46 @@ pub(super) fn files(row: &MessageRow) -> impl Iterator<Item = &File> {
     files.filter(|file| !file.deleted)
 }
 
+/// Returns whether storing this item updates a message's file. Only the system may do that.
+pub(super) fn is_update(command: &Command, item: &ItemRow) -> bool {
+    command.sender.is_none() && matches!(item.what, Some(What::SharedFile(_)))
+}
+
 impl Conversation {
+    /// Decides an update of a message's file. An item with metadata replaces the message's copy, without marking the
+    /// message as edited. Any other item lists the file in the conversation.
+    pub(super) fn update_file(&self, id: &str, item: &ItemRow) -> Decision {
+        let (Some((file, us)), Some(What::SharedFile(update))) = (parse_share_id(id), &item.what) else {
+            return Decision::refuse("item_not_found");
+        };
+        let row = match self.rows.find(us) {
+            MessageLookup::Unknown => return Decision::Need(MissingRow::Message(us)),
+            MessageLookup::Absent => return Decision::refuse("item_not_found"),
+            MessageLookup::Row(row) => row,
+        };
+        let Some(shown) = files(&row).find(|shown| shown.id == file) else {
+            return Decision::refuse("item_not_found");
+        };
+        let Some(new) = &update.file else {
+            let (filetype, snippet, has_text) = (shown.filetype.clone(), shown.snippet, update.has_text);
+            let shared = SharedFile { filetype, snippet, thread_us: row.thread_us, file: None, has_text };
+            let item = Some(ItemRow { what: Some(What::SharedFile(shared)), ..ItemRow::default() });
+            return append_silent(Body::ItemKept(ItemKept {
+                id: id.to_owned(),
+                item,
+                ..ItemKept::default()
+            }));
+        };
+        if new == shown || (new.id == shown.id && new.scan() == FileScan::Pending) {
+            return Decision::Nothing(None);
+        }
+        let mut content = row.content.clone().unwrap_or_default();
+        for shown in content.files.iter_mut().filter(|shown| shown.id == file) {
+            shown.clone_from(new);
+        }
+        append_silent(Body::Edited(Edited { target_us: us, content: Some(content), unfurled: true }))
+    }
+
     /// Decides a file deletion. Only the system may send this command, after it has checked who owns the file.
     pub(super) fn drop_file(&self, command: &Command, id: &str) -> Decision {
         if command.sender.is_some() {

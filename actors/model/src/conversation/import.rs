@@ -47,6 +47,11 @@ impl Conversation {
             Body::Archived(_) => append_silent(what.clone()),
             Body::Unarchived(_) if !row.archived => Decision::Nothing(None),
             Body::Unarchived(_) => append_silent(what.clone()),
+            Body::ItemKept(ItemKept { id, item: Some(item), .. })
+                if super::files::is_update(command, item) =>
+            {
+                self.update_file(id, item)
+            }
             Body::ItemKept(ItemKept { id, item: Some(item), .. }) => {
                 let keep = Operation::Keep { id: id.clone(), item: item.clone(), when: PutCondition::Absent };
                 self.items.decide(&Command { verb: Arc::new(keep), ..command.clone() })

@@ -3,13 +3,16 @@
 use super::{BlobNames, photos};
 use actors_slack::json::PHOTO_SIDES;
 use proto::id::{FileId, UserId, WorkspaceId};
-use proto::v1::{File, UserRow};
+use proto::v1::{File, FileScan, UserRow};
 
-/// Returns the names of a file's content and thumbnails.
+/// Returns the names of a file's content and thumbnails. Infected content is left out.
 pub fn of_file(workspace: &WorkspaceId, file: &File) -> Vec<String> {
     let Ok(id) = FileId::parse(&file.id) else { return Vec::new() };
+    if file.scan() == FileScan::Infected {
+        return Vec::new();
+    }
     let names = BlobNames::new(workspace, &id);
-    file.thumbs.iter().map(|side| names.thumb(*side)).chain([names.original()]).collect()
+    file.thumbs.iter().map(|side| names.thumb(*side)).chain([names.content(file)]).collect()
 }
 
 /// Returns the names of the images of a user's photo. A photo that is hosted elsewhere has none.

@@ -51,8 +51,9 @@ pub async fn add(context: &Context, login: &Login, upload: &FileId, crop: Crop) 
     if reading.size > UPLOAD_BYTES_MAX {
         return Err(Failure::named("too_large"));
     }
+    Box::pin(super::scan::check_photo(context, store, &blob)).await?;
     let images = {
-        let _permit = store.images.acquire().await;
+        let _worker = store.pipeline.thumbnails.worker().await;
         let bytes = reading.read_to_end().await?;
         context.host.blocking(move || render(&bytes, crop)).await
     };

@@ -1,16 +1,14 @@
 //! Removes the leftovers of abandoned uploads and interrupted deletions.
 
 use super::blobs::BlobError;
-use super::{BlobNames, FileStore, UPLOADS_FOLDER};
+use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content};
 use crate::context::Context;
 use actors_store::StoreError;
-use proto::id::{FileId, WorkspaceId};
-use proto::v1::ItemKind;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// An upload is swept after this multiple of the upload timeout, so that it cannot be completed during the sweep.
-const AGE_FACTOR: u64 = 2;
+pub(super) const AGE_FACTOR: u64 = 2;
 
 /// The reason a sweep stopped early. The next sweep continues its work.
 #[derive(Debug, thiserror::Error)]
@@ -47,17 +45,17 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
         if id.created_us().saturating_add(max_age_us) > now_us {
             continue;
         }
-        // Either the content was moved but the file was never created, or a deletion was interrupted.
-        if swept.insert(id.clone()) && !file_exists(context, &workspace, &id).await? {
-            store.blobs.remove(&BlobNames::new(&workspace, &id).folder()).await?;
+        if swept.insert(id.clone()) {
+            match access::stored_metadata(context, &workspace, &id).await? {
+                // Either the content was moved but the file was never created, or a deletion was interrupted.
+                None => Box::pin(content::release(context, store, &workspace, &id)).await?,
+                Some(kept) => {
+                    let file = kept.file.unwrap_or_default();
+                    Box::pin(content::discard_duplicate(context, store, &workspace, &id, &file)).await?;
+                }
+            }
         }
         store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
     }
     Ok(swept.len())
-}
-
-async fn file_exists(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<bool, StoreError> {
-    let Some(owner) = id.owner() else { return Ok(false) };
-    let log = Context::user(workspace, &owner);
-    Ok(context.store.item(&log, ItemKind::File, id.as_str()).await?.is_some())
 }

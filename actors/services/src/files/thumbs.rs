@@ -2,6 +2,7 @@
 //! whose header exceeds the limits is not decoded. Such a file is stored normally, without thumbnails.
 
 use super::blobs::BlobError;
+use super::pool::Worker;
 use super::{BlobNames, FileStore};
 use crate::context::Context;
 use actors_slack::json::file::{UNCROPPED_SIDES, fit};
@@ -19,9 +20,8 @@ const SIDE_MAX: u32 = 20_000;
 const MEMORY_MAX: u64 = 160 * 1024 * 1024;
 /// A larger image is first reduced until its shorter side has this length, so that it is neither copied nor read again.
 const WORKING_SIDE: u32 = 960;
-/// Number of images decoded concurrently, and how long another waits before it is stored without thumbnails.
-pub(super) const CONCURRENT_DECODES: usize = 2;
-const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an upload waits for a worker. After that, the thumbnails are generated in the background.
+const WAIT_MAX: Duration = Duration::from_secs(5);
 /// Side lengths of square thumbnails, and longest sides of uncropped ones, in pixels. These are Slack's sizes, without
 /// the largest.
 const SQUARE_SIDES: [u32; 3] = [64, 80, 160];
@@ -34,28 +34,61 @@ struct Thumbnails {
     copies: Vec<(u32, Vec<u8>)>,
 }
 
-/// Generates and stores the thumbnails of a stored image, and records them in its metadata.
+/// Returns the format of a file that can have thumbnails.
+fn format_of(file: &File) -> Option<ImageFormat> {
+    let format = match file.filetype.as_str() {
+        "png" => ImageFormat::Png,
+        "jpg" => ImageFormat::Jpeg,
+        "gif" => ImageFormat::Gif,
+        _ => return None,
+    };
+    (file.size <= IMAGE_BYTES_MAX).then_some(format)
+}
+
+/// Returns whether a file is an image within the size limit.
+pub fn is_image(file: &File) -> bool {
+    format_of(file).is_some()
+}
+
+/// Returns every side length that a thumbnail can have.
+pub(super) fn sides() -> impl Iterator<Item = u32> {
+    UNCROPPED_SIDES.into_iter().chain(SQUARE_SIDES)
+}
+
+/// Generates and stores the thumbnails of a stored image, and records them in its metadata. Does nothing if no worker
+/// becomes free soon.
 pub async fn add(
     context: &Context,
     store: &FileStore,
     names: &BlobNames,
     file: &mut File,
 ) -> Result<(), BlobError> {
-    let format = match file.filetype.as_str() {
-        "png" => ImageFormat::Png,
-        "jpg" => ImageFormat::Jpeg,
-        "gif" => ImageFormat::Gif,
-        _ => return Ok(()),
-    };
-    if file.size > IMAGE_BYTES_MAX {
+    if !is_image(file) {
         return Ok(());
     }
-    let Ok(Ok(_place)) = context.host.timeout(PERMIT_TIMEOUT, store.images.acquire()).await else {
-        return Ok(());
-    };
-    let Some(reading) = store.blobs.read(&names.original(), None).await? else { return Ok(()) };
+    match context.host.timeout(WAIT_MAX, store.pipeline.thumbnails.worker()).await {
+        Ok(worker) => Box::pin(add_on(worker, context, store, names, file)).await,
+        Err(_) => Ok(()),
+    }
+}
+
+/// Like [`add`], on a worker that the caller has waited for.
+pub(super) async fn add_on(
+    worker: Worker,
+    context: &Context,
+    store: &FileStore,
+    names: &BlobNames,
+    file: &mut File,
+) -> Result<(), BlobError> {
+    let Some(format) = format_of(file) else { return Ok(()) };
+    let Some(reading) = store.blobs.read(&names.content(file), None).await? else { return Ok(()) };
     let bytes = reading.read_to_end().await?;
-    let thumbnails = context.host.blocking(move || generate(&bytes, format)).await;
+    // The worker stays taken until the decoder returns, even if the caller is cancelled.
+    let work = move || {
+        let _worker = worker;
+        generate(&bytes, format)
+    };
+    let thumbnails = context.host.blocking(work).await;
     let thumbnails = match thumbnails {
         Some(Ok(thumbnails)) => thumbnails,
         Some(Err(why)) => {

@@ -7,9 +7,10 @@ use crate::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::file_type;
 use bytes::Bytes;
-use proto::id::FileId;
+use proto::id::{FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{File, Upload};
+use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 /// The scope required to upload files.
@@ -92,6 +93,14 @@ pub fn sanitize_name(text: &str) -> String {
     text.chars().filter(|c| !c.is_control()).take(NAME_CHARS_MAX).collect()
 }
 
+/// Returns the URL at which a file's content is downloaded with a token.
+pub(super) fn private_url(context: &Context, names: &BlobNames, name: &str) -> String {
+    let plain =
+        |c: char| if c.is_ascii_alphanumeric() || "-.".contains(c) { c.to_ascii_lowercase() } else { '_' };
+    let name: String = name.chars().map(plain).collect();
+    format!("{}/files-pri/{}/{name}", context.config.public_url.trim_end_matches('/'), names.as_str())
+}
+
 /// Reserves an upload that any holder of its URL can perform. Returns the file id and the URL's path suffix.
 pub async fn reserve(
     context: &Context,
@@ -99,7 +108,7 @@ pub async fn reserve(
     metadata: UploadMetadata,
 ) -> Result<(FileId, String), FileUploadError> {
     let store = context.files.store().ok_or(FileUploadError::Off)?;
-    let id = new_id(context, me);
+    let id = new_id(context, &me.login.user);
     let names = BlobNames::new(&me.login.workspace, &id);
     let secret = auth::secret::<SECRET_BYTES>(context);
     let upload =
@@ -108,8 +117,8 @@ pub async fn reserve(
     Ok((id, format!("{}/{secret}", names.as_str())))
 }
 
-fn new_id(context: &Context, me: &Identity) -> FileId {
-    FileId::new(context.host.now_us(), context.host.entropy().next_u64(), &me.login.user)
+fn new_id(context: &Context, owner: &UserId) -> FileId {
+    FileId::new(context.host.now_us(), context.host.entropy().next_u64(), owner)
 }
 
 /// One attempt to upload a file's content. If dropped before it finishes, it leaves nothing visible.
@@ -123,6 +132,7 @@ pub struct FileUpload {
     writing: Box<dyn BlobWriter>,
     head: Vec<u8>,
     lines: u32,
+    digest: Sha256,
 }
 
 impl FileUpload {
@@ -159,9 +169,18 @@ impl FileUpload {
         me: &Identity,
         metadata: UploadMetadata,
     ) -> Result<Self, FileUploadError> {
+        Self::for_owner(context, &me.login.workspace, &me.login.user, metadata).await
+    }
+    /// Starts an upload on behalf of a user, without an access check.
+    pub async fn for_owner(
+        context: &Context,
+        workspace: &WorkspaceId,
+        owner: &UserId,
+        metadata: UploadMetadata,
+    ) -> Result<Self, FileUploadError> {
         let store = context.files.store().ok_or(FileUploadError::Off)?;
-        let id = new_id(context, me);
-        let (names, file) = (BlobNames::new(&me.login.workspace, &id), metadata.file(&id));
+        let id = new_id(context, owner);
+        let (names, file) = (BlobNames::new(workspace, &id), metadata.file(&id));
         Self::begin(context, store, (id, names), file).await
     }
     async fn begin(
@@ -173,13 +192,17 @@ impl FileUpload {
         let bytes = names.attempt_content(context.host.entropy().next_u64());
         let writing = store.blobs.write(&bytes).await?;
         let (context, store, head) = (context.clone(), store.clone(), Vec::new());
-        Ok(Self { context, store, id, names, file, bytes, writing, head, lines: 0 })
+        Ok(Self { context, store, id, names, file, bytes, writing, head, lines: 0, digest: Sha256::new() })
     }
 
     /// Checks a size against the limit, so that an oversized upload can be rejected early.
     pub fn check_size(&self, bytes: u64) -> Result<(), FileUploadError> {
         let max = self.store.limits.size_max;
         if bytes > max { Err(FileUploadError::TooLarge(max)) } else { Ok(()) }
+    }
+    /// Returns the number of bytes written so far.
+    pub(super) fn size(&self) -> u64 {
+        self.file.size
     }
     /// Appends the next bytes.
     pub async fn write(&mut self, bytes: Bytes) -> Result<(), FileUploadError> {
@@ -189,17 +212,19 @@ impl FileUpload {
         self.head.extend_from_slice(&bytes[..bytes.len().min(missing)]);
         let lines = bytes.iter().filter(|byte| **byte == b'\n').count();
         self.lines = self.lines.saturating_add(u32::try_from(lines).unwrap_or(u32::MAX));
+        self.digest.update(&bytes);
         Ok(self.writing.write(bytes).await?)
     }
     /// Finishes the upload and returns the file's id and size. If several attempts use one URL, the first to finish
     /// wins.
     pub async fn finish(self) -> Result<(FileId, u64), FileUploadError> {
-        let Self { context, store, id, names, mut file, bytes, writing, head, lines } = self;
+        let Self { context, store, id, names, mut file, bytes, writing, head, lines, digest } = self;
         if !store.is_upload_open(&id, context.host.now_us()) {
             return Err(FileUploadError::Unknown);
         }
         writing.finish().await?;
         let (kind, size) = (file_type::detect(&file.name, &file.filetype, &head), file.size);
+        file.sha256 = auth::hex(&digest.finalize());
         file.filetype = kind.filetype.to_owned();
         file.mimetype = kind.mimetype.to_owned();
         if kind.is_text {

@@ -5,7 +5,7 @@ use super::{Object, object};
 use crate::file_type;
 use proto::id::{FileId, WorkspaceId};
 use proto::ts::{self, Micros};
-use proto::v1::File;
+use proto::v1::{File, FileScan};
 use serde_json::{Value, json};
 
 /// Maximum size of a snippet's preview, in lines and in characters.
@@ -77,6 +77,7 @@ pub fn file(file: &File) -> Object {
         "file_access": "visible",
     }));
     fields.extend(thumbs(file));
+    fields.extend(scan_status(file).map(|status| ("scan_status".to_owned(), Value::from(status))));
     if !file.alt_text.is_empty() {
         fields.insert("alt_txt".into(), file.alt_text.as_str().into());
     }
@@ -84,6 +85,17 @@ pub fn file(file: &File) -> Object {
         fields.insert("lines".into(), file.lines.into());
     }
     fields
+}
+
+/// Names the state of a file's virus scan. A file that was stored without a scanner has none.
+fn scan_status(file: &File) -> Option<&'static str> {
+    match file.scan() {
+        FileScan::Unknown => None,
+        FileScan::Pending => Some("pending"),
+        FileScan::Clean => Some("clean"),
+        FileScan::Infected => Some("infected"),
+        FileScan::Unscannable => Some("unscannable"),
+    }
 }
 
 /// Renders a snippet's preview from the start of its content.

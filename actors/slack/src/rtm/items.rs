@@ -71,11 +71,11 @@ fn kept_frame(workspace: &WorkspaceId, channel: &str, id: &str, row: &ItemRow) -
         What::KeptFile(_) if row.created_us == row.updated_us => {
             json!({ "type": "file_created", "file_id": id, "file": { "id": id }, "user_id": row.updater })
         }
-        What::KeptFile(kept) if !kept.public.is_empty() => {
+        What::KeptFile(kept) if !kept.public.is_empty() && !row.updater.is_empty() => {
             json!({ "type": "file_public", "file_id": id, "file": { "id": id }, "user_id": row.updater })
         }
         What::KeptFile(_) => json!({ "type": "file_change", "file_id": id, "file": { "id": id } }),
-        What::Bookmark(_) | What::SharedFile(_) => return None,
+        What::Bookmark(_) | What::SharedFile(_) | What::FileRecord(_) => return None,
         What::Scheduled(_) | What::Reminder(_) | What::Credential(_) => return None,
         What::App(_) | What::Heard(_) | What::Answered(_) | What::Command(_) => return None,
         What::View(view) if id.starts_with('V') => {
@@ -123,7 +123,7 @@ fn dropped_frame(channel: &str, kind: ItemKind, id: &str, event: &Event) -> Opti
         | ItemKind::Reminder
         | ItemKind::Unknown => return None,
         // Users who can see a deleted file are notified through the conversation.
-        ItemKind::SharedFile | ItemKind::File => return None,
+        ItemKind::SharedFile | ItemKind::File | ItemKind::FileRecord => return None,
     })
 }
 

@@ -18,6 +18,9 @@ pub(super) struct Import {
     /// Report what would be imported and left out, and change nothing.
     #[arg(long)]
     dry_run: bool,
+    /// Also store the messages' files: from the archive if it contains them, and otherwise from their links.
+    #[arg(long)]
+    fetch_files: bool,
 }
 
 #[derive(Debug, Args)]
@@ -36,6 +39,12 @@ impl Import {
     pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
+        if self.fetch_files {
+            return report(
+                archive::import_with_files(&self.file, desk, self.dry_run, &mut print_progress),
+                json,
+            );
+        }
         let run = if self.dry_run { archive::check_import } else { archive::import };
         report(run(&self.file, desk, &mut print_progress), json)
     }

@@ -1,0 +1,77 @@
+//! Imports the contents of the files that imported messages link to.
+
+use super::{ImportCounts, items, target, text, time};
+use crate::{AdminError, AdminRequest};
+use actors_services::files::FileStore;
+use actors_services::files::import::{self, Link, Progress};
+use actors_services::files::upload::FileUploadError;
+use proto::id::{ConversationId, WorkspaceId};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// Maximum number of files in one request.
+const FILES_MAX: usize = 16;
+/// Maximum length of a file's id in an archive, in characters.
+const ID_CHARS_MAX: usize = 255;
+/// Maximum time for which a request waits for its downloads, and the interval at which it checks them.
+const WAIT_MAX: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+fn store<'a>(admin: &AdminRequest<'a>) -> Result<&'a FileStore, AdminError> {
+    let off = || AdminError::Usage(format!("--fetch-files needs a gateway: {}", FileUploadError::Off));
+    admin.context.files.store().ok_or_else(off)
+}
+
+/// Fails unless this node stores files.
+pub(super) fn check(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
+    Ok(json!({ "size_max": store(admin)?.limits.size_max }))
+}
+
+fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link {
+    let (us, id) = (time(&file["ts"]).unwrap_or_default(), text(&file["id"], ID_CHARS_MAX));
+    Link { workspace: workspace.clone(), channel: channel.clone(), us, id }
+}
+
+/// Handles `files`, each with `ts`, `id` and `in_archive`. Besides the counts, the response lists the files that are
+/// `wanted` from the archive, those that are `unfinished` and must be sent again, and those that `failed`.
+pub(super) async fn import_files(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
+    let ((workspace, channel, _), store, context) = (target(admin).await?, store(admin)?, admin.context);
+    let mut unfinished: Vec<&Value> = items(&admin.args["files"]).iter().collect();
+    if unfinished.len() > FILES_MAX {
+        return Err(AdminError::Usage(format!("files must have at most {FILES_MAX} entries")));
+    }
+    let (mut counts, mut wanted, mut failed) = (ImportCounts::default(), Vec::new(), Vec::new());
+    let deadline = context.host.monotonic() + WAIT_MAX;
+    loop {
+        for file in std::mem::take(&mut unfinished) {
+            let link = link(&workspace, &channel, file);
+            let progress = Box::pin(import::advance(context, store, &link, file["in_archive"] == true)).await;
+            match progress.unwrap_or_else(|failure| Progress::Skipped(failure.code.into_owned())) {
+                Progress::Attached => counts.new += 1,
+                Progress::Known => counts.known += 1,
+                Progress::Downloading => unfinished.push(file),
+                Progress::Wanted => wanted.push(file),
+                Progress::Skipped(why) => failed.push(json!({ "id": link.id, "why": why })),
+            }
+        }
+        if unfinished.is_empty() || !wanted.is_empty() || context.host.monotonic() >= deadline {
+            break;
+        }
+        context.host.sleep(POLL_INTERVAL).await;
+    }
+    let mut response = counts.to_json();
+    (response["wanted"], response["unfinished"]) = (json!(wanted), json!(unfinished));
+    response["failed"] = failed.into();
+    Ok(response)
+}
+
+/// Takes the base64 `content` of a wanted `file` at `offset`. The response has `failed` if the file is given up.
+pub(super) async fn receive(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
+    let ((workspace, channel, _), store, args) = (target(admin).await?, store(admin)?, admin.args);
+    let link = link(&workspace, &channel, &args["file"]);
+    let (offset, content) = (args["offset"].as_u64().unwrap_or(0), args["content"].as_str().unwrap_or(""));
+    Ok(match Box::pin(import::receive(admin.context, store, &link, offset, content)).await {
+        Ok(()) => json!({}),
+        Err(failure) => json!({ "failed": failure.code }),
+    })
+}

@@ -1,0 +1,33 @@
+//! The rules for the items that describe files.
+
+use crate::command::Command;
+use actors_store::ViewWrite;
+use actors_store::row_keys::bucket_of;
+use proto::v1::item_row::What;
+use proto::v1::{FileScan, ItemRow, KeptFile};
+
+/// Merges an update of a file with the stored item. Returns `None` for any other item.
+///
+/// The owner changes who can access a file, and the system changes its metadata. Neither can therefore undo the other
+/// with a stale copy. The first result of a scan is final.
+pub(super) fn merged(command: &Command, item: &ItemRow, existing: Option<&ItemRow>) -> Option<ItemRow> {
+    let (Some(What::KeptFile(new)), Some(What::KeptFile(old))) = (&item.what, &existing?.what) else {
+        return None;
+    };
+    let (before, after) = (old.file.as_ref()?.scan(), new.file.as_ref()?.scan());
+    let kept = if command.sender.is_some() {
+        KeptFile { file: old.file.clone(), ..new.clone() }
+    } else if before == FileScan::Pending || before == after {
+        KeptFile { file: new.file.clone(), ..old.clone() }
+    } else {
+        old.clone()
+    };
+    Some(ItemRow { what: Some(What::KeptFile(kept)), ..ItemRow::default() })
+}
+
+/// Returns the write that removes a file's text from the log, for an item that is being replaced or removed.
+pub(super) fn redaction(item: &ItemRow) -> Option<ViewWrite> {
+    let Some(What::FileRecord(record)) = &item.what else { return None };
+    let seq = record.text_seq;
+    (seq != 0).then(|| ViewWrite::Redact { rows: vec![(bucket_of(seq), seq)] })
+}
