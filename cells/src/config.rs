@@ -53,6 +53,8 @@ pub struct Config {
     /// Outbound HTTP requests to apps: the section `outbound`.
     #[serde(rename(deserialize = "outbound"), alias = "courier")]
     pub courier: crate::http_client::Config,
+    /// Notifications by e-mail and Web Push.
+    pub notifications: crate::notifications::Config,
     /// Channels, sessions and user-facing limits.
     pub actors: actors_channel::config::Config,
     /// The export of traces.
@@ -327,6 +329,10 @@ impl Config {
             );
         }
         let gateway = &self.gateway;
+        let private = &gateway.metrics_listen;
+        if !private.is_empty() && private.parse::<std::net::SocketAddr>().is_err() {
+            return invalid(format!("gateway.metrics_listen: {private:?} is not an IP address with a port"));
+        }
         let sizes = [
             ("header_bytes_max", gateway.header_bytes_max, 256, 65_536),
             ("frame_bytes_max", gateway.frame_bytes_max, 1024, proto::frame::FRAME_BYTES_MAX),

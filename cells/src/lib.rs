@@ -14,6 +14,7 @@ pub mod config;
 pub mod events;
 mod file_pipeline;
 pub mod http_client;
+pub mod notifications;
 pub mod operator;
 pub mod search;
 mod store_copy;

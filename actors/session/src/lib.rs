@@ -5,6 +5,7 @@
 
 mod activity;
 mod compat;
+pub mod disconnects;
 pub mod gateway;
 pub mod peer_service;
 pub mod relay;

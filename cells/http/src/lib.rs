@@ -11,6 +11,7 @@ mod compat;
 pub mod config;
 pub mod linger;
 pub mod listener;
+pub mod metrics_listener;
 pub mod movable_stream;
 pub mod socket;
 
@@ -24,6 +25,7 @@ mod page;
 pub mod route;
 pub mod timer;
 pub mod tls;
+mod unsubscribe;
 mod upgrade;
 mod uploads;
 mod web;
