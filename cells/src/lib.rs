@@ -12,12 +12,15 @@ pub mod cli;
 mod compat;
 pub mod config;
 pub mod events;
+mod file_pipeline;
 pub mod http_client;
+pub mod notifications;
 pub mod operator;
 pub mod search;
 mod store_copy;
 pub mod telemetry;
 mod text_file;
+pub mod traces;
 pub mod up;
 
 #[doc(hidden)]

@@ -11,6 +11,7 @@ mod compat;
 pub mod config;
 pub mod linger;
 pub mod listener;
+pub mod metrics_listener;
 pub mod movable_stream;
 pub mod socket;
 
@@ -24,10 +25,13 @@ mod page;
 pub mod route;
 pub mod timer;
 pub mod tls;
+mod unsubscribe;
 mod upgrade;
 mod uploads;
 mod web;
 pub mod write_timeout;
+
+pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
 
 use actors::node::Node;
 use actors_services::files::blobs::BlobError;
@@ -104,6 +108,7 @@ struct Shared {
     tls: OnceLock<tls::Tls>,
     accounts: actors_accounts::Accounts,
     assets: web::assets::Assets,
+    console: OnceLock<Console>,
     metrics: Metrics,
     draining: CancellationToken,
     closed: CancellationToken,
@@ -144,6 +149,7 @@ impl Gateway {
             tls: OnceLock::new(),
             accounts: Default::default(),
             assets: Default::default(),
+            console: OnceLock::new(),
             metrics,
             draining,
             closed,

@@ -7,6 +7,7 @@ use serde_json::Value;
 const READ_ONLY: &[&str] = &[
     "app.list",
     "archive.check_conversation",
+    "archive.check_files",
     "archive.check_messages",
     "archive.check_reactions",
     "archive.check_users",
@@ -16,10 +17,13 @@ const READ_ONLY: &[&str] = &[
     "archive.members",
     "audit.list",
     "channel.list",
+    "channel.show",
     "cluster.health",
+    "cluster.latency",
     "cluster.moves",
     "cluster.placement",
     "cluster.ring",
+    "cluster.slots",
     "cluster.status",
     "cluster.trace",
     "retention.show",
@@ -27,7 +31,9 @@ const READ_ONLY: &[&str] = &[
     "store.stat",
     "token.list",
     "user.list",
+    "user.show",
     "workspace.list",
+    "workspace.show",
     "write_behind.show",
 ];
 
@@ -35,8 +41,15 @@ const READ_ONLY: &[&str] = &[
 const HAS_DRY_RUN: &[&str] = &["cluster.drain", "cluster.rebalance", "cluster.undrain", "store.migrate"];
 
 /// Verbs that one command sends many times.
-const BATCHED: &[&str] =
-    &["archive.conversation", "archive.messages", "archive.reactions", "archive.settle", "archive.users"];
+const BATCHED: &[&str] = &[
+    "archive.conversation",
+    "archive.file_content",
+    "archive.files",
+    "archive.messages",
+    "archive.reactions",
+    "archive.settle",
+    "archive.users",
+];
 
 /// Arguments whose text is never a secret.
 const PLAIN_ARGUMENTS: &[&str] = &[
@@ -46,6 +59,7 @@ const PLAIN_ARGUMENTS: &[&str] = &[
     "client_id",
     "kind",
     "member",
+    "message",
     "name",
     "node",
     "period",
