@@ -53,6 +53,8 @@ pub struct Config {
     /// Outbound HTTP requests to apps: the section `outbound`.
     #[serde(rename(deserialize = "outbound"), alias = "courier")]
     pub courier: crate::http_client::Config,
+    /// Notifications by e-mail and Web Push.
+    pub notifications: crate::notifications::Config,
     /// Channels, sessions and user-facing limits.
     pub actors: actors_channel::config::Config,
     /// The export of traces.
@@ -218,6 +220,7 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
     let mut config: Config =
         table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
     config.files.complete_s3(&sources.environment).map_err(ConfigError::Senseless)?;
+    config.files.check_pipeline().map_err(ConfigError::Senseless)?;
     config.check()?;
     Ok(config)
 }
