@@ -96,6 +96,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
     },
     Scenario {
+        name: "console",
+        about: "one-time sign-in links and sampled traces, while nodes crash and pause",
+        run: |world, settings| Box::pin(failover::console::run(world, settings)),
+    },
+    Scenario {
         name: "consumers",
         about: "search indexing while nodes, the store, the index and the broker fail",
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
@@ -114,6 +119,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "cell-traffic",
         about: "three cells: the bridge under faults, gray cells, and the automatic drain",
         run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
+    },
+    Scenario {
+        name: "gateway-drain",
+        about: "gateways lose many clients, alone and all at once; checks the limits of their automatic drain",
+        run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),
     },
     Scenario {
         name: "storm",

@@ -19,7 +19,7 @@ use cluster::host::Host;
 use cpu::CpuLoad;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 use turns::HandshakeTurns;
 
@@ -38,6 +38,7 @@ pub struct Admission {
     config: Arc<Config>,
     overload: Overload,
     turns: Vec<HandshakeTurns>,
+    before_request: OnceLock<Box<dyn Fn() -> usize + Send + Sync>>,
     state: Mutex<State>,
 }
 
@@ -52,6 +53,7 @@ impl Admission {
             config: context.config.clone(),
             overload: context.router.overload().clone(),
             turns: (0..shards).map(|_| HandshakeTurns::new(TURNS_PER_SHARD)).collect(),
+            before_request: OnceLock::new(),
             state: Mutex::new(State { budget: Budget::default(), breaker, cpu: CpuLoad::default() }),
         }
     }
@@ -107,9 +109,14 @@ impl Admission {
         &self.turns[shard]
     }
 
-    /// Sets the gauges. `sessions` includes those in their handshake, and `before_request` is the number of
-    /// connections that have not sent a request yet.
-    pub fn publish(&self, sessions: usize, before_request: usize) {
+    /// Sets the listener's function that counts the connections without a request. A second one is ignored.
+    pub fn set_listener(&self, before_request: impl Fn() -> usize + Send + Sync + 'static) {
+        self.before_request.get_or_init(|| Box::new(before_request));
+    }
+
+    /// Sets the gauges. `sessions` includes those in their handshake.
+    pub fn record_gauges(&self, sessions: usize) {
+        let before_request = self.before_request.get().map_or(0, |count| count());
         let before_welcome: usize = self.turns.iter().map(HandshakeTurns::pending).sum();
         let established = sessions.saturating_sub(before_welcome).max(1);
         let ratio = (before_request + before_welcome) as f64 / established as f64;

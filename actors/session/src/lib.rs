@@ -6,6 +6,7 @@
 mod activity;
 pub mod admission;
 mod compat;
+pub mod disconnects;
 pub mod gateway;
 pub mod peer_service;
 pub mod relay;

@@ -11,6 +11,7 @@ mod compat;
 pub mod config;
 pub mod linger;
 pub mod listener;
+pub mod metrics_listener;
 pub mod movable_stream;
 pub mod socket;
 
@@ -24,6 +25,7 @@ mod page;
 pub mod route;
 pub mod timer;
 pub mod tls;
+mod unsubscribe;
 mod upgrade;
 mod uploads;
 mod web;
@@ -175,6 +177,8 @@ impl Gateway {
         let is_first = self.0.node.set(node.clone()).is_ok();
         self.set_phase(Phase::Ready);
         if is_first {
+            let connections = self.0.admission.clone();
+            node.gateway.admission().set_listener(move || connections.handshakes());
             node.advertise_endpoint();
         }
     }
