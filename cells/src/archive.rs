@@ -10,7 +10,7 @@ mod reader;
 mod scan;
 
 pub use export::export;
-pub use import::{check_import, import};
+pub use import::{check_import, import, import_with_files};
 pub use scan::scan;
 
 use crate::operator::Request;

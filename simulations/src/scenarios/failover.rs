@@ -15,6 +15,7 @@ pub mod cassandra;
 mod cassandra_reader;
 mod cassandra_rivals;
 pub mod cell_traffic;
+pub mod console;
 mod consumer_services;
 pub mod consumers;
 mod crashes;
@@ -28,7 +29,7 @@ mod nemesis;
 mod owners;
 mod partitions;
 mod presence;
-mod subscriber;
+pub(crate) mod subscriber;
 pub mod write_behind;
 mod wrong_views;
 
