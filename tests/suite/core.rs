@@ -7,6 +7,7 @@ mod batcher;
 mod follow_ups;
 mod forward;
 mod limits;
+mod liveness;
 mod long_logs;
 mod lost_replies;
 mod passive;

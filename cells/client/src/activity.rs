@@ -24,7 +24,11 @@ pub(super) struct ActivityState {
 impl ActivityState {
     /// Returns the report to send now, if the program reports activity.
     pub(super) fn report(&mut self) -> Option<Activity> {
-        let (reported, at) = (self.reported?, Instant::now());
+        self.report_at(Instant::now())
+    }
+
+    fn report_at(&mut self, at: Instant) -> Option<Activity> {
+        let reported = self.reported?;
         let report = Activity::new(reported.report.idle() + (at - reported.at));
         self.sent = Some(TimedReport { report, at });
         Some(report)
@@ -68,5 +72,31 @@ pub(super) async fn heartbeat(shared: &Shared) {
                 shared.outgoing.notify_one();
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends the next report when it is due, and returns the seconds since the previous one.
+    fn beat(state: &mut ActivityState) -> u64 {
+        let (previous, due) = (state.sent.unwrap().at, state.due().unwrap());
+        state.report_at(due);
+        (due - previous).as_secs()
+    }
+
+    #[test]
+    fn the_heartbeat_slows_down_without_input_and_input_speeds_it_up() {
+        let (mut state, start) = (ActivityState::default(), Instant::now());
+        assert_eq!((state.report(), state.due()), (None, None), "the program reports no activity");
+        let input =
+            |seconds| TimedReport { report: Activity::default(), at: start + Duration::from_secs(seconds) };
+        state.reported = Some(input(0));
+        state.report_at(start);
+        assert_eq!([(); 14].map(|()| beat(&mut state)), [5, 5, 5, 5, 5, 5, 15, 15, 15, 15, 15, 15, 60, 60]);
+        assert_eq!(state.sent.unwrap().report.idle_ms, 240_000);
+        state.reported = Some(input(241));
+        assert_eq!([beat(&mut state), beat(&mut state)], [5, 5]);
     }
 }

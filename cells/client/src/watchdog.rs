@@ -16,7 +16,7 @@ const SILENCE_MAX: Duration = Duration::from_secs(3);
 /// `SILENCE_MAX` doubles at most this often, while connections are left without any answered command.
 const DOUBLINGS_MAX: u32 = 4;
 /// The time limits of consecutive attempts to open a WebSocket, in ms. The sequence repeats.
-const OPEN_LIMITS_MS: [u64; 8] = [1500, 1500, 3000, 3000, 4500, 4500, 4500, 15_000];
+const OPEN_LIMITS_MS: [u64; 8] = [1500, 1500, 3000, 3000, 4500, 4500, 4500, 12_000];
 /// The lowest time limit for a welcome. A gateway waits up to 3 s for a failover before it refuses.
 const WELCOME_LIMIT_MIN: Duration = Duration::from_millis(4500);
 
@@ -151,7 +151,7 @@ mod tests {
     fn limits_grow_for_a_slow_network_until_a_command_is_answered() {
         let mut watchdog = Watchdog::default();
         let attempts = [(); 9].map(|()| until_left(&mut watchdog).0);
-        assert_eq!(attempts, [1500, 1500, 3000, 3000, 4500, 4500, 4500, 15_000, 1500]);
+        assert_eq!(attempts, [1500, 1500, 3000, 3000, 4500, 4500, 4500, 12_000, 1500]);
         let connections = [false, false, false, false, true].map(|is_answered| {
             watchdog.welcomed();
             watchdog.heard(is_answered);

@@ -263,6 +263,7 @@ impl Rig {
             skips: Vec::new(),
             typed: Vec::new(),
             pings: 0,
+            empty_beacons: 0,
             sent_away: None,
         };
         let cursors =
@@ -327,6 +328,7 @@ pub(crate) struct Client {
     pub(crate) skips: Vec<SkipTo>,
     pub(crate) typed: Vec<Typed>,
     pub(crate) pings: u32,
+    pub(crate) empty_beacons: u32,
     /// The reconnect delay in ms, once a go-away frame has arrived.
     pub(crate) sent_away: Option<u32>,
 }
@@ -424,6 +426,7 @@ impl Client {
             Some(Say::Deliver(deliver)) => {
                 self.events.entry(deliver.channel).or_default().extend(deliver.events);
             }
+            Some(Say::Beacon(beacon)) if beacon.tails.is_empty() => self.empty_beacons += 1,
             Some(Say::Lagging(_)) => self.lagged += 1,
             Some(Say::SkipTo(skip)) => self.skips.push(skip),
             Some(Say::Typed(typed)) => self.typed.push(typed),

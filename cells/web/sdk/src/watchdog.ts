@@ -11,7 +11,7 @@ const SILENCE_MAX_MS = 3000;
 /** `SILENCE_MAX_MS` doubles at most this often, while connections are left without any answered command. */
 const DOUBLINGS_MAX = 4;
 /** The time limits of consecutive attempts to open a WebSocket. The sequence repeats. */
-const OPEN_LIMITS_MS = [1500, 1500, 3000, 3000, 4500, 4500, 4500, 15_000];
+const OPEN_LIMITS_MS = [1500, 1500, 3000, 3000, 4500, 4500, 4500, 12_000];
 /** The lowest time limit for a welcome. A gateway waits up to 3 s for a failover before it refuses. */
 const WELCOME_LIMIT_MIN_MS = 4500;
 /** The end of each limit has its own timer. If this program itself stood still, it first reads what has arrived. */

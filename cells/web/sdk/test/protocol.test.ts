@@ -289,7 +289,7 @@ test("gives a slow network more time with each attempt", (t) => {
   post("a").catch(() => {});
   const untilNext = (count = sockets.length) => timeUntil(tick, () => sockets.length > count);
   const attempts = Array.from({ length: 9 }, () => untilNext());
-  assert.deepEqual(attempts, [1500, 1500, 3000, 3000, 4500, 4500, 4500, 15_000, 1500]);
+  assert.deepEqual(attempts, [1500, 1500, 3000, 3000, 4500, 4500, 4500, 12_000, 1500]);
   const connections = Array.from({ length: 4 }, () => last().welcome() && untilNext());
   assert.deepEqual(connections, [3000, 3000, 6000, 12_000]);
 });
