@@ -8,11 +8,10 @@ use std::path::Path;
 
 const KEY: &[u8] = b"a storage key";
 
-/// Returns valid inputs: bare rows, and one in its envelope.
+/// Returns valid inputs: records, and the bare rows in them, which still decode after a change.
 pub fn samples(repository: &Path) -> Vec<Vec<u8>> {
-    let mut samples = golden::protobuf(repository, "record");
-    samples.push(record::seal_at(KEY, &v1::Head { tail: 7, ..Default::default() }));
-    samples
+    let records = golden::protobuf(repository, "record");
+    records.into_iter().flat_map(|record| [record[HEADER..].to_vec(), record]).collect()
 }
 
 /// Panics if a parser does, if a row changes in its envelope, or if damage goes unnoticed. Returns whether the input is
@@ -30,8 +29,9 @@ pub fn check(input: &[u8]) -> bool {
 }
 
 fn check_as<R: Record + PartialEq + Debug>(input: &[u8]) -> bool {
-    if let Ok(row) = record::open_at::<R>(KEY, input) {
+    if let Ok(row) = record::open::<R>(input) {
         assert_eq!(R::decode(&input[HEADER..]).ok(), Some(row));
+        return true;
     }
     let Ok(row) = R::decode(input) else { return false };
     let mut sealed = record::seal_at(KEY, &row);
