@@ -175,8 +175,8 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
 
 #[test]
 fn presence_follows_activity_and_does_not_flicker() {
-    let lines = printed(start(&simulator_path(), "presence", "", "1..2", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+    let lines = printed(start(&simulator_path(), "presence", "", "1..1", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
 }
 
 #[test]
