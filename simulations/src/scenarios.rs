@@ -100,6 +100,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
     },
     Scenario {
+        name: "edge-cache",
+        about: "queries at any node follow writes across failovers; a workspace becomes dormant and wakes",
+        run: |world, settings| Box::pin(failover::edge_cache::run(world, settings)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),

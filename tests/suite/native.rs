@@ -1,5 +1,6 @@
 //! Tests the native protocol against a real process over real sockets, as `docs/native-protocol.md` specifies it.
 
+mod edge;
 pub(crate) mod fixture;
 mod library;
 mod messaging;

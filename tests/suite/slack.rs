@@ -11,6 +11,8 @@ mod bot_membership;
 mod changes;
 mod conversation_state;
 mod conversations;
+mod dormancy;
+mod edge_cache;
 mod errors;
 mod event_scopes;
 mod files;

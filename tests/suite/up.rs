@@ -5,6 +5,7 @@ mod balancer_rules;
 mod balancers;
 mod cell_traffic;
 mod credential_rotation;
+mod edge_cache;
 mod fan_out;
 mod gateway_drain;
 mod gray_cell;

@@ -57,6 +57,14 @@ fn indexes_end_up_with_exactly_the_existing_messages() {
 }
 
 #[test]
+fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
+    let runs = run_twice("edge-cache", "", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 2, "{runs:?}");
+    assert_eq!(total("edge_cache.woken"), 2, "{runs:?}");
+}
+
+#[test]
 fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     let runs = run_twice("cassandra", "", "1..2");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();

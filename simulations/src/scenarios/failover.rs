@@ -18,6 +18,7 @@ mod consumer_services;
 pub mod consumers;
 mod crashes;
 mod degraded_links;
+pub mod edge_cache;
 mod fan_out;
 mod fixture;
 pub mod gateway_drain;
