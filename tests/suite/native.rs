@@ -1,6 +1,10 @@
 //! Tests the native protocol against a real process over real sockets, as `docs/native-protocol.md` specifies it.
 
+<<<<<<< HEAD
 mod edge;
+=======
+mod activity;
+>>>>>>> next
 pub(crate) mod fixture;
 mod library;
 mod messaging;

@@ -7,6 +7,7 @@ mod cell_traffic;
 mod credential_rotation;
 mod edge_cache;
 mod fan_out;
+mod frozen_gateway;
 mod gateway_drain;
 mod gray_cell;
 mod joining;

@@ -83,6 +83,7 @@ impl Scrape {
                     !node.gateway.is_draining() && !node.gateway.relocations().is_drained()
                 });
                 metrics::gauge!("waggle_gateway_ready").set(f64::from(u8::from(is_ready)));
+                node.iter().for_each(|node| node.gateway.admission().record_gauges(node.gateway.sessions()));
             }
             if let Some(node) = node {
                 node.record_gauges(&gray);

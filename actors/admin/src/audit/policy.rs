@@ -26,6 +26,7 @@ const READ_ONLY: &[&str] = &[
     "cluster.slots",
     "cluster.status",
     "cluster.trace",
+    "limits.show",
     "retention.show",
     "search.status",
     "store.stat",
@@ -54,11 +55,14 @@ const BATCHED: &[&str] = &[
 /// Arguments whose text is never a secret.
 const PLAIN_ARGUMENTS: &[&str] = &[
     "alias_for",
+    "bytes",
     "cell",
     "channel",
     "client_id",
+    "fan_out",
     "kind",
     "member",
+    "messages",
     "message",
     "name",
     "node",
