@@ -1,10 +1,7 @@
 //! Tests the native protocol against a real process over real sockets, as `docs/native-protocol.md` specifies it.
 
-<<<<<<< HEAD
-mod edge;
-=======
 mod activity;
->>>>>>> next
+mod edge;
 pub(crate) mod fixture;
 mod library;
 mod messaging;

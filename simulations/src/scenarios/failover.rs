@@ -20,11 +20,8 @@ mod consumer_services;
 pub mod consumers;
 mod crashes;
 mod degraded_links;
-<<<<<<< HEAD
-pub mod edge_cache;
-=======
 mod device;
->>>>>>> next
+pub mod edge_cache;
 mod fan_out;
 mod fixture;
 pub mod gateway_drain;

@@ -30,7 +30,8 @@ async fn pushed_before_post(socket: &mut RawSocket) -> Result<Vec<String>> {
 #[tokio::test]
 async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
     let fixture = NodeFixture::start().await?;
-    let (ann, bob, cy) = (fixture.person("ann").await?, fixture.person("bob").await?, fixture.person("cy").await?);
+    let (ann, bob, cy) =
+        (fixture.person("ann").await?, fixture.person("bob").await?, fixture.person("cy").await?);
     let tea = fixture.channel("tea", &[&ann, &bob]).await?;
     let open = async |seq: u64, profiles: bool| {
         let mut socket = RawSocket::json(&fixture.url(), &ann.token).await?;
@@ -47,7 +48,10 @@ async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
     assert_eq!(pushed_before_post(&mut asking).await?, ["dee"], "only the user who is new to the connection");
     let mention = json!({ "type": "user", "user_id": ann.id });
     let blocks = json!([{ "type": "rich_text", "elements": [{ "type": "rich_text_section", "elements": [mention] }] }]);
-    fixture.node.ok("chat.postMessage", &bob.token, json!({ "channel": tea, "text": "hi", "blocks": blocks })).await?;
+    fixture
+        .node
+        .ok("chat.postMessage", &bob.token, json!({ "channel": tea, "text": "hi", "blocks": blocks }))
+        .await?;
     assert_eq!(pushed_before_post(&mut asking).await?, ["ann"]);
     for _ in 0..3 {
         assert!(pushed_before_post(&mut released).await?.is_empty());
@@ -60,27 +64,38 @@ async fn profiles_precede_a_message_once_and_only_on_request() -> Result<()> {
 #[tokio::test]
 async fn the_rust_client_starts_lazily_and_keeps_pushed_profiles_current() -> Result<()> {
     let fixture = NodeFixture::start().await?;
-    let (ann, bob, cy) = (fixture.person("ann").await?, fixture.person("bob").await?, fixture.person("cy").await?);
+    let (ann, bob, cy) =
+        (fixture.person("ann").await?, fixture.person("bob").await?, fixture.person("cy").await?);
     let tea = fixture.channel("tea", &[&ann, &bob]).await?;
     post(&fixture, &bob, &tea, "<!channel> tea is ready").await?;
     // These do not fit on one page.
     for number in 0..100 {
-        fixture.node.ok("conversations.create", &ann.token, json!({ "name": format!("room{number}") })).await?;
+        fixture
+            .node
+            .ok("conversations.create", &ann.token, json!({ "name": format!("room{number}") }))
+            .await?;
     }
     let connecting = ClientBuilder::new(fixture.options(&ann)).with_profiles().connect();
     let (client, mut events) = step("connecting", connecting).await??;
     client.open(&[&bob.id]).await?;
     let screen = step("the first screen", client.first_screen()).await??;
     let names: Vec<_> = screen.users.iter().map(|user| user.name.as_str()).collect();
-    assert_eq!((screen.workspace_name.as_str(), screen.conversations.len(), names), ("acme", 102, vec!["ann", "bob"]));
-    let own = screen.conversations.iter().find(|own| own.channel.as_ref().is_some_and(|channel| channel.id == tea));
+    assert_eq!(
+        (screen.workspace_name.as_str(), screen.conversations.len(), names),
+        ("acme", 102, vec!["ann", "bob"])
+    );
+    let own =
+        screen.conversations.iter().find(|own| own.channel.as_ref().is_some_and(|channel| channel.id == tea));
     assert_eq!(own.map(|own| (own.unread, own.mentions)), Some((1, 1)));
 
     assert_eq!(client.profile(&cy.id), None);
     post(&fixture, &bob, &tea, &format!("<@{}>", cy.id)).await?;
     while !matches!(step("the post", events.next()).await??.1.body, Some(Body::Posted(_))) {}
     assert_eq!(client.profile(&cy.id).context("a profile")?.name, "cy");
-    fixture.node.ok("users.profile.set", &cy.token, json!({ "profile": { "display_name": "Cyrus" } })).await?;
+    fixture
+        .node
+        .ok("users.profile.set", &cy.token, json!({ "profile": { "display_name": "Cyrus" } }))
+        .await?;
     while !matches!(step("the change", events.next()).await??.1.body, Some(Body::UserChanged(_))) {}
     assert_eq!(client.profile(&cy.id).context("a profile")?.display_name, "Cyrus");
     Ok(())
@@ -122,7 +137,12 @@ async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Resul
     let later = json!({ "channel": tea, "text": "later", "post_at": post_at });
     fixture.node.ok("chat.scheduleMessage", &ann.token, later).await?;
     client.close();
-    let kept = ["waggle_workspaces_awake", "waggle_edge_cache_bytes", "channel_server_channels_per_host", "waggle_idle_tails"];
+    let kept = [
+        "waggle_workspaces_awake",
+        "waggle_edge_cache_bytes",
+        "channel_server_channels_per_host",
+        "waggle_idle_tails",
+    ];
     until_zero(&fixture, &kept).await?;
     let loads = fixture.metric("waggle_edge_cache_loads_total").await?;
     fixture.until_metric("waggle_rings_total", 1.0).await?;

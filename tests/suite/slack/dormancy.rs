@@ -13,7 +13,8 @@ use tests::harness::{step, until};
 #[test]
 fn an_app_gets_the_event_of_a_scheduled_message_while_its_workspace_is_dormant() {
     SlackFixture::with(Config { dormant_after_ms: 100, ..SlackFixture::config() }, async |fixture| {
-        let (context, ann, mut posted) = (&fixture.context, fixture.person("ann").await, capture_requests(fixture));
+        let (context, ann, mut posted) =
+            (&fixture.context, fixture.person("ann").await, capture_requests(fixture));
         let events = json!({ "request_url": "http://app.example/fine", "bot_events": ["app_mention"] });
         let manifest = json!({
             "display_information": { "name": "deployer" }, "settings": { "event_subscriptions": events },
@@ -29,7 +30,8 @@ fn an_app_gets_the_event_of_a_scheduled_message_while_its_workspace_is_dormant()
         fixture.ok(&ann, "chat.scheduleMessage", later).await;
 
         let is_dormant = || {
-            let is_cached = EdgeCache::of(context).bytes() > 0 || context.returns.find(&login.token_hash).is_some();
+            let is_cached =
+                EdgeCache::of(context).bytes() > 0 || context.returns.find(&login.token_hash).is_some();
             Ok(!is_cached && !Dormancy::of(context).is_awake(&login.workspace))
         };
         until("dormancy, although the app is subscribed", is_dormant).await.unwrap();

@@ -42,7 +42,10 @@ fn exact(ids: &[&str], names: &[&str]) -> DirectoryQuery {
 async fn found(fixture: &SlackFixture, person: &SlackUser, query: DirectoryQuery) -> String {
     let results = run_query(fixture, person, query).await;
     let users = results.users.iter().map(|user| format!("@{}", user.name));
-    users.chain(results.channels.iter().map(|channel| format!("#{}", channel.name))).collect::<Vec<_>>().join(" ")
+    users
+        .chain(results.channels.iter().map(|channel| format!("#{}", channel.name)))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 async fn set_real_name(fixture: &SlackFixture, person: &SlackUser, name: &str) {
@@ -50,19 +53,25 @@ async fn set_real_name(fixture: &SlackFixture, person: &SlackUser, name: &str) {
 }
 
 async fn private_channel(fixture: &SlackFixture, person: &SlackUser, name: &str) -> String {
-    let created = fixture.ok(person, "conversations.create", json!({ "name": name, "is_private": true })).await;
+    let created =
+        fixture.ok(person, "conversations.create", json!({ "name": name, "is_private": true })).await;
     created["channel"]["id"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn users_are_ranked_and_each_change_shows_at_once() {
     SlackFixture::run(async |fixture| {
-        let (mary, zoe, ann) = (fixture.person("mary").await, fixture.person("zoe").await, fixture.person("ann").await);
+        let (mary, zoe, ann) =
+            (fixture.person("mary").await, fixture.person("zoe").await, fixture.person("ann").await);
         set_real_name(fixture, &zoe, "Mária Ørsted").await;
         set_real_name(fixture, &ann, "Ann de Marco").await;
-        for (text, expected) in
-            [("mar", "@mary @zoe @ann"), ("@MARIA o", "@zoe"), ("orst", "@zoe"), ("arco", ""), ("", "@ann @mary @zoe")]
-        {
+        for (text, expected) in [
+            ("mar", "@mary @zoe @ann"),
+            ("@MARIA o", "@zoe"),
+            ("orst", "@zoe"),
+            ("arco", ""),
+            ("", "@ann @mary @zoe"),
+        ] {
             assert_eq!(found(fixture, &mary, prefix(text)).await, expected, "{text:?}");
         }
         assert_eq!(found(fixture, &mary, DirectoryQuery { users: 2, ..prefix("mar") }).await, "@mary @zoe");
@@ -113,7 +122,8 @@ fn queries_hide_other_workspaces_and_addresses_without_the_scope() {
         assert_eq!(found(fixture, &narrow, prefix("secret")).await, "");
         fixture.admin("workspace.create", json!({ "name": "other" })).await;
         let eve = fixture.member("other", "eve", json!({})).await;
-        let everything = DirectoryQuery { users: 5, channels: 5, ..exact(&[&ann.id, &tea], &["@ann", "#tea"]) };
+        let everything =
+            DirectoryQuery { users: 5, channels: 5, ..exact(&[&ann.id, &tea], &["@ann", "#tea"]) };
         assert_eq!(found(fixture, &eve, everything).await, "@eve");
         let by_email = json!({ "email": "secret@example.org" });
         assert_eq!(fixture.error(&eve, "users.lookupByEmail", by_email).await, "users_not_found");
@@ -145,7 +155,10 @@ fn a_load_includes_a_rename_that_the_channel_has_not_recorded_yet() {
         let channel = ConversationId::parse(&fixture.channel(&ann, "tea").await).unwrap();
         let (workspace, cache) = (login(fixture, &ann).await.workspace, EdgeCache::of(&fixture.context));
         held.set_mode(AppendMode::Wait);
-        let rename = Command::system("", Operation::RenameConversation { channel: channel.clone(), name: "cake".into() });
+        let rename = Command::system(
+            "",
+            Operation::RenameConversation { channel: channel.clone(), name: "cake".into() },
+        );
         fixture.context.execute(Context::workspace(&workspace), rename).await.unwrap();
         assert_eq!(cache.bytes(), 0, "the workspace is not cached yet");
         let snapshot = cache.current(&workspace).await.unwrap();
@@ -173,7 +186,11 @@ fn the_least_recently_used_workspaces_are_evicted() {
             assert_eq!(found(fixture, &people[0], prefix("u")).await, "@u0");
             assert!(EdgeCache::of(&fixture.context).bytes() <= BYTES_MAX);
         }
-        assert_eq!(reads.take()["users"], 10, "the workspace in constant use was loaded once, like the others");
+        assert_eq!(
+            reads.take()["users"],
+            10,
+            "the workspace in constant use was loaded once, like the others"
+        );
         assert_eq!(found(fixture, &people[1], prefix("u")).await, "@u1");
         assert_eq!(reads.take()["users"], 1, "this one had been evicted");
     });

@@ -48,7 +48,8 @@ const HOLDING_TASKS: [&str; 2] = ["channel idleness", "idle tails"];
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let (dormant_after_ms, channel_idle_ms) = (DORMANT_AFTER.as_millis() as u64, CHANNEL_IDLE.as_millis() as u64);
+    let (dormant_after_ms, channel_idle_ms) =
+        (DORMANT_AFTER.as_millis() as u64, CHANNEL_IDLE.as_millis() as u64);
     let config = Config { dormant_after_ms, channel_idle_ms, ..Config::default() };
     let fixture = Arc::new(FailoverCluster::in_cells(&world, (NODES_MIN, 1), config, ReadCounter::default()));
     let clients = world.boot(world.machine("people", Hardware::default()));
@@ -76,7 +77,9 @@ async fn inject_faults(fixture: &FailoverCluster, until: Duration) -> Result<(),
         let (_, _, context) = fixture.any_node(&rng).await;
         let slot = Router::slot(&Context::workspace(&workspace()));
         let owner = context.router.table().now().owner(slot).map(|owner| owner.node.id.clone());
-        let Some(owner) = (0..fixture.nodes).find(|number| Some(fixture.name(*number)) == owner) else { continue };
+        let Some(owner) = (0..fixture.nodes).find(|number| Some(fixture.name(*number)) == owner) else {
+            continue;
+        };
         let span = Duration::from_millis(rng.below(FAULT_MS_MAX));
         match if round == 0 { 0 } else { rng.below(3) } {
             0 => {
@@ -103,7 +106,12 @@ async fn execute(fixture: &FailoverCluster, rng: &Entropy, log: LogId, command: 
 }
 
 /// Queries a node for a user and for channels by name. Returns `None` if the node or the store fails.
-async fn query(fixture: &FailoverCluster, number: usize, person: usize, names: &[&str]) -> Option<DirectoryResults> {
+async fn query(
+    fixture: &FailoverCluster,
+    number: usize,
+    person: usize,
+    names: &[&str],
+) -> Option<DirectoryResults> {
     let (incarnation, node) = fixture.node(number)?;
     let login = Login::of_bot(&workspace(), &user(person), &UserRow::default());
     let names = names.iter().map(|name| format!("#{name}")).collect();
@@ -112,14 +120,20 @@ async fn query(fixture: &FailoverCluster, number: usize, person: usize, names: &
     fixture.with_timeout(incarnation, ANSWERED_WITHIN, Box::pin(cache.query(&login, &query))).await?.ok()
 }
 
-async fn write_and_query(fixture: &FailoverCluster, person: usize, log: &LogId, until: Duration) -> Result<(), Violation> {
+async fn write_and_query(
+    fixture: &FailoverCluster,
+    person: usize,
+    log: &LogId,
+    until: Duration,
+) -> Result<(), Violation> {
     let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
     let channel = log.channel.conversation().expect("the logs are conversations");
     let mut round = 0;
     while world.now() < until {
         round += 1;
         let [old, name] = [round - 1, round].map(|round| format!("p{person}-{round}"));
-        let change = Operation::ChangeUser { user: user(person), fields: vec![("display_name".into(), name.clone())] };
+        let change =
+            Operation::ChangeUser { user: user(person), fields: vec![("display_name".into(), name.clone())] };
         let rename = Operation::RenameConversation { channel: channel.clone(), name: name.clone() };
         for (kind, verb) in [("user", change), ("channel", rename)] {
             let command = Command::system(format!("{kind}-{name}"), verb);
@@ -130,7 +144,9 @@ async fn write_and_query(fixture: &FailoverCluster, person: usize, log: &LogId, 
             let Some(results) = query(fixture, number, person, &[asked]).await else { continue };
             let is_current = results.users.first().is_some_and(|user| user.display_name == name);
             Violation::unless(is_current && results.channels.len() == expected, CHECK, || {
-                format!("after the renames to {name}, node {number} answered a query for #{asked} with {results:?}")
+                format!(
+                    "after the renames to {name}, node {number} answered a query for #{asked} with {results:?}"
+                )
             })?;
             world.count("edge_cache.checked", 1);
         }
@@ -141,8 +157,9 @@ async fn write_and_query(fixture: &FailoverCluster, person: usize, log: &LogId, 
 
 /// Returns the nodes on which the workspace is awake or cached.
 fn awake_nodes(fixture: &FailoverCluster) -> Vec<usize> {
-    let is_awake =
-        |context: &Context| Dormancy::of(context).is_awake(&workspace()) || EdgeCache::of(context).bytes() > 0;
+    let is_awake = |context: &Context| {
+        Dormancy::of(context).is_awake(&workspace()) || EdgeCache::of(context).bytes() > 0
+    };
     let nodes = 0..fixture.node_count();
     nodes.filter(|number| fixture.node(*number).is_none_or(|(_, node)| is_awake(&node.context))).collect()
 }
@@ -154,29 +171,35 @@ async fn check_dormancy(fixture: &FailoverCluster, log: &LogId) -> Result<(), Vi
         Violation::unless(is_answered, CHECK, || format!("node {number} does not answer after the faults"))?;
     }
     let (_, node) = fixture.node(gateway).expect("it has just answered");
-    let mut connection = node.gateway.try_admit().map_err(|refusal| Violation::new(CHECK, refusal.to_string()))?;
+    let mut connection =
+        node.gateway.try_admit().map_err(|refusal| Violation::new(CHECK, refusal.to_string()))?;
     connection.watch_home(&workspace());
     world.sleep(DORMANT_AFTER + SLACK).await;
     let awake = awake_nodes(fixture);
-    Violation::unless(awake == [gateway], CHECK, || format!("one node has a connection, but {awake:?} are awake"))?;
+    Violation::unless(awake == [gateway], CHECK, || {
+        format!("one node has a connection, but {awake:?} are awake")
+    })?;
 
     let post_at_us = node.context.host.now_us() + 2 * DORMANT_AFTER.as_micros() as u64;
     let content = Some(Content { text: "later".into(), ..Content::default() });
-    let scheduled = Scheduled { channel: log.channel.to_string(), post_at_us, content, ..Scheduled::default() };
+    let scheduled =
+        Scheduled { channel: log.channel.to_string(), post_at_us, content, ..Scheduled::default() };
     let item = ItemRow { what: Some(What::Scheduled(scheduled)), ..ItemRow::default() };
     let keep = Command::by(&user(0), Operation::Keep { id: "Q1".into(), item, when: PutCondition::Either });
     execute(fixture, &rng, Context::user(&workspace(), &user(0)), keep.keyed("schedule")).await;
     drop(connection);
     world.sleep(DORMANT_AFTER + SLACK).await;
     let (awake, tasks) = (awake_nodes(fixture), fixture.machines().map(|machine| world.tasks(machine)));
-    let holding: Vec<_> = tasks.flatten().filter(|(label, count)| *count > 0 && HOLDING_TASKS.contains(label)).collect();
+    let holding: Vec<_> =
+        tasks.flatten().filter(|(label, count)| *count > 0 && HOLDING_TASKS.contains(label)).collect();
     Violation::unless(awake.is_empty() && holding.is_empty(), CHECK, || {
         format!("the workspace should be dormant, but nodes {awake:?} are awake and {holding:?} are running")
     })?;
 
     world.sleep(DORMANT_AFTER + SLACK).await;
     let events = fixture.read_log(log).await;
-    let times: Vec<u64> = events.iter().filter(|event| text_of(event) == "later").map(|event| event.us).collect();
+    let times: Vec<u64> =
+        events.iter().filter(|event| text_of(event) == "later").map(|event| event.us).collect();
     let is_on_time = matches!(times[..], [us] if us.abs_diff(post_at_us) <= SLACK.as_micros() as u64);
     Violation::unless(is_on_time, CHECK, || format!("a message for {post_at_us} was posted at {times:?}"))?;
     let is_woken = query(fixture, gateway, 0, &[]).await.is_some_and(|results| results.users.len() == 1);

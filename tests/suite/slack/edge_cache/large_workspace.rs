@@ -55,7 +55,10 @@ fn request<'a>(action: &'a str, args: Value, key: Option<SessionKey>) -> Request
 async fn check_start_sizes(fixture: &SlackFixture, ann: &Login) {
     let (context, accounts) = (&fixture.context, Accounts::default());
     let screen = Box::pin(first_screen::native(context, ann, "")).await.unwrap();
-    assert_eq!((screen.conversations.len(), screen.users.len()), (CHANNELS + DIRECTS, 1 + first_screen::PARTNERS_MAX));
+    assert_eq!(
+        (screen.conversations.len(), screen.users.len()),
+        (CHANNELS + DIRECTS, 1 + first_screen::PARTNERS_MAX)
+    );
     let bytes = native::server_frame(1, Frame::FirstScreen(screen), WireForm::Json).len();
     assert!(bytes <= START_BYTES_MAX, "the native start has {bytes} bytes");
 
@@ -80,7 +83,10 @@ async fn look_up_everything(fixture: &SlackFixture, ann: &SlackUser) {
     assert_eq!(bot["bot"]["user_id"], user(USERS - 2).as_str());
     let post = json!({ "channel": "#room1", "text": format!("@{name} #room1"), "link_names": true });
     let posted = fixture.ok(ann, "chat.postMessage", post).await;
-    assert_eq!(posted["message"]["text"], format!("<@{id}> <#{}|room1>", posted["channel"].as_str().unwrap()));
+    assert_eq!(
+        posted["message"]["text"],
+        format!("<@{id}> <#{}|room1>", posted["channel"].as_str().unwrap())
+    );
     let join = json!({ "workspace": "acme", "channel": "room1", "user": name });
     assert_eq!(fixture.admin("channel.join", join).await["user"], id);
     let query = json!({ "query": format!("in:#room1 from:@ann -from:\"Given Family{}\"", USERS - 1) });
@@ -108,10 +114,16 @@ fn a_start_is_small_and_no_look_up_scans_the_users() {
         }
         reads.take();
         Box::pin(check_start_sizes(fixture, &ann)).await;
-        assert_eq!(reads.take()["users"], 1, "only the web client reads a page, to recognise a small workspace");
+        assert_eq!(
+            reads.take()["users"],
+            1,
+            "only the web client reads a page, to recognise a small workspace"
+        );
 
         // The log no longer reaches back to the cached copy, so the cache must load the workspace again.
-        assert!(context.store.retain_log(&Context::workspace(&ann.workspace), u64::MAX, 2).await.unwrap() > 0);
+        assert!(
+            context.store.retain_log(&Context::workspace(&ann.workspace), u64::MAX, 2).await.unwrap() > 0
+        );
         assert_eq!(found(fixture, &person, DirectoryQuery { users: 1, ..prefix("user0") }).await, "@user0");
         reads.take();
         Box::pin(look_up_everything(fixture, &person)).await;
