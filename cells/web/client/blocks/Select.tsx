@@ -2,7 +2,7 @@
 
 import { Check, ChevronDown } from "lucide";
 import { useState } from "preact/hooks";
-import { conversations, isDirect, label } from "../state/conversations";
+import { conversations, findChannels, isDirect, label } from "../state/conversations";
 import { api } from "../state/http";
 import { activeUsers, displayName } from "../state/users";
 import { ranked, useChoices } from "../ui/choices";
@@ -36,10 +36,11 @@ function nameOf(kind: string, choice: unknown): string {
   return found ? label(found) : string(choice);
 }
 
-function localChoices(element: Json): unknown[] {
+function localChoices(element: Json, query: string): unknown[] {
   const kind = selectedKind(element);
   if (kind === "option") return optionsIn(element);
-  if (kind === "user") return activeUsers().map(({ id }) => id);
+  if (kind === "user") return activeUsers(query).map(({ id }) => id);
+  findChannels(query);
   return conversations().flatMap((one) => (kind === "channel" && isDirect(one) ? [] : one.id));
 }
 
@@ -66,7 +67,7 @@ function Options({ element, name, value, identity, onChange, anchor }: SelectPro
   const isChosen = (choice: unknown) => (chosen ?? [value]).some((other) => idOf(other) === idOf(choice));
   const found = isExternal
     ? [...(chosen ?? []), ...(suggested.value ?? []).filter((choice) => !chosen || !isChosen(choice))]
-    : ranked(localChoices(element), query, (choice) => nameOf(kind, choice), CHOICES_MAX);
+    : ranked(localChoices(element, query), query, (choice) => nameOf(kind, choice), CHOICES_MAX);
   const choices = found.map((choice) => ({
     key: idOf(choice),
     content: (

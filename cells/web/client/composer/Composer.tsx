@@ -16,7 +16,7 @@ import { typists } from "../state/presence";
 import type { Timeline } from "../state/timeline";
 import { attach, FILES_MAX, shareUploads, uploadsOf } from "../state/uploads";
 import { displayName } from "../state/users";
-import { toMarkup } from "../text/markup";
+import { lookUpNames, toMarkup } from "../text/markup";
 import { IconButton } from "../ui/controls";
 import { reporting, showMenu, toast } from "../ui/overlay";
 import { insertText, isTouchScreen, TextEditor, wrapSelection } from "./TextEditor";
@@ -156,7 +156,9 @@ export function Composer({ timeline, label }: { timeline: Timeline; label: strin
   };
   const submit = () => {
     if (status.isBusy || !(text.trim() || hasFiles)) return;
-    const answer = send(timeline, text, isBroadcast);
+    const sendNow = () => send(timeline, text, isBroadcast);
+    const lookUp = lookUpNames(text);
+    const answer = lookUp ? lookUp.then(() => sendNow() ?? true) : sendNow();
     area.current?.focus();
     setBroadcast(false);
     timeline.sentCount.value++;

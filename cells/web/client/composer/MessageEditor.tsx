@@ -3,7 +3,7 @@ import { confirmDelete, editing } from "../messages/actions";
 import { client } from "../state/connection";
 import { explain } from "../state/errors";
 import type { Message } from "../state/message";
-import { toMarkup, toTyped } from "../text/markup";
+import { lookUpNames, toMarkup, toTyped } from "../text/markup";
 import { Button } from "../ui/controls";
 import { isTouchScreen, TextEditor } from "./TextEditor";
 
@@ -31,8 +31,9 @@ export function MessageEditor({ channel, message }: { channel: string; message: 
     if (!text.trim() && !message.files) return confirmDelete(channel, message.us);
     setStatus({ isBusy: true });
     const attachments = message.attachments ? JSON.stringify(message.attachments) : undefined;
-    client()
-      .send("edit", { channel, targetUs: message.us, content: { text: toMarkup(text.trim()), attachments } })
+    const content = () => ({ text: toMarkup(text.trim()), attachments });
+    Promise.resolve(lookUpNames(text))
+      .then(() => client().send("edit", { channel, targetUs: message.us, content: content() }))
       .then(finish, (error) => setStatus({ failure: explain(error) }));
   };
   const onKey = (event: KeyboardEvent) => {

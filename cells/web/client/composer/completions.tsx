@@ -4,7 +4,7 @@ import { AtSign, Hash, Lock } from "lucide";
 import type { ComponentChildren } from "preact";
 import { Avatar } from "../messages/Avatar";
 import { offers } from "../state/apps";
-import { conversations, isDirect, loadPublicChannels, title } from "../state/conversations";
+import { conversations, findChannels, isDirect, title } from "../state/conversations";
 import { allEmoji } from "../state/emoji";
 import { myId } from "../state/http";
 import { activeUsers, displayName, searchWords } from "../state/users";
@@ -33,7 +33,7 @@ function suggestion(text: string, picture: ComponentChildren, name: string, deta
 }
 
 function people(query: string): Suggestion[] {
-  const all = activeUsers().sort((a, b) => Number(a.id === myId()) - Number(b.id === myId()));
+  const all = activeUsers(query).sort((a, b) => Number(a.id === myId()) - Number(b.id === myId()));
   const found = ranked(all, query, searchWords, SUGGESTIONS_MAX).map(({ id, name }) =>
     suggestion(`@${name}`, <Avatar id={id} size={22} />, displayName(id), `@${name}`),
   );
@@ -44,7 +44,7 @@ function people(query: string): Suggestion[] {
 }
 
 function channels(query: string): Suggestion[] {
-  loadPublicChannels();
+  findChannels(query);
   const all = conversations().filter((one) => !isDirect(one) && !one.info?.is_archived);
   return ranked(all, query, title, SUGGESTIONS_MAX).map((one) =>
     suggestion(`#${title(one)}`, <Icon of={one.info?.is_private ? Lock : Hash} />, title(one)),

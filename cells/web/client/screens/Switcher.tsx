@@ -1,12 +1,12 @@
 // The quick switcher, which finds conversations and people and leads to the search page.
 
 import { Search } from "lucide";
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import {
   type Conversation,
   conversations,
-  loadPublicChannels,
+  findChannels,
   mentionCount,
   title,
   unreadCount,
@@ -51,14 +51,15 @@ function personChoice(person: SlackUser): Choice & { words: string } {
 
 export function Switcher() {
   const [query, setQuery] = useState("");
-  useEffect(loadPublicChannels, []);
+  const typed = query.replace(/^[#@]/, "");
+  findChannels(typed);
   const weight = (one: Conversation) =>
     Number(one.isMember) + Math.sign(unreadCount(one)) + Math.sign(mentionCount(one));
   const known = conversations()
     .filter((one) => !one.info?.is_archived && !(query && one.info?.is_im))
     .sort((a, b) => weight(b) - weight(a));
-  const candidates = [...known.map(conversationChoice), ...(query ? activeUsers().map(personChoice) : [])];
-  const choices: Choice[] = ranked(candidates, query.replace(/^[#@]/, ""), ({ words }) => words, RESULTS_MAX);
+  const candidates = [...known.map(conversationChoice), ...(query ? activeUsers(typed).map(personChoice) : [])];
+  const choices: Choice[] = ranked(candidates, typed, ({ words }) => words, RESULTS_MAX);
   if (query.trim()) {
     const content = (
       <>

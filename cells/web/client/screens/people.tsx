@@ -8,7 +8,7 @@ import { client } from "../state/connection";
 import { conversations } from "../state/conversations";
 import { myId } from "../state/http";
 import { conversationPath, navigate } from "../state/router";
-import { activeUsers, displayName, searchWords, user } from "../state/users";
+import { activeUsers, displayName, knowsAllUsers, RESULTS_MAX, searchWords, user } from "../state/users";
 import { ranked, useChoices } from "../ui/choices";
 import { Button, Form, SearchField } from "../ui/controls";
 import { Icon } from "../ui/Icon";
@@ -84,7 +84,7 @@ interface PickerProps {
 export function PeoplePicker({ title, submit, excluded = [], onSubmit }: PickerProps) {
   const [query, setQuery] = useState("");
   const [chosen, setChosen] = useState<string[]>([]);
-  const candidates = activeUsers().filter(({ id }) => !chosen.includes(id) && !excluded.includes(id));
+  const candidates = activeUsers(query).filter(({ id }) => !chosen.includes(id) && !excluded.includes(id));
   const choices = ranked(candidates, query, searchWords, query || chosen.length === 0 ? CHOICES_MAX : 0).map(
     ({ id, name }) => ({
       key: id,
@@ -133,7 +133,7 @@ export function NewMessage() {
 
 export function PeoplePage() {
   const [query, setQuery] = useState("");
-  const found = ranked(activeUsers(), query, searchWords, PEOPLE_SHOWN_MAX);
+  const found = ranked(activeUsers(query, RESULTS_MAX), query, searchWords, PEOPLE_SHOWN_MAX);
   return (
     <div class="pane">
       <PageHeader>
@@ -162,7 +162,9 @@ export function PeoplePage() {
             </PersonRow>
           ))}
         </ul>
-        {found.length === PEOPLE_SHOWN_MAX && <p class="note">Type a name to find more people.</p>}
+        {found.length >= (knowsAllUsers() ? PEOPLE_SHOWN_MAX : RESULTS_MAX) && (
+          <p class="note">Type a name to find more people.</p>
+        )}
       </div>
     </div>
   );

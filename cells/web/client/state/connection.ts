@@ -17,9 +17,12 @@ export function client(): Client {
   return current;
 }
 
+/** Returns the client if it can answer a query now. */
+export const onlineClient = () => (current?.state === "online" ? current : undefined);
+
 export function connect(cursors: Record<string, number>): Client {
   const url = `${location.origin.replace(/^http/, "ws")}/connect`;
-  const created = new Client({ url, token, cursors, name: "waggle-web", backoff: BACKOFF });
+  const created = new Client({ url, token, cursors, name: "waggle-web", profiles: true, backoff: BACKOFF });
   const noticeLater = () =>
     setTimeout(() => {
       notice.value = "reconnecting";

@@ -1,14 +1,15 @@
 // The conversations that the user belongs to or has looked at, with their read state.
 
-import { type LogEvent, newKey } from "@waggle/client";
+import { type Channel, type LogEvent, newKey } from "@waggle/client";
 import { Changes } from "./changes";
 import { client } from "./connection";
 import { api, apiList, myId } from "./http";
+import { completer } from "./queries";
 import { displayName } from "./users";
 
 const MARK_INTERVAL_MS = 500;
 const MENTIONS_MAX = 1000;
-const PUBLIC_CHANNELS_FRESH_MS = 60_000;
+const MATCHES_MAX = 20;
 
 /** Slack's conversation object. The fields from `members` on come only with the first load. */
 export interface SlackConversation {
@@ -217,15 +218,21 @@ export function markUnreadAfter(one: Conversation, targetUs: number): Promise<un
 export const undescribedConversations = () =>
   [...all.values()].flatMap((one) => (one.isMember && !one.info ? one.id : []));
 
-let publicLoadedMs = 0;
-
 export async function fetchPublicChannels(): Promise<Conversation[]> {
-  publicLoadedMs = Date.now();
   const args = { types: "public_channel" };
   return (await apiList<SlackConversation>("conversations.list", "channels", args)).map(addConversation);
 }
 
-/** Adds the public channels that the user has not joined, unless that was done recently. */
-export function loadPublicChannels(): void {
-  if (Date.now() - publicLoadedMs > PUBLIC_CHANNELS_FRESH_MS) fetchPublicChannels().catch(() => {});
+/** Adds a query's channels that the user has not joined. The joined ones follow their own events. */
+export function addFoundChannels(found: Channel[]): void {
+  for (const { id, name, archived, memberCount, member } of found) {
+    const known = all.get(id);
+    if (member || known?.isMember) continue;
+    addConversation({ ...known?.info, id, name, is_archived: archived, num_members: memberCount });
+  }
 }
+
+const completeChannel = completer("channels", (found) => addFoundChannels(found.channels));
+
+/** Fetches the channels that match what the user is typing. */
+export const findChannels = (query: string) => completeChannel(query, MATCHES_MAX);

@@ -7,6 +7,7 @@ import { connect } from "./connection";
 import {
   addConversation,
   applyToConversation,
+  conversation,
   conversationChanges,
   conversations,
   ensureConversation,
@@ -24,7 +25,7 @@ import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
 import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
 import { timelinesOf } from "./timeline";
-import { addUsers, refreshUser, type SlackUser } from "./users";
+import { addPushedUsers, addUsers, isUserInUse, refreshUser, type SlackUser } from "./users";
 
 interface Boot extends Session {
   cursors: { channel: string; seq: number }[];
@@ -72,12 +73,22 @@ function userEvent(event: LogEvent): void {
   else if (itemDropped?.kind === "ITEM_KIND_VIEW") dropModal(itemDropped.id);
 }
 
-function workspaceEvent({ userAdded, userChanged, itemKept, itemDropped }: LogEvent): void {
+function workspaceEvent({
+  userAdded,
+  userChanged,
+  conversationRenamed: renamed,
+  itemKept,
+  itemDropped,
+}: LogEvent): void {
   if (userAdded) {
     const { user: id, name, realName, bot, admin } = userAdded;
     addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
-  } else if (userChanged) inBackground(refreshUser(userChanged.user));
-  else if (itemKept?.item?.emoji || itemDropped?.kind === "ITEM_KIND_EMOJI") inBackground(refreshCustomEmoji());
+  } else if (userChanged) {
+    if (isUserInUse(userChanged.user)) inBackground(refreshUser(userChanged.user));
+  } else if (renamed) {
+    const known = conversation(renamed.channel);
+    if (known?.info && !known.isMember) addConversation({ ...known.info, name: renamed.name });
+  } else if (itemKept?.item?.emoji || itemDropped?.kind === "ITEM_KIND_EMOJI") inBackground(refreshCustomEmoji());
   else if (itemKept?.item?.command || itemDropped?.kind === "ITEM_KIND_COMMAND") inBackground(refreshOffers());
 }
 
@@ -105,6 +116,7 @@ export async function start(): Promise<void> {
     else conversationEvent(channel, event);
   });
   client.on("reset", reset);
+  client.on("profiles", addPushedUsers);
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);
   reportActivity(client);

@@ -1,7 +1,10 @@
-// The workspace's people. Unknown ones are fetched when they are first shown.
+// The workspace's people. A large workspace's are pushed ahead of messages, or fetched when they are needed.
 
+import type { User } from "@waggle/client";
 import { Changes } from "./changes";
-import { api, apiList } from "./http";
+import { onlineClient } from "./connection";
+import { api } from "./http";
+import { completer } from "./queries";
 
 export interface SlackUser {
   id: string;
@@ -15,12 +18,17 @@ export interface SlackUser {
   >;
 }
 
+/** The number of results that one query may ask for. */
+export const RESULTS_MAX = 100;
+const MATCHES_DEFAULT = 20;
 const SYSTEM_USER = "USLACKBOT";
 /** Formatting characters that would reorder the text around a name. */
 const BIDI_CONTROLS = /[\u202a-\u202e\u2066-\u2069]/g;
 
 const users = new Map<string, SlackUser>();
 const requested = new Set<string>();
+/** The requested users that have not been asked for yet. */
+const unasked: string[] = [];
 const changes = new Changes();
 let isComplete = false;
 
@@ -36,12 +44,44 @@ export async function refreshUser(id: string): Promise<void> {
   addUsers([(await api<{ user: SlackUser }>("users.info", { user: id })).user]);
 }
 
+function fromNative({ id, name, realName, displayName, deactivated, bot, admin, profile = {} }: User): SlackUser {
+  const { title, pronouns, statusText, photoUrl } = profile;
+  const real_name = realName || name;
+  const images = photoUrl ? { image_72: `${photoUrl}/72.png`, image_192: `${photoUrl}/192.png` } : {};
+  const details = { real_name, display_name: displayName, title, pronouns, status_text: statusText, ...images };
+  return { id, name, real_name, deleted: deactivated, is_bot: bot, is_admin: admin, profile: details };
+}
+
+export const addPushedUsers = (pushed: User[]) => addUsers(pushed.map(fromNative));
+
+/** Adds the unknown ones among a query's users. The workspace's log keeps the known ones current. */
+export function addFoundUsers(found: User[]): void {
+  const unknown = found.filter(({ id }) => !users.has(id));
+  if (unknown.length > 0) addUsers(unknown.map(fromNative));
+}
+
+/** Returns whether this page holds or expects a user's profile, and so must follow its changes. */
+export const isUserInUse = (id: string) => users.has(id) || requested.has(id);
+
+/** Fetches the requested users, with one query per hundred. Without a connection, it uses the Web API. */
+function fetchRequested(): void {
+  while (unasked.length > 0) {
+    const ids = unasked.splice(0, RESULTS_MAX);
+    const oneByOne = () => {
+      for (const id of ids) refreshUser(id).catch((error) => error.code === "user_not_found" || requested.delete(id));
+    };
+    const client = onlineClient();
+    if (client) client.query({ ids }).then((found) => addFoundUsers(found.users), oneByOne);
+    else oneByOne();
+  }
+}
+
 export function user(id: string): SlackUser | undefined {
   changes.track();
   const known = users.get(id);
   if (!known && /^[UW][A-Z0-9]{2,30}$/.test(id) && id !== SYSTEM_USER && !requested.has(id)) {
     requested.add(id);
-    refreshUser(id).catch((error) => error.code === "user_not_found" || requested.delete(id));
+    if (unasked.push(id) === 1) setTimeout(fetchRequested);
   }
   return known;
 }
@@ -53,15 +93,15 @@ export function displayName(id: string): string {
   return withoutBidiControls(name).trim() || found?.name || "Unknown user";
 }
 
-/** Returns the active users by name. In a large workspace, the first call starts loading the rest. */
-export function activeUsers(): SlackUser[] {
+const findUsers = completer("users", (found) => addFoundUsers(found.users));
+
+/** Returns whether every user of the workspace is known. */
+export const knowsAllUsers = () => isComplete;
+
+/** Returns the known active users by name. In a large workspace, it also fetches those that match `query`. */
+export function activeUsers(query?: string, limit = MATCHES_DEFAULT): SlackUser[] {
   changes.track();
-  if (!isComplete) {
-    isComplete = true;
-    apiList<SlackUser>("users.list", "members").then(addUsers, () => {
-      isComplete = false;
-    });
-  }
+  if (!isComplete && query !== undefined) findUsers(query, limit);
   return [...users.values()]
     .filter((user) => !user.deleted && user.id !== SYSTEM_USER)
     .sort((a, b) => (a.name < b.name ? -1 : 1));

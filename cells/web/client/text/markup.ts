@@ -1,10 +1,13 @@
 // Conversions between Slack's markup and what people type and read.
 
-import { conversation, conversations, isDirect } from "../state/conversations";
-import { activeUsers, displayName, user } from "../state/users";
+import { onlineClient } from "../state/connection";
+import { addFoundChannels, conversation, conversations, isDirect } from "../state/conversations";
+import { activeUsers, addFoundUsers, displayName, knowsAllUsers, RESULTS_MAX, user } from "../state/users";
 
 export const REFERENCE = /<([^<>\n]+)>/g;
 export const BARE_URL = /https?:\/\/[^\s<>`|]*[^\s<>`|.,;:!?'"*_~()\]](?:\([^\s<>`|()]*\))?/;
+/** A message waits this long for the names in it to be looked up. Unknown names then stay plain text. */
+const LOOK_UP_TIMEOUT_MS = 3000;
 const EVERYONE = ["here", "channel", "everyone"];
 
 export const escaped = (text: string) => text.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;");
@@ -59,6 +62,26 @@ function reference(sigil: string, name: string): string | undefined {
   return EVERYONE.includes(name) ? `<!${name}>` : found && `<@${found.id}>`;
 }
 
+/** Returns the names that a typed word may stand for. Punctuation after a name is not part of it. */
+const candidates = (name: string) => [name, name.replace(/[._-]+$/, "")];
+
+/** Fetches the people and channels in typed text that `toMarkup` does not know. Returns nothing if there are none. */
+export function lookUpNames(typed: string): Promise<unknown> | undefined {
+  const unknown = new Set<string>();
+  for (const { groups: { sigil, name } = {} } of typed.matchAll(TYPED)) {
+    if (!sigil || !name || unknown.size >= RESULTS_MAX || (sigil === "@" && knowsAllUsers())) continue;
+    const names = candidates(name.toLowerCase());
+    if (!names.some((one) => reference(sigil, one))) for (const one of names) unknown.add(sigil + one);
+  }
+  const client = onlineClient();
+  if (unknown.size === 0 || !client) return undefined;
+  const added = client.query({ names: [...unknown].slice(0, RESULTS_MAX) }).then(({ users, channels }) => {
+    addFoundUsers(users);
+    addFoundChannels(channels);
+  });
+  return Promise.race([added.catch(() => {}), new Promise((resolve) => setTimeout(resolve, LOOK_UP_TIMEOUT_MS))]);
+}
+
 /** Converts typed text to markup: `@ada`, `#general`, URLs and `[label](url)` become references. */
 export function toMarkup(typed: string): string {
   return typed.replace(TYPED, (whole, ...rest) => {
@@ -66,8 +89,7 @@ export function toMarkup(typed: string): string {
     if (label && href) return `<${escaped(href)}|${escaped(label)}>`;
     if (url) return `<${escaped(url)}>`;
     if (!sigil || !name) return escaped(whole);
-    // Punctuation after a name is not part of it.
-    for (const candidate of [name, name.replace(/[._-]+$/, "")]) {
+    for (const candidate of candidates(name)) {
       const found = reference(sigil, candidate.toLowerCase());
       if (found) return found + name.slice(candidate.length);
     }

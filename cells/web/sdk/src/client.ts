@@ -2,9 +2,10 @@
 
 import { Activity } from "./activity.js";
 import { Backoff, type BackoffOptions } from "./backoff.js";
-import type { Ack, Commands, LogEvent, ServerFrame, Welcome } from "./frames.js";
+import type { Ack, Commands, FirstScreen, LogEvent, Query, Results, ServerFrame, User, Welcome } from "./frames.js";
 import { newKey } from "./keys.js";
 import { Outbox } from "./outbox.js";
+import { Reads } from "./reads.js";
 import { RefusedError } from "./refused.js";
 import { readClose, type Socket, type SocketConstructor } from "./socket.js";
 import { Streams } from "./streams.js";
@@ -25,6 +26,8 @@ export interface ClientOptions {
   cursors?: Record<string, number>;
   /** The program's name, for the server's log. */
   name?: string;
+  /** Asks for `profiles` events ahead of messages whose author or mentioned users are new to the connection. */
+  profiles?: boolean;
   backoff?: BackoffOptions;
   /** The default is the global `WebSocket`. Node.js 20 has none; pass the one from the `ws` package. */
   WebSocket?: SocketConstructor;
@@ -40,6 +43,8 @@ export interface ClientEvents {
   reset(channel: string): void;
   state(state: ConnectionState, reason?: string): void;
   typing(channel: string, user: string): void;
+  /** The users that the next events show. Needs the option `profiles`. */
+  profiles(users: User[]): void;
   presence(active: string[], away: string[]): void;
 }
 
@@ -54,10 +59,12 @@ export class Client {
     reset: new Set(),
     state: new Set(),
     typing: new Set(),
+    profiles: new Set(),
     presence: new Set(),
   };
   private readonly replies = new Map<string, (reply: ServerFrame) => void>();
   private readonly outbox = new Outbox();
+  private readonly reads = new Reads();
   private readonly userActivity = new Activity();
   private readonly watchdog = new Watchdog({
     isWaiting: () => !this.outbox.isEmpty(),
@@ -117,6 +124,16 @@ export class Client {
     return answer;
   }
 
+  /** Reads the user's conversations with their unread counts. Waits while offline. Rejects with a `RefusedError`. */
+  firstScreen(): Promise<FirstScreen> {
+    return this.reads.firstScreen();
+  }
+
+  /** Finds users and channels by prefix, id or name. Waits while offline. Rejects with a `RefusedError`. */
+  query(query: Query): Promise<Results> {
+    return this.reads.query(query);
+  }
+
   /** Tells a conversation that the user is typing. Does nothing while offline. */
   typing(channel: string): void {
     if (this.state === "online") this.write({ typing: { channel } });
@@ -156,6 +173,7 @@ export class Client {
     if (this.state === "closed") return;
     this.disconnect();
     this.outbox.close();
+    this.reads.close();
     this.setState("closed", reason);
   }
 
@@ -222,7 +240,8 @@ export class Client {
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
     const cursors = Object.entries(this.cursors()).map(([channel, seq]) => ({ channel, seq }));
     // A close frame follows a refusal, and says what to do.
-    this.request({ hello: { token, cursors, activity, client: this.options.name } }, ({ welcome }) => {
+    const { name: client, profiles } = this.options;
+    this.request({ hello: { token, cursors, activity, client, profiles } }, ({ welcome }) => {
       if (!welcome) return;
       this.welcome = welcome;
       this.isRedirected = false;
@@ -233,6 +252,7 @@ export class Client {
       this.userActivity.connected((frame) => this.write(frame));
       if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
       this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
+      this.reads.connected((frame, onReply) => this.request(frame, onReply));
       this.streams.follow(welcome.following ?? []);
       if (this.socket) this.setState("online");
     });
@@ -265,6 +285,7 @@ export class Client {
     } else if (deliver) this.streams.deliver(deliver.channel, deliver.events ?? []);
     else if (beacon) this.streams.beacon(beacon.tails ?? []);
     else if (skipTo) this.streams.skipTo(skipTo.channel, Number(skipTo.seq));
+    else if (frame.profiles) this.emit("profiles", frame.profiles.users ?? []);
     else if (typed) this.emit("typing", typed.channel, typed.user);
     else if (here) this.emit("presence", here.active ?? [], here.away ?? []);
     else if (goAway) {
@@ -306,6 +327,7 @@ export class Client {
     this.socket = undefined;
     this.replies.clear();
     this.outbox.disconnected();
+    this.reads.disconnected();
     this.userActivity.disconnected();
     this.watchdog.enter("offline");
   }

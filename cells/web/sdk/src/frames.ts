@@ -124,6 +124,63 @@ export interface Page {
   tail?: Int64;
 }
 
+/** A user or a bot. `email` needs the scope `users:read.email`. */
+export interface User {
+  id: string;
+  name: string;
+  realName?: string;
+  displayName?: string;
+  email?: string;
+  bot?: boolean;
+  botId?: string;
+  admin?: boolean;
+  guest?: boolean;
+  deactivated?: boolean;
+  profile?: Partial<Record<"title" | "phone" | "pronouns" | "photoUrl" | "statusText" | "statusEmoji" | "tz", string>>;
+}
+
+export interface Channel {
+  id: string;
+  name?: string;
+  kind: string;
+  member?: boolean;
+  archived?: boolean;
+  memberCount?: number;
+}
+
+/** The user's conversations, whose counts include the events up to `seq`. `users` starts with the user. */
+export interface FirstScreen {
+  workspaceName: string;
+  users: User[];
+  conversations: {
+    channel: Channel;
+    members?: string[];
+    seq?: Int64;
+    readUs?: Int64;
+    unread?: Int64;
+    mentions?: Int64;
+  }[];
+}
+
+/** A query may ask for 100 results in all. */
+export interface Query {
+  /** The start of a name, or of a word in it. */
+  text?: string;
+  /** The number of users to find by `text`. */
+  users?: number;
+  /** The number of channels to find by `text`. */
+  channels?: number;
+  /** Ids of users, bots and conversations. */
+  ids?: string[];
+  /** Complete names: `@handle` or `#channel`. */
+  names?: string[];
+}
+
+export interface Results {
+  users: User[];
+  channels: Channel[];
+}
+
 export interface ServerFrame {
   re?: Int64;
   welcome?: Welcome;
@@ -136,6 +193,9 @@ export interface ServerFrame {
   goAway?: { reason?: string; delayMs?: number; address?: string };
   typed?: { channel: string; user: string };
   page?: Page;
+  firstScreen?: Partial<FirstScreen> & { next?: string };
+  results?: Partial<Results>;
+  profiles?: { users?: User[] };
   here?: { active?: string[]; away?: string[] };
 }
 

@@ -66,3 +66,29 @@ test("an unknown token closes the client and rejects its queue", BOUNDED, async 
   const { client } = connect(t, server.url, { token: "xoxp-unknown" });
   await assert.rejects(client.send("join", { channel: "C0000000001" }), { code: "closed", state: "not_applied" });
 });
+
+test("starts lazily, queries across a lost connection, and gets profiles ahead of a message", BOUNDED, async (t) => {
+  const [dee, eli, fay] = [
+    await server.person("dee"),
+    await server.person("eli"),
+    await server.person("fay", "Fay Wu"),
+  ];
+  const channel = await server.channel("lazy-start", dee, eli);
+  await server.post(eli, channel, "unread");
+  const { client } = connect(t, server.url, { token: dee.token, profiles: true });
+  const { users, conversations } = await client.firstScreen();
+  assert.deepEqual([users.map(({ name }) => name), conversations.map(({ unread }) => unread)], [["dee"], ["1"]]);
+
+  const interrupted = client.query({ text: "wu\ud83d", users: 5, names: ["#lazy-start"] });
+  client.reconnect();
+  const found = await interrupted;
+  assert.deepEqual([found.users.map(({ id }) => id), found.channels.map(({ id }) => id)], [[fay.id], [channel]]);
+  await assert.rejects(client.query({ users: 101 }), { code: "too_many_results" });
+
+  const order: string[] = [];
+  client.on("profiles", (pushed) => order.push(...pushed.map(({ name }) => name).sort()));
+  client.on("event", (_, event) => event.posted && order.push("message"));
+  await server.post(eli, channel, `<@${fay.id}>`);
+  await until(t, () => order.includes("message"));
+  assert.deepEqual(order, ["eli", "fay", "message"]);
+});
