@@ -8,6 +8,7 @@ pub mod archive;
 mod backup;
 pub mod blobs;
 pub mod boot;
+mod capacity;
 pub mod cli;
 mod compat;
 pub mod config;

@@ -115,6 +115,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
     },
     Scenario {
+        name: "regions",
+        about: "three regions 30 to 200 ms apart: delivery times, the bridge's breaker, drains, and a lost region",
+        run: |world, settings| Box::pin(failover::regions::run(world, settings)),
+    },
+    Scenario {
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),

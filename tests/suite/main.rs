@@ -2,6 +2,7 @@
 
 mod accounts;
 mod archive;
+mod capacity;
 mod cassandra;
 mod core;
 mod disk;

@@ -15,6 +15,7 @@ mod operators;
 mod order;
 mod preferred_gateway;
 mod presence;
+mod regions;
 mod scheduled;
 mod spread;
 mod store_outage;

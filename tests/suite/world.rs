@@ -156,6 +156,13 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
 }
 
+/// The first seed has random distances and cuts a region off. The second has the extremes and a power failure.
+#[test]
+fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
+    let lines = printed(start(&simulator_path(), "regions", "", "1..2", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+}
+
 #[test]
 fn nodes_that_gossip_on_bad_paths_replay_to_the_byte() {
     for line in run_twice("membership", "0.05", "1..4") {

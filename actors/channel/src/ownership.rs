@@ -68,6 +68,11 @@ impl OwnershipCheck {
         let _ = self.0.cell.set(cell); // a node's cell never changes
     }
 
+    /// Returns whether the cluster has gateways in several regions.
+    pub(crate) fn spans_regions(&self) -> bool {
+        self.0.cell.get().is_some_and(|view| view.cluster().regions().has_several())
+    }
+
     /// Returns whether the slot can be served from memory without reading its claim: either no other node can own it,
     /// or the claim was confirmed recently.
     pub fn is_fresh(&self, slot: Slot) -> bool {

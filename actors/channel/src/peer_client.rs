@@ -28,6 +28,10 @@ use std::time::Duration;
 pub const CHANNELS: u32 = 1;
 /// A response that takes longer than this counts as lost. Calls to a hanging store time out sooner.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The size limit of a replay for another node. A larger one would not fit into an RPC message.
+const REPLAY_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The same for a gateway in another region. All the repairs that it may request at once fit into a link's queue.
+const REMOTE_REPLAY_BYTES_MAX: usize = 192 * 1024;
 /// A link counts as late if it was late in this many recent seconds.
 const LATE_SECONDS_MIN: u32 = 3;
 
@@ -154,6 +158,10 @@ impl Peers {
     /// Returns the limits on catching up, if this node is outside the home region.
     pub(crate) fn catch_up_limits(&self) -> Option<&CatchUpLimits> {
         self.0.catch_up.as_ref()
+    }
+    /// Returns the size limit of a replay for this node.
+    pub fn replay_bytes_max(&self, node: &NodeId) -> usize {
+        if self.0.rpc.regions().map().is_remote(node) { REMOTE_REPLAY_BYTES_MAX } else { REPLAY_BYTES_MAX }
     }
     fn breakers(&self) -> MutexGuard<'_, BTreeMap<CellId, Arc<BridgeBreaker>>> {
         self.0.breakers.lock().unwrap_or_else(PoisonError::into_inner)

@@ -7,7 +7,7 @@ use actors_channel::peer_client::Peers;
 use actors_channel::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_channel::relay_message::RelayMessage;
 use actors_channel::router::Router;
-use actors_store::StoreError;
+use actors_store::{LogId, StoreError};
 use bytes::Bytes;
 use cluster::node::NodeId;
 use cluster::ownership::slots::Slot;
@@ -63,18 +63,9 @@ impl PeerService {
                 };
                 done.map(answer).boxed()
             }
-            PeerCall::Read { log, after, limit, .. } => async move {
-                router.read_local(&log, after, limit).await.map_or_else(
-                    PeerAnswer::StoreError,
-                    |mut replay| {
-                        if cluster::planted!(PeerReplaySkipsFirst) && replay.events.len() > 1 {
-                            replay.events.remove(0);
-                        }
-                        PeerAnswer::Replay(replay)
-                    },
-                )
+            PeerCall::Read { log, after, limit, .. } => {
+                read(router, log, (after, limit), self.peers.replay_bytes_max(from)).boxed()
             }
-            .boxed(),
             PeerCall::Recall { log, user, after, limit, .. } => async move {
                 match router.degraded_read_local(&log, &user, (after, limit)).await {
                     Ok(Ok(replay)) => PeerAnswer::Replay(replay),
@@ -136,6 +127,17 @@ impl PeerService {
             let _ = relay.send(RelayMessage::Renew(slots)).await;
         });
     }
+}
+
+/// Reads events for another node.
+async fn read(router: Router, log: LogId, (after, limit): (u64, usize), bytes_max: usize) -> PeerAnswer {
+    router.read_local(&log, after, limit).await.map_or_else(PeerAnswer::StoreError, |mut replay| {
+        if cluster::planted!(PeerReplaySkipsFirst) && replay.events.len() > 1 {
+            replay.events.remove(0);
+        }
+        replay.truncate(bytes_max);
+        PeerAnswer::Replay(replay)
+    })
 }
 
 impl Service for PeerService {

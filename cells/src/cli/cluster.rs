@@ -3,6 +3,7 @@
 mod cell_tables;
 mod drain;
 mod hot_spots;
+mod plan;
 mod progress;
 mod top;
 mod trace;
@@ -16,7 +17,7 @@ use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
 
-/// Inspect cluster membership, slot ownership and health, and drain cells or nodes.
+/// Inspect cluster membership, slot ownership and health, drain regions, cells or nodes, and plan capacity.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
     /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
@@ -39,6 +40,8 @@ enum ClusterCommand {
     Top(top::Top),
     #[command(flatten)]
     Move(drain::MoveCommand),
+    /// Calculate the nodes, cores and memory that a load needs, with room to lose one cell. Needs no running node.
+    Plan(plan::PlanCommand),
 }
 
 /// A subcommand that sends one request.
@@ -105,6 +108,7 @@ impl Cluster {
         match self.verb {
             ClusterCommand::Top(top) => top.run(self.node, self.json),
             ClusterCommand::Move(command) => command.run(self.node, self.json),
+            ClusterCommand::Plan(plan) => plan.run(self.json),
             ClusterCommand::Ask(question) => Ok(question.run(self.node, self.json)),
         }
     }

@@ -1,5 +1,7 @@
 //! Connects the nodes of a simulated cell: links, gossip and the member list.
 
+mod regions;
+
 use crate::harness::sim_database::SimDatabase;
 use crate::world::datagrams::address;
 use crate::world::machine::{Crash, MachineId, MachineIncarnation};
@@ -16,6 +18,7 @@ use cluster::membership::gossip::Gossip;
 use cluster::membership::swim::{Identity, Swim, SwimConfig};
 use cluster::node::{BootId, CellId, Node as Me, NodeId};
 use cluster::ownership::claims::Claims;
+use cluster::region::{RegionSettings, RegionTracker};
 use cluster::transport::link::LinkConfig;
 use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::Rpc;
@@ -75,6 +78,8 @@ pub struct CellNetwork {
     /// The cell of the nodes that are not in `cells`.
     cell: CellId,
     cells: BTreeMap<NodeId, CellId>,
+    /// Empty unless the cluster has several regions.
+    regions: BTreeMap<NodeId, RegionSettings>,
     machines: BTreeMap<NodeId, MachineId>,
     members: BTreeSet<NodeId>,
     store: NodeId,
@@ -116,6 +121,7 @@ impl CellNetwork {
             world,
             cell,
             cells: BTreeMap::new(),
+            regions: BTreeMap::new(),
             machines,
             members: names,
             store: name,
@@ -165,8 +171,14 @@ impl CellNetwork {
     fn start_rpc(&self, host: &Host, me: &Me) -> Rpc {
         let (machine, config) = (self.machine(&me.id), LinkConfig::default());
         let all = (&self.machines, &self.proofs);
-        let links = links::join(&self.world, machine, host, me.clone(), config, all);
-        Rpc::start(host, Arc::new(links))
+        let regions = self.regions.get(&me.id);
+        let located = (me.clone(), regions.map(RegionSettings::location));
+        let links = links::join_in_region(&self.world, machine, host, located, config, all);
+        Rpc::start_in_region(
+            host,
+            Arc::new(links),
+            RegionTracker::new(me, regions.cloned().unwrap_or_default()),
+        )
     }
 
     /// Runs the duplicate-name check of a second process on a freshly booted machine. Asks `others` whether the name is
@@ -242,7 +254,9 @@ impl CellNetwork {
     }
 
     fn gossip(&self, host: &Host, me: &Me) -> Gossip {
-        let seeds = self.members.iter().map(|member| self.machine(member));
+        // A remote node has no seeds, and so stays out of gossip.
+        let seeds =
+            self.members.iter().filter(|_| !self.is_remote(&me.id)).map(|member| self.machine(member));
         gossip(&self.world, (self.machine(&me.id), host, me), seeds, SwimConfig::default())
     }
 }

@@ -25,6 +25,7 @@ mod nemesis;
 mod owners;
 mod partitions;
 mod presence;
+pub mod regions;
 mod subscriber;
 pub mod write_behind;
 mod wrong_views;

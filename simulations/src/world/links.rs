@@ -10,6 +10,7 @@ use cells_transport::links::{
 };
 use cluster::host::Host;
 use cluster::node::{Node, NodeId};
+use cluster::region::Location;
 use cluster::transport::link::LinkConfig;
 use std::collections::BTreeMap;
 use tokio::sync::Mutex;
@@ -65,13 +66,25 @@ pub fn join(
     host: &Host,
     node: Node,
     config: LinkConfig,
+    peers: (&BTreeMap<NodeId, MachineId>, &PeerIdentities),
+) -> SimLinks {
+    join_in_region(world, machine, host, (node, None), config, peers)
+}
+
+/// Like [`join`], for a node that may tell its peers its location.
+pub fn join_in_region(
+    world: &World,
+    machine: MachineId,
+    host: &Host,
+    (node, location): (Node, Option<Location>),
+    config: LinkConfig,
     (peers, identities): (&BTreeMap<NodeId, MachineId>, &PeerIdentities),
 ) -> SimLinks {
     let incarnation = world.incarnation(machine).expect("only a running machine joins");
     let listener = Mutex::new(world.listen(machine, PORT));
     let transport =
         SimTransport { world: world.clone(), incarnation, listener, identities: identities.clone() };
-    let links = StreamLinks::start(host, node, config, transport);
+    let links = StreamLinks::start_in_region(host, node, location, config, transport);
     peers.iter().for_each(|(peer, there)| links.meet(peer, *there));
     links
 }

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use tests::client::{Client, ClientOptions, KeyGenerator};
 use tests::harness::{http, send_signal, step};
 
-const POSTS: u64 = 20;
+pub(super) const POSTS: u64 = 20;
 const MESSAGES: &str = "waggle_cell_messages_total";
-const COPIES: &str = "waggle_cell_event_copies_total";
+pub(super) const COPIES: &str = "waggle_cell_event_copies_total";
 
 /// A count for each sending cell and receiving cell.
 type Counts = BTreeMap<(String, String), u64>;
 
 /// Returns the nonzero values of a metric on these nodes. Series with a `kind` count only if it is `kind`.
-async fn counts(members: &[Member], metric: &str, kind: &str) -> Result<Counts> {
+pub(super) async fn counts(members: &[Member], metric: &str, kind: &str) -> Result<Counts> {
     let mut counts = Counts::new();
     for member in members {
         let page = http::send("GET", &format!("{}metrics", member.base_url), &[], Vec::new()).await?.text();
@@ -32,7 +32,7 @@ async fn counts(members: &[Member], metric: &str, kind: &str) -> Result<Counts> 
 }
 
 /// Returns the counts that have grown, each with its increase.
-fn increase(before: &Counts, mut after: Counts) -> Counts {
+pub(super) fn increase(before: &Counts, mut after: Counts) -> Counts {
     after.iter_mut().for_each(|(pair, count)| *count -= before.get(pair).unwrap_or(&0));
     after.retain(|_, count| *count > 0);
     after
@@ -43,7 +43,7 @@ fn pair(from: &str, to: &str) -> (String, String) {
 }
 
 /// Connects a client to each of these nodes.
-async fn subscribe(members: &[Member], user: &TestUser) -> Result<Vec<Client>> {
+pub(super) async fn subscribe(members: &[Member], user: &TestUser) -> Result<Vec<Client>> {
     let mut clients = Vec::new();
     for member in members {
         let options = ClientOptions::new(http::socket_url(&member.base_url, "connect"), user.token.clone());
@@ -55,7 +55,12 @@ async fn subscribe(members: &[Member], user: &TestUser) -> Result<Vec<Client>> {
 }
 
 /// Posts through `writer`, and checks that each reader receives all posts once and in order.
-async fn post(writer: &Client, readers: &[&Client], channel: &str, keys: &mut KeyGenerator) -> Result<()> {
+pub(super) async fn post(
+    writer: &Client,
+    readers: &[&Client],
+    channel: &str,
+    keys: &mut KeyGenerator,
+) -> Result<()> {
     let mut seqs = Vec::new();
     for number in 0..POSTS {
         seqs.push(step("an ack", writer.post(channel, &number.to_string(), &keys.make())).await??.seq);

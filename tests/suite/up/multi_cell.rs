@@ -1,6 +1,6 @@
 //! A cluster of several cells, tested from the point of view of an operator and of clients.
 
-mod clients;
+pub(super) mod clients;
 pub(crate) mod fixture;
 mod orders;
 mod waiting;

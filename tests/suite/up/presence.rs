@@ -11,7 +11,7 @@ use tests::client::{Client, ClientOptions};
 use tests::harness::{LaunchMode, ServeOptions, http, send_signal, step, wait_for_exit};
 
 /// Waits until the client's latest presence notification for this user has the given state.
-async fn wait_for_presence(client: &Client, person: &TestUser, is_active: bool) -> Result<()> {
+pub(super) async fn wait_for_presence(client: &Client, person: &TestUser, is_active: bool) -> Result<()> {
     let believed = async {
         let mut notice_count = 0;
         loop {
@@ -27,7 +27,7 @@ async fn wait_for_presence(client: &Client, person: &TestUser, is_active: bool) 
 }
 
 /// Returns whether a frame reports the user as active, or `None` if it does not mention the user.
-fn presence_in(frame: &Say, person: &TestUser) -> Option<bool> {
+pub(super) fn presence_in(frame: &Say, person: &TestUser) -> Option<bool> {
     let Say::Here(Here { active, away }) = frame else { return None };
     let is_among = |users: &[String]| users.contains(&person.id);
     (is_among(active) || is_among(away)).then(|| is_among(active))

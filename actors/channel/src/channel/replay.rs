@@ -9,6 +9,7 @@ use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
 use actors_store::{LogId, LogPage, StoreError};
 use cluster::host::FaultPoint;
+use prost::Message;
 use proto::ts::Micros;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -30,6 +31,19 @@ pub struct Replay {
 }
 
 impl Replay {
+    /// Drops the events beyond `bytes_max`, but never the first. The reader continues from the last one that it gets.
+    pub fn truncate(&mut self, bytes_max: usize) {
+        let mut bytes = 0;
+        let fits = |delivery: &&Arc<Delivery>| {
+            let EventContext { message, previous, parent } = &delivery.aside;
+            let rows = [message, previous, parent].into_iter().flatten().map(|row| row.encoded_len());
+            bytes += delivery.event.encoded_len() + rows.sum::<usize>();
+            bytes <= bytes_max
+        };
+        let count = self.events.iter().take_while(fits).count();
+        self.events.truncate(count.max(1));
+    }
+
     /// Builds a replay from a page read from the store.
     pub(crate) fn stored(log: &LogId, page: LogPage) -> Self {
         let delivery = |event| Arc::new(Delivery::new(log.clone(), event, EventContext::default()));

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The number of events in one repair. With the limit on repairs, it bounds the responses that an owner queues.
+/// The number of events in one repair. The owner also limits its size.
 const REPAIR_EVENTS_MAX: usize = 256;
 
 /// A kind of request. Each has its own limit at each owner.

@@ -68,7 +68,8 @@ impl SlotState {
         let now = self.args.pilot.host.monotonic();
         change(watched);
         watched.set_connected(subscribers.has_active_user(), now);
-        watched.set_moving(subscribers.has_moving_user());
+        // A client may change regions without notice, and connecting there takes several long round trips.
+        watched.set_moving(subscribers.has_moving_user() || self.args.pilot.tenure.spans_regions());
         if let Some(wait) = watched.notify_watchers(log, now) {
             let (host, myself, log) = (self.args.pilot.host.clone(), self.myself.clone(), log.clone());
             self.args.pilot.host.spawn("presence look", async move {

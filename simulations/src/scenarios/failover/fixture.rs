@@ -54,6 +54,8 @@ pub(super) struct FailoverCluster {
     pub(super) world: World,
     /// Number of nodes that may own slots. Gateway-only nodes are numbered after them.
     pub(super) nodes: usize,
+    /// Number of gateway-only nodes.
+    gateway_count: usize,
     /// The store, which checks can read directly without a simulated machine.
     pub(super) store: Arc<MemoryStore>,
     network: CellNetwork,
@@ -122,11 +124,33 @@ impl FailoverCluster {
         cluster
     }
 
+    /// Like [`Self::in_cells`], with two gateway-only nodes in each region after the first.
+    pub(super) fn in_regions(
+        world: &World,
+        (nodes, cells): (usize, usize),
+        regions: &[&str],
+        config: Config,
+    ) -> Self {
+        let mut cluster = Self::with_gateways(world, (nodes, GATEWAYS * (regions.len() - 1)), true, config);
+        cluster.network = cluster.network.in_cells(cells).in_regions(regions);
+        cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
+        cluster
+    }
+
     fn without_store(world: &World, nodes: usize, members_take_users: bool, config: Config) -> Self {
+        Self::with_gateways(world, (nodes, GATEWAYS), members_take_users, config)
+    }
+
+    fn with_gateways(
+        world: &World,
+        (nodes, gateway_count): (usize, usize),
+        members_take_users: bool,
+        config: Config,
+    ) -> Self {
         let (second, name) = (world.machine("second", Hardware::default()), |number| name(nodes, number));
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
         let members = (0..nodes).map(name).map(machine).collect();
-        let gateways = (nodes..nodes + GATEWAYS).map(name).map(machine).collect();
+        let gateways = (nodes..nodes + gateway_count).map(name).map(machine).collect();
         let store = machine(NodeId::parse("store").expect("a valid name"));
         let of_gateways: &[Role] = if members_take_users { &[Role::Gateway] } else { &[] };
         let roles = Roles::of(&[of_gateways, &[Role::Channels]].concat());
@@ -138,6 +162,7 @@ impl FailoverCluster {
         Self {
             world,
             nodes,
+            gateway_count,
             store,
             network: neighbours,
             config,
@@ -156,7 +181,7 @@ impl FailoverCluster {
 
     /// Returns the total number of nodes, including gateway-only ones.
     pub(super) fn node_count(&self) -> usize {
-        self.nodes + GATEWAYS
+        self.nodes + self.gateway_count
     }
     /// Returns a node's name. Gateway-only nodes have a different prefix.
     pub(super) fn name(&self, number: usize) -> NodeId {

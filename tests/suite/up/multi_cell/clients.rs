@@ -17,16 +17,16 @@ use tokio_tungstenite::tungstenite::Error;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 /// An RTM or Socket Mode connection.
-struct SlackSocket(WebSocketStream<MaybeTlsStream<TcpStream>>);
+pub(crate) struct SlackSocket(WebSocketStream<MaybeTlsStream<TcpStream>>);
 
 impl SlackSocket {
-    async fn open(url: &str) -> Result<Self> {
+    pub(crate) async fn open(url: &str) -> Result<Self> {
         let mut socket = Self(Box::pin(step("a socket", connect_async(url))).await??.0);
         socket.until("hello").await?;
         Ok(socket)
     }
     /// Returns the next frame of this type.
-    async fn until(&mut self, kind: &str) -> Result<Value> {
+    pub(crate) async fn until(&mut self, kind: &str) -> Result<Value> {
         loop {
             let message =
                 step(kind, self.0.next()).await?.with_context(|| format!("closed before {kind}"))??;
@@ -39,7 +39,7 @@ impl SlackSocket {
 }
 
 /// Returns the cell of the gateway to which a WebSocket URL leads.
-fn cell_of(cells: &CellsFixture, url: &str) -> Option<String> {
+pub(crate) fn cell_of(cells: &CellsFixture, url: &str) -> Option<String> {
     let mut members = cells.members().into_iter();
     members.find(|member| url.starts_with(&http::socket_url(&member.base_url, ""))).map(|member| member.cell)
 }
@@ -66,7 +66,11 @@ async fn until_refused(url: &str) {
 }
 
 /// Waits for a client's next go-away and for its reconnection. Returns the cell that it was sent to, and its delay.
-async fn follow(cells: &CellsFixture, client: &Client, number: usize) -> Result<(Option<String>, u32)> {
+pub(crate) async fn follow(
+    cells: &CellsFixture,
+    client: &Client,
+    number: usize,
+) -> Result<(Option<String>, u32)> {
     let notices =
         step("a go-away", client.notices(number, |frame| matches!(frame, Frame::GoAway(_)))).await??;
     let Frame::GoAway(away) = &notices[number - 1] else { anyhow::bail!("not a go-away") };

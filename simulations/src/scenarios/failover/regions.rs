@@ -1,0 +1,183 @@
+//! The regions scenario runs a home region of three cells, and two remote regions of two gateways each. Round trips
+//! between the regions take 30 to 200 ms.
+//!
+//! Each seed checks delivery times and copies, packet loss, a flood, a brief outage, drains, and the loss and return of
+//! a region. Throughout, no slot moves, no cell is drained automatically, and no connected user is reported as away.
+
+mod episodes;
+mod users;
+
+use super::fixture::{FailoverCluster, user};
+use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory};
+use crate::invariants::convergence;
+use crate::scenarios::Settings;
+use crate::world::machine::{Hardware, MachineId};
+use crate::world::{World, report::Violation};
+use actors::node::Node;
+use actors_channel::config::Config;
+use actors_model::command::{Command, Operation};
+use actors_store::LogId;
+use cluster::host::{Entropy, Host};
+use cluster::ownership::slots::Slot;
+use proto::v1::Content;
+use serde_json::Value;
+use std::sync::Arc;
+use std::time::Duration;
+use users::{USER_COUNT, Users};
+
+/// The number of slot owners. Two remote gateways of the second region follow them, and then two of the third.
+const OWNERS: usize = 6;
+const REGIONS: [&str; 3] = ["region-1", "region-2", "region-3"];
+/// The range of round-trip times between regions, in ms.
+const ROUND_TRIP_MS: (u64, u64) = (30, 200);
+/// The time by which a segment may take longer than half of the round trip.
+const JITTER: Duration = Duration::from_millis(2);
+/// The target: a post reaches the subscribers in the sender's region within the round trip plus this time.
+const MARGIN: Duration = Duration::from_millis(50);
+/// Time within which all links are up, all sessions have subscribed, and all beacons have been sent.
+const SETTLED_WITHIN: Duration = Duration::from_secs(6);
+
+/// The running cluster.
+struct Regions {
+    fixture: Arc<FailoverCluster>,
+    world: World,
+    /// The machine on which clients run.
+    clients: Host,
+    rng: Entropy,
+    history: SharedHistory,
+    users: Users,
+    /// The round-trip time from each region to the home region.
+    round_trips: [Duration; 3],
+}
+
+/// Returns the index of a node's region.
+fn region_of(node: usize) -> usize {
+    node.checked_sub(OWNERS).map_or(0, |remote| 1 + remote / 2)
+}
+
+/// Returns the nodes of a region.
+fn nodes_of(region: usize) -> Vec<usize> {
+    (0..OWNERS + 4).filter(|node| region_of(*node) == region).collect()
+}
+
+fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+    Violation::unless(holds, "regions", detail)
+}
+
+/// Runs the scenario.
+pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+    let (rng, (shortest, longest)) = (world.entropy("regions"), ROUND_TRIP_MS);
+    let any = || shortest + rng.below(longest - shortest + 1);
+    // Every second seed has both extremes.
+    let round_trips = if world.seed().is_multiple_of(2) { [0, shortest, longest] } else { [0, any(), any()] };
+    let config = Config { auto_drain: true, ..Config::default() };
+    let fixture = Arc::new(FailoverCluster::in_regions(&world, (OWNERS, 3), &REGIONS, config));
+    let (clients, history) =
+        (world.boot(world.machine("people", Hardware::default())), SharedHistory::default());
+    let (users, round_trips) = (Users::new(&fixture, &history), round_trips.map(Duration::from_millis));
+    let regions = Regions { fixture, world, clients, rng, history, users, round_trips };
+    regions.heal();
+    for number in 0..regions.fixture.node_count() {
+        let fixture = regions.fixture.clone();
+        regions.clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    regions.fixture.populate(USER_COUNT).await;
+    regions.world.sleep(SETTLED_WITHIN).await;
+    regions.users.start(&regions.clients).await;
+    let epochs = regions.epochs();
+    Box::pin(episodes::run(&regions)).await?;
+    check(epochs == regions.epochs(), || "slots moved, although only remote regions had faults".to_owned())?;
+    let orders = regions.world.metrics().sum("waggle_automatic_orders_total");
+    check(orders == 0, || format!("{orders} automatic orders were given"))
+}
+
+impl Regions {
+    fn node(&self, number: usize) -> Node {
+        self.fixture.node(number).expect("no fault has ended this node").1
+    }
+
+    /// Returns the epoch of every slot's claim.
+    fn epochs(&self) -> Vec<Option<u64>> {
+        let table = self.node(0).context.router.table().now().clone();
+        Slot::all().map(|slot| table.owner(slot).map(|owner| owner.epoch)).collect()
+    }
+
+    fn machines(&self, region: usize) -> Vec<MachineId> {
+        let nodes = nodes_of(region).into_iter().map(|node| self.fixture.machine(node));
+        nodes.chain((region == 0).then_some(self.fixture.store_machine)).collect()
+    }
+
+    /// Returns the paths between the machines of two regions, in both directions.
+    fn paths(&self, one: usize, other: usize) -> Vec<(MachineId, MachineId)> {
+        let mut paths = Vec::new();
+        for from in self.machines(one) {
+            paths.extend(self.machines(other).into_iter().flat_map(|to| [(from, to), (to, from)]));
+        }
+        paths
+    }
+
+    /// Removes all network faults, and leaves the distances between the regions.
+    fn heal(&self) {
+        self.world.heal_all();
+        let [_, second, third] = self.round_trips;
+        for (one, other, round_trip) in [(0, 1, second), (0, 2, third), (1, 2, second.max(third))] {
+            for (from, to) in self.paths(one, other) {
+                self.world.set_latency(from, to, (round_trip / 2, round_trip / 2 + JITTER));
+            }
+        }
+    }
+
+    async fn operate(&self, verb: &str, args: Value) -> Result<Value, String> {
+        let node = self.node(self.rng.below(OWNERS as u64) as usize);
+        Box::pin(node.operate(verb, &args)).await.map_err(|error| error.to_string())
+    }
+
+    /// Returns the health issues, as one text.
+    async fn health_issues(&self) -> String {
+        let answer = self.operate("cluster.health", Value::Null).await;
+        answer.map_or_else(|error| error, |answer| answer["troubles"].to_string())
+    }
+
+    /// Posts a unique text of at least this size at a node, and returns its seq.
+    async fn post(&self, node: usize, log: &LogId, bytes: usize) -> Result<u64, Violation> {
+        let text = format!("{:x} {}", self.rng.next_u64(), "x".repeat(bytes));
+        let content = Content { text, ..Content::default() };
+        let post =
+            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        let context = self.node(node).context;
+        let done = context.execute(log.clone(), Command::by(&user(0), post)).await;
+        self.world.count("messages", 1);
+        done.map(|done| done.seq)
+            .map_err(|refusal| convergence::INVARIANT.violation(format!("cannot post: {refusal}")))
+    }
+
+    /// Returns a user among these who has not received a post.
+    fn lacks(&self, users: &[usize], log: &LogId, seq: u64) -> Option<usize> {
+        users.iter().copied().find(|person| self.history.lock().last_delivered(*person, log) < seq)
+    }
+
+    /// Posts in a region, and checks that its subscribers have the post within the target.
+    async fn check_delivery_time(&self, region: usize) -> Result<(), Violation> {
+        let (readers, logs) = (self.users.in_region(region), self.fixture.logs());
+        check(!readers.is_empty(), || format!("no user is connected in {}", REGIONS[region]))?;
+        let (log, limit) =
+            (&logs[self.rng.below(logs.len() as u64) as usize], self.round_trips[region] + MARGIN);
+        let due = self.world.now() + limit;
+        let seq = self.post(self.users.gateway_of(readers[0]).unwrap_or_default(), log, 0).await?;
+        let is_acked_in_time = self.world.now() <= due;
+        self.world.sleep(due.saturating_sub(self.world.now())).await;
+        check(is_acked_in_time && self.lacks(&readers, log, seq).is_none(), || {
+            format!("a post in {} was not acknowledged and delivered there within {limit:?}", REGIONS[region])
+        })
+    }
+
+    /// Waits for a condition.
+    async fn until(&self, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
+        let deadline = self.world.now() + CAUGHT_UP_WITHIN;
+        while !holds() {
+            check(self.world.now() < deadline, || format!("timed out waiting until {what}"))?;
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,95 @@
+//! `waggle cluster plan`. Run these tests with `WAGGLE_PLANS=write` after a unit cost has changed.
+
+use crate::serve::{text, waggle};
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// The worked example of the manual.
+const EXAMPLE: &str = "--connections 5000000 --messages-per-second 75000 --members 20";
+/// The line with which a plan begins, in the manual too.
+const FIRST_WORDS: &str = "A calculation for";
+
+/// Returns the exit code, stdout and stderr. No node runs.
+async fn plan(flags: &str) -> Result<(Option<i32>, String, String)> {
+    let words: Vec<&str> = ["cluster", "plan"].into_iter().chain(flags.split(' ')).collect();
+    let output = waggle(&words, &[]).await?;
+    Ok((output.status.code(), text(&output.stdout), text(&output.stderr)))
+}
+
+fn in_repository(path: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(path)
+}
+
+fn compare_or_write(path: &Path, expected: &str) -> Result<()> {
+    if std::env::var_os("WAGGLE_PLANS").is_some_and(|mode| mode == "write") {
+        std::fs::write(path, expected)?;
+    }
+    assert_eq!(std::fs::read_to_string(path)?, expected, "to update {path:?}, set WAGGLE_PLANS=write");
+    Ok(())
+}
+
+#[tokio::test]
+async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
+    let mut transcript = String::new();
+    for flags in [
+        "--connections 1 --messages-per-second 0 --members 1 --store embedded",
+        "--connections 200000 --messages-per-second 5000 --members 500 --cells 4 --active-channels 9000 --json",
+        "--connections 10 --messages-per-second 1 --members 11",
+        "--connections 10 --messages-per-second 1 --members 1 --cells 2",
+        "--connections 10 --messages-per-second 75000 --members 1 --store embedded",
+        "--connections 10 --messages-per-second 1 --members 1 --store embedded --store-cache-mib 65536",
+        "--connections 1000000000 --messages-per-second 1000000000 --members 1000000000",
+    ] {
+        let (code, stdout, stderr) = plan(flags).await?;
+        let is_refused = !stderr.is_empty();
+        assert_eq!((code, stdout.is_empty()), (Some(i32::from(is_refused)), is_refused), "{flags}");
+        transcript += &format!("$ waggle cluster plan {flags}\n{stdout}{stderr}\n");
+    }
+    compare_or_write(&in_repository("tests/golden/plans.txt"), &transcript)
+}
+
+#[tokio::test]
+async fn the_manual_shows_the_current_plan_for_its_example() -> Result<()> {
+    let path = in_repository("docs/capacity.md");
+    let page = std::fs::read_to_string(&path)?;
+    ensure!(page.contains(&format!("waggle cluster plan {EXAMPLE}\n")), "the manual has another example");
+    let (before, rest) = page.split_once(FIRST_WORDS).context("the manual shows no plan")?;
+    let (_, after) = rest.split_once("```").context("the plan's block does not end")?;
+    compare_or_write(&path, &format!("{before}{}```{after}", plan(EXAMPLE).await?.1))
+}
+
+#[tokio::test]
+async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
+    for (connections, rate, cells) in
+        [(5_000_000_u32, 75_000, 3_u32), (160_001, 9_000, 3), (900_000, 30_000, 5)]
+    {
+        let flags = format!(
+            "--connections {connections} --messages-per-second {rate} --members 20 --cells {cells} --json"
+        );
+        let plan: Value = serde_json::from_str(&plan(&flags).await?.1)?;
+        for role in ["gateways", "channel_nodes", "store_nodes"] {
+            let number = |key: &str| plan[role][key].as_f64().with_context(|| format!("no {key} in {plan}"));
+            let (per_cell, cores_each) = (number("nodes")? / f64::from(cells), number("cores_each")?);
+            let survivors = per_cell * f64::from(cells - 1);
+            ensure!(per_cell.fract() == 0.0 && cores_each <= 8.0, "{role} of {plan}");
+            // The used cores include the idle time of the lost cell's processes, which is at most 1 % of their cores.
+            ensure!(number("used_cores")? <= survivors * cores_each * 0.51, "{role} of {plan}");
+            ensure!(role != "gateways" || survivors * 80_000.0 >= f64::from(connections), "{plan}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn invalid_numbers_are_usage_errors_that_name_the_flag() -> Result<()> {
+    for connections in ["0", "-5", "1.5", "many", "99999999999999999999"] {
+        let (code, stdout, stderr) =
+            plan(&format!("--connections {connections} --messages-per-second 1 --members 1")).await?;
+        ensure!(
+            code == Some(2) && stdout.is_empty() && stderr.contains("--connections"),
+            "{connections}: {stderr}"
+        );
+    }
+    Ok(())
+}
