@@ -10,6 +10,8 @@ mod activity;
 mod clock;
 pub mod clustered;
 mod drain;
+mod gateway_drain;
+mod gauges;
 mod gray;
 mod hot_spots;
 mod inspect;
@@ -191,6 +193,7 @@ impl Node {
         }
         if let Some(others) = &others {
             clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
+            gateway_drain::spawn(&gateway, others, &endpoint);
         }
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);
@@ -364,7 +367,8 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
                 relay_sender.clone(),
                 context.router.trace_buffer().clone(),
                 &sender,
-            );
+            )
+            .with_overload(context.router.overload().clone());
             host.spawn_on(number, "shard", host.critical("shard", shard.run(mailbox, ping)));
             sender
         })

@@ -1,5 +1,7 @@
 //! Simulator determinism: `waggle-sim` prints the same bytes for a seed in every process.
 
+mod timeline;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -45,6 +47,15 @@ fn write_behind_loses_no_accepted_post() {
 }
 
 #[test]
+fn a_link_opens_one_session_and_a_post_gets_one_trace() {
+    for run in run_twice("console", "0.02", "1..2") {
+        for name in ["sessions", "traces", "traces_during_faults"] {
+            assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
+        }
+    }
+}
+
+#[test]
 fn indexes_end_up_with_exactly_the_existing_messages() {
     let runs = run_twice("consumers", "0.02", "1..4");
     for name in ["crashes", "failed_requests", "records", "reindexed", "searches"] {
@@ -70,6 +81,12 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
         assert!(total(&format!("cassandra.{name}")) > 0, "no {name} in {runs:?}");
     }
     assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
+}
+
+#[test]
+fn gateway_without_the_channels_role_is_drained_within_the_limits() {
+    let lines = printed(start(&simulator_path(), "gateway-drain", "", "4..4", &[]));
+    assert!(lines[0].contains("\"gateway_drain.checks\":7"), "{lines:?}");
 }
 
 /// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.
@@ -164,6 +181,12 @@ fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
 }
 
 #[test]
+fn presence_follows_activity_and_does_not_flicker() {
+    let lines = printed(start(&simulator_path(), "presence", "", "1..2", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+}
+
+#[test]
 fn nodes_that_gossip_on_bad_paths_replay_to_the_byte() {
     for line in run_twice("membership", "0.05", "1..4") {
         assert!(field(&line, "ok").as_bool() == Some(true), "{line}");
@@ -176,6 +199,17 @@ fn clients_reconnect_within_the_read_budget() {
     for line in run_twice("reconnect-storm", "", "1..2") {
         assert!(field(&line, "ok").as_bool() == Some(true), "{line}");
         assert_eq!(field(&line, "counts")["storm.clients"], 400, "{line}");
+    }
+}
+
+#[test]
+fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() {
+    for (scenario, count) in
+        [("noisy-tenant", "fairness.noisy_refused"), ("overload", "fairness.recovery_ms")]
+    {
+        for line in run_twice(scenario, "", "1..1") {
+            assert!(field(&line, "counts")[count].as_u64() > Some(0), "{line}");
+        }
     }
 }
 

@@ -5,6 +5,8 @@
 //! May lose: nothing. Sessions hold their own state.
 //! Never does: open a socket.
 
+use crate::admission::Admission;
+use crate::disconnects::Disconnects;
 use crate::relocation::{Connection, Registration, Relocations};
 use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
@@ -31,6 +33,8 @@ pub struct SessionPermit {
     _permit: Permit,
     /// Whether the session stays on this node when its workspace's home moves.
     is_pinned: bool,
+    /// Whether a client has signed in on this session.
+    has_client: bool,
     _registration: Option<Registration>,
     _awake: Option<Awake>,
 }
@@ -41,9 +45,14 @@ impl SessionPermit {
         self.is_pinned = true;
         self
     }
+    /// Returns whether the session is part of this node's own work.
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.is_pinned
+    }
     /// Makes a client's connection move with its workspace's home, and keep the workspace awake.
     pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
         if !self.is_pinned {
+            self.has_client = true;
             let GatewayInner { relocations, context, .. } = &*self.gateway.0;
             self._registration = relocations.register(&context.placement, workspace, connection);
             self._awake = Some(Dormancy::of(context).keep_awake(workspace));
@@ -89,6 +98,10 @@ impl SessionPermit {
 impl Drop for SessionPermit {
     fn drop(&mut self) {
         self.gateway.0.active.decrement(1.0);
+        if self.has_client {
+            let is_moved = self._registration.as_ref().is_some_and(Registration::is_departing);
+            self.gateway.0.disconnects.record(self.context(), is_moved || self.gateway.is_draining());
+        }
     }
 }
 
@@ -99,12 +112,14 @@ struct GatewayInner {
     node: Arc<str>,
     boot: u64,
     limiter: MailboxLimiter,
+    admission: Admission,
     write_behind: OnceLock<WriteBehind>,
     active: metrics::Gauge,
     next: AtomicUsize,
     closed: AtomicBool,
     suspended: AtomicBool,
     relocations: Relocations,
+    disconnects: Disconnects,
 }
 
 /// Issues session permits. Cheap to clone.
@@ -126,6 +141,7 @@ impl Gateway {
         let (next, closed, suspended) = Default::default();
         let node = node.into();
         Self(Arc::new(GatewayInner {
+            admission: Admission::new(&context, shards.len()),
             context,
             shards,
             watches,
@@ -138,6 +154,7 @@ impl Gateway {
             closed,
             suspended,
             relocations: Relocations::default(),
+            disconnects: Disconnects::default(),
         }))
     }
     /// Returns the context that all sessions share.
@@ -154,6 +171,10 @@ impl Gateway {
     /// Returns the write-behind queues, if this gateway has a journal.
     pub fn write_behind(&self) -> Option<&WriteBehind> {
         self.0.write_behind.get()
+    }
+    /// Returns the subscription budget and the storm breaker.
+    pub fn admission(&self) -> &Admission {
+        &self.0.admission
     }
     /// Issues a permit for one session. Shards are assigned round-robin.
     pub fn try_admit(&self) -> Result<SessionPermit, Refusal> {
@@ -174,6 +195,7 @@ impl Gateway {
             number,
             _permit: permit,
             is_pinned: false,
+            has_client: false,
             _registration: None,
             _awake: None,
         })
@@ -185,6 +207,10 @@ impl Gateway {
     /// Returns the state of the connections that move to other gateways.
     pub fn relocations(&self) -> &Relocations {
         &self.0.relocations
+    }
+    /// Returns the count of the clients that this gateway has lost.
+    pub fn disconnects(&self) -> &Disconnects {
+        &self.0.disconnects
     }
     /// Returns the number of open sessions.
     pub fn sessions(&self) -> usize {

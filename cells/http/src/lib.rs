@@ -11,12 +11,14 @@ mod compat;
 pub mod config;
 pub mod linger;
 pub mod listener;
+pub mod metrics_listener;
 pub mod movable_stream;
 pub mod socket;
 
 pub mod api;
 mod cors;
 mod downloads;
+mod echo;
 mod http;
 mod multipart;
 mod oauth;
@@ -24,6 +26,7 @@ mod page;
 pub mod route;
 pub mod timer;
 pub mod tls;
+mod unsubscribe;
 mod upgrade;
 mod uploads;
 mod web;
@@ -33,6 +36,7 @@ pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
 
 use actors::node::Node;
 use actors_services::files::blobs::BlobError;
+use actors_session::admission::turns::{HandshakeTurns, yield_now};
 use admission::Admission;
 use bytes::Bytes;
 use cluster::host::{Entropy, Host};
@@ -55,6 +59,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+/// Number of connections that are accepted before the other tasks get to run.
+const ACCEPTS_PER_TURN: usize = 16;
 /// Backoff after a failed accept, for example when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -98,6 +104,8 @@ struct Shared {
     config: Config,
     socket_limits: Arc<SocketLimits>,
     admission: Admission,
+    /// Keeps TLS handshakes from delaying the channels, which run on the same threads.
+    tls_turns: HandshakeTurns,
     calls: Semaphore,
     /// Permits for concurrent uploads and downloads.
     transfers: Arc<Semaphore>,
@@ -135,6 +143,7 @@ impl Gateway {
             metrics::counter!("waggle_gateway_refusals_total", "limit" => limit).increment(0);
         }
         Self(Arc::new(Shared {
+            tls_turns: HandshakeTurns::new(host.shards()),
             host,
             ids,
             config,
@@ -169,6 +178,8 @@ impl Gateway {
         let is_first = self.0.node.set(node.clone()).is_ok();
         self.set_phase(Phase::Ready);
         if is_first {
+            let connections = self.0.admission.clone();
+            node.gateway.admission().set_listener(move || connections.handshakes());
             node.advertise_endpoint();
         }
     }
@@ -202,10 +213,13 @@ impl Gateway {
         let closed = self.0.closed.clone();
         let accepting = async {
             loop {
-                match listener.accept().await {
-                    Ok((stream, peer)) => self.accepted(stream, peer),
-                    Err(error) => self.back_off(&error).await,
+                for _ in 0..ACCEPTS_PER_TURN {
+                    match listener.accept().await {
+                        Ok((stream, peer)) => self.accepted(stream, peer),
+                        Err(error) => self.back_off(&error).await,
+                    }
                 }
+                yield_now().await;
             }
         };
         closed.run_until_cancelled(accepting).await;

@@ -51,6 +51,7 @@ impl Tls {
         if let Err(error) = files.check_dates(&pair, host.now_us()) {
             tracing::warn!(%error, "clients will reject the TLS certificate until it is replaced");
         }
+        pair.report_expiry();
         host.spawn("tls reload", tls.clone().reload(host.clone(), files, pair));
         Ok(Some(tls))
     }
@@ -69,6 +70,7 @@ impl Tls {
             // Invalid files are tried at each poll, because a certificate that is not valid yet becomes valid.
             match read.and_then(|pair| self.replace(&files, &pair, host.now_us()).map(|()| pair)) {
                 Ok(pair) => {
+                    pair.report_expiry();
                     loaded = pair;
                     metrics::counter!("waggle_tls_reloads_total", "ok" => "true").increment(1);
                     tracing::info!("loaded a new TLS certificate");
@@ -105,7 +107,8 @@ impl Tls {
 /// Performs the handshake within `handshake_timeout_ms`, then serves the connection.
 pub(super) async fn serve(gateway: Gateway, tls: Tls, stream: TcpStream, permit: HandshakePermit) {
     let limit = Duration::from_millis(gateway.0.config.handshake_timeout_ms);
-    let handshake = gateway.0.host.timeout(limit, Box::pin(tls.handshake(stream))).await;
+    let handshake = gateway.0.tls_turns.run(Box::pin(tls.handshake(stream)));
+    let handshake = gateway.0.host.timeout(limit, handshake).await;
     match handshake.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
         Ok(stream) => http::serve(gateway, stream, permit).await,
         Err(error) => {

@@ -9,24 +9,28 @@
 //! - a degraded node eventually owns no slots and is no user's preferred gateway;
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
+pub mod activity;
 mod bridge;
 pub mod cassandra;
 mod cassandra_reader;
 mod cassandra_rivals;
 pub mod cell_traffic;
+pub mod console;
 mod consumer_services;
 pub mod consumers;
 mod crashes;
 mod degraded_links;
+mod device;
 mod fan_out;
 mod fixture;
+pub mod gateway_drain;
 mod gray_cells;
 mod nemesis;
 mod owners;
 mod partitions;
 mod presence;
 pub mod regions;
-mod subscriber;
+pub(crate) mod subscriber;
 pub mod write_behind;
 mod wrong_views;
 
@@ -202,12 +206,14 @@ async fn retry_until_acked(
     loop {
         let (number, incarnation, context) = fixture.any_node(rng).await;
         let began = *began.get_or_insert_with(|| fixture.world.now());
+        fixture.world.draw_wait(text, || ("writers".to_owned(), format!("{text} to {}", log.channel)));
         is_unaffected &= !fixture.is_affected(number);
         let done = context.execute(log.clone(), command.clone());
         let done = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, done).await;
         is_unaffected &= !fixture.is_affected(number);
         match done {
             Some(Ok(done)) => {
+                fixture.world.end_wait(text, None);
                 return AckedPost {
                     seq: done.seq,
                     us: done.us,
