@@ -112,10 +112,11 @@ class Operated(machine.Process):
 class Cluster(Operated):
     """Nodes and a store as processes on a fresh directory, all pinned to one core (None: free)."""
 
-    def __init__(self, nodes, core=None, settings=None, cells=None):
+    def __init__(self, nodes, core=None, settings=None, cells=None, flags=()):
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         command = [machine.WAGGLE, "up", "--nodes", str(nodes), "--listen", "127.0.0.1:0", "--data", self.data]
         command += ["--cells", str(cells)] if cells else []
+        command += flags
         super().__init__(command + settings_of(settings), core, "cluster")
         ready = json.loads(self.line())
         self.operator = ready["operator"]

@@ -159,6 +159,17 @@ class Readme(unittest.TestCase):
             shell.until(rf"cell-2 is {state}: \d+ slots moved in .* s")
         shell.until("stopped")
 
+    def test_a_region_is_drained(self) -> None:
+        folder = tempfile.mkdtemp(prefix="waggle-readme-")
+        self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
+        shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
+        self.addCleanup(shell.close)
+        (block,) = blocks("docs/regions.md")
+        shell.type(block.replace("waggle up", "waggle up --listen 127.0.0.1:0") + "wait; echo stopped\n")
+        shell.until(r"region-2 is drained: 0 connections moved to region-1 in .* s")
+        shell.until("region-2 is no longer drained: .*")
+        shell.until("stopped")
+
     def test_two_people_talk_on_while_the_owner_of_their_channel_is_killed(self):
         folder = tempfile.mkdtemp(prefix="waggle-readme-")
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)

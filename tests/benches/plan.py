@@ -1,0 +1,121 @@
+"""The row of the capacity planner: one real load on the smallest planned cluster, beside the planner's prediction."""
+
+import json
+import subprocess
+import time
+from typing import Any
+
+import machine
+from machine import Meter, Watch, deliveries, post, settle
+from node import PLAIN, Cluster, Town, write_lines
+from rows import Samples
+
+CONNECTIONS, MESSAGES_PER_S, MEMBERS = 5000, 1000, 20
+# The run is long enough to fill the caches of these channels and of the store, as the plan assumes.
+SECONDS, ACTIVE_CHANNELS, STORE_CACHE_MIB = 30, 15, 16
+# The other connections belong to these users, who are in this many quiet channels each.
+IDLE_USERS, QUIET_CHANNELS = 50, 20
+IDLE_SECONDS = 3
+
+
+def planned(connections: int, rate: int) -> dict[str, Any]:
+    """Returns the plan for the load."""
+    flags = {
+        "connections": connections,
+        "messages-per-second": rate,
+        "members": MEMBERS,
+        "active-channels": ACTIVE_CHANNELS,
+        "store": "embedded",
+        "store-cache-mib": STORE_CACHE_MIB,
+    }
+    command = [machine.WAGGLE, "cluster", "plan", "--json", *(f"--{name}={value}" for name, value in flags.items())]
+    return json.loads(subprocess.run(command, check=True, capture_output=True, timeout=machine.STEP_S).stdout)
+
+
+class Processes:
+    """The nodes and the store, without the load balancer of `waggle up`, which a plan does not include."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.pids = list(cluster.pids.values())
+
+    def cpu_s(self) -> float:
+        return sum(map(machine.cpu_s, self.pids))
+
+    def memory_mib(self) -> float:
+        return sum(map(machine.rss_kib, self.pids)) / 1024
+
+
+def home_ports(cluster: Cluster) -> list[int]:
+    """Returns the ports of the two gateways in the workspace's home cell."""
+    placement, status = cluster.ask_all([("cluster.placement", {"channel": "channel0"}), ("cluster.status", {})])
+    home = placement["placement"]["home"]
+    return [cluster.gateways[node["node"]] for node in status["nodes"] if node["cell"] == home]
+
+
+def run_load(cluster: Cluster, connections: int, rate: int, seconds: float) -> dict[str, float]:
+    """Measures the idle cluster, and then the cluster under the load."""
+    processes, readers = Processes(cluster), ACTIVE_CHANNELS * MEMBERS
+    members = [list(range(channel, readers, ACTIVE_CHANNELS)) for channel in range(ACTIVE_CHANNELS)]
+    idle_users = list(range(readers, readers + IDLE_USERS))
+    town = Town(cluster, readers + IDLE_USERS, members + [idle_users] * QUIET_CHANNELS)
+    first, second = home_ports(cluster)
+    meter = Meter(processes)
+    time.sleep(IDLE_SECONDS)
+    idle, idle_mib, half = meter.stop(), processes.memory_mib(), readers // 2
+    with (
+        Watch(first, half, town.hellos(users=range(half)), core=None) as one,
+        Watch(second, half, town.hellos(users=range(half, readers)), core=None) as two,
+        Watch(first, connections - readers, town.hellos(users=idle_users), core=None) as quiet,
+    ):
+        senders, channels = town.hellos(manual=True), write_lines("channels.txt", town.channels[:ACTIVE_CHANNELS])
+        count, meter = int(rate * seconds), Meter(processes, one, two, quiet)
+        sent = post(first, ACTIVE_CHANNELS, senders, channels, 32, rate, count, core=None)
+        used, memory_mib = meter.stop(), processes.memory_mib()
+        missing = MEMBERS * count - deliveries(settle([one, two], MEMBERS * sent["acked"]))
+    return {
+        "measured_cores": round(used["server_cpu_s"] / used["wall_s"], 3),
+        "measured_mib": round(memory_mib),
+        "posts_per_s": round(sent["acked"] / used["wall_s"]),
+        "missing": missing,
+        "foreign_core": used["foreign_core"],
+        "implied_process_cores": round(idle["server_cpu_s"] / idle["wall_s"] / len(processes.pids), 4),
+        "implied_process_mib": round(idle_mib / len(processes.pids), 1),
+    }
+
+
+def implied_costs(plan: dict[str, Any], run: dict[str, float]) -> dict[str, float]:
+    """Returns the costs of a post and of a channel that would explain the run, given its cost of a process."""
+    cost = {entry["name"]: entry["value"] for entry in plan["unit_costs"]}
+    cores = plan["used_cores"] + plan["nodes"] * (run["implied_process_cores"] - cost["idle process"])
+    mib = plan["used_memory_mib"] + plan["nodes"] * (run["implied_process_mib"] - cost["process's memory"])
+    per_post_us = 1e6 * (run["measured_cores"] - cores) / plan["request"]["messages_per_second"]
+    per_channel_mib = (run["measured_mib"] - mib) / ACTIVE_CHANNELS
+    return {
+        "implied_post_us": round(cost["post in a cluster"] + per_post_us),
+        "implied_channel_mib": round(cost["active channel's memory"] + per_channel_mib, 1),
+    }
+
+
+def check_plan(repeats: int, scale: float) -> Samples:
+    """Predicted and measured cores and memory. Each ratio should be between 0.7 and 1.3."""
+    samples, rate = Samples("plan"), max(1, int(MESSAGES_PER_S * scale))
+    connections = max(ACTIVE_CHANNELS * MEMBERS + IDLE_USERS, int(CONNECTIONS * scale))
+    # A run at less than half the scale only tries the row out, and is too short to fill the caches.
+    seconds, plan = SECONDS if scale >= 0.5 else SECONDS * scale, planned(connections, rate)
+    for _ in range(repeats):
+        with Cluster(2, settings={**PLAIN, "storage.cache_bytes": STORE_CACHE_MIB << 20}, cells=3) as cluster:
+            if plan["nodes"] != len(cluster.pids):
+                raise RuntimeError(f"the plan has {plan['nodes']} nodes, but {len(cluster.pids)} are running")
+            run = run_load(cluster, connections, rate, seconds)
+        samples.add(
+            predicted_cores=plan["used_cores"],
+            predicted_mib=plan["used_memory_mib"],
+            cores_ratio=round(plan["used_cores"] / run["measured_cores"], 2),
+            memory_ratio=round(plan["used_memory_mib"] / run["measured_mib"], 2),
+            **run,
+            **implied_costs(plan, run),
+        )
+    return samples
+
+
+ROWS = {"plan": check_plan}
