@@ -21,6 +21,7 @@ pub mod consumers;
 mod crashes;
 mod degraded_links;
 mod device;
+pub mod edge_cache;
 mod fan_out;
 mod fixture;
 pub mod gateway_drain;
