@@ -1,0 +1,346 @@
+# Tests of rules.yml, for `promtool test rules`. The samples are 15 s apart.
+
+rule_files: [rules.yml]
+evaluation_interval: 15s
+
+tests:
+  - name: Delivery is judged per region, over the sum of its nodes.
+    interval: 15s
+    input_series:
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="a", region="eu", le="0.5"}'
+        values: 0+95x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="a", region="eu", le="1"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="a", region="eu", le="+Inf"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="b", region="eu", le="0.5"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="b", region="eu", le="1"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="b", region="eu", le="+Inf"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="c", region="us", le="0.5"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="c", region="us", le="1"}'
+        values: 0+100x100
+      - series: 'waggle_message_delivery_duration_seconds_bucket{instance="c", region="us", le="+Inf"}'
+        values: 0+100x100
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WaggleDeliverySlow, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: WaggleDeliverySlow
+        exp_alerts:
+          - exp_labels: { severity: page, region: eu }
+            exp_annotations:
+              summary: Delivery p99 in eu is above 500 ms.
+              runbook_url: docs/alerts.md#waggledeliveryslow
+
+  - name: Only the cell with slow appends fires.
+    interval: 15s
+    input_series:
+      - series: 'waggle_message_persist_duration_seconds_bucket{region="eu", cell="c1", le="0.05"}'
+        values: 0+95x100
+      - series: 'waggle_message_persist_duration_seconds_bucket{region="eu", cell="c1", le="0.1"}'
+        values: 0+100x100
+      - series: 'waggle_message_persist_duration_seconds_bucket{region="eu", cell="c1", le="+Inf"}'
+        values: 0+100x100
+      - series: 'waggle_message_persist_duration_seconds_bucket{region="eu", cell="c2", le="0.05"}'
+        values: 0+100x100
+      - series: 'waggle_message_persist_duration_seconds_bucket{region="eu", cell="c2", le="0.1"}'
+        values: 0+100x100
+      - series: 'waggle_message_persist_duration_seconds_bucket{region="eu", cell="c2", le="+Inf"}'
+        values: 0+100x100
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WagglePersistSlow, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: WagglePersistSlow
+        exp_alerts:
+          - exp_labels: { severity: page, region: eu, cell: c1 }
+            exp_annotations:
+              summary: Persist p99 in c1 is above 50 ms.
+              runbook_url: docs/alerts.md#wagglepersistslow
+
+  - name: A drain is not a mass disconnect.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_disconnects_total{instance="a:1", cause="unplanned"}', values: 0x8 12000x20 }
+      - { series: 'waggle_disconnects_total{instance="b:1", cause="unplanned"}', values: 0+2000x30 }
+      - { series: 'waggle_disconnects_total{instance="b:1", cause="planned"}', values: 0x8 50000x20 }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: WaggleMassDisconnects, exp_alerts: [] }
+      - eval_time: 2m30s
+        alertname: WaggleMassDisconnects
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a lost more than 10,000 clients within a minute.
+              runbook_url: docs/alerts.md#wagglemassdisconnects
+      - { eval_time: 5m, alertname: WaggleMassDisconnects, exp_alerts: [] }
+
+  - name: A gray cell and a lost cell fire. A drained cell does not, nor one that only a single observer misses.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_cell_gray{instance="a", cell="gray"}', values: 1x100 }
+      - { series: 'waggle_cell_gray{instance="b", cell="gray"}', values: 0x100 }
+      - { series: 'waggle_cell_nodes{instance="a", cell="lost"}', values: 2x100 }
+      - { series: 'waggle_cell_nodes_unhealthy{instance="a", cell="lost"}', values: 2x100 }
+      - { series: 'waggle_cell_nodes{instance="a", cell="drained"}', values: 2x100 }
+      - { series: 'waggle_cell_nodes_unhealthy{instance="a", cell="drained"}', values: 2x100 }
+      - { series: 'waggle_cell_drained_ratio{instance="a", cell="drained"}', values: 1x100 }
+      - { series: 'waggle_cell_nodes{instance="a", cell="good"}', values: 2x100 }
+      - { series: 'waggle_cell_nodes_unhealthy{instance="a", cell="good"}', values: 0x100 }
+      - { series: 'waggle_cell_nodes{instance="b", cell="good"}', values: 2x100 }
+      - { series: 'waggle_cell_nodes_unhealthy{instance="b", cell="good"}', values: 0x100 }
+      - { series: 'waggle_cell_nodes{instance="c", cell="good"}', values: 2x100 }
+      - { series: 'waggle_cell_nodes_unhealthy{instance="c", cell="good"}', values: 2x100 }
+    alert_rule_test:
+      - { eval_time: 30s, alertname: WaggleCellDegraded, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: WaggleCellDegraded
+        exp_alerts:
+          - exp_labels: { severity: page, cell: gray }
+            exp_annotations:
+              summary: gray is gray, or at least half of its nodes are unhealthy.
+              runbook_url: docs/alerts.md#wagglecelldegraded
+          - exp_labels: { severity: page, cell: lost }
+            exp_annotations:
+              summary: lost is gray, or at least half of its nodes are unhealthy.
+              runbook_url: docs/alerts.md#wagglecelldegraded
+
+  - name: Nodes without slots do not lower the average.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="a:1"}', values: 0+10500x100 }
+      - { series: 'waggle_slots_owned{instance="a:1"}', values: 1000x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="b:1"}', values: 0+6750x100 }
+      - { series: 'waggle_slots_owned{instance="b:1"}', values: 1000x100 }
+      - { series: 'waggle_node_info{instance="c:1", node="c", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="c:1"}', values: 0+2250x100 }
+      - { series: 'waggle_slots_owned{instance="c:1"}', values: 1000x100 }
+      - { series: 'waggle_node_info{instance="d:1", node="d", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="d:1"}', values: 0+0x100 }
+      - { series: 'waggle_slots_owned{instance="d:1"}', values: 0x100 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WaggleHotShard, exp_alerts: [] }
+      - eval_time: 16m
+        alertname: WaggleHotShard
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a writes more than twice the average of the other nodes.
+              runbook_url: docs/alerts.md#wagglehotshard
+
+  - name: A quiet cluster has no hot shard.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="a:1"}', values: 0+750x100 }
+      - { series: 'waggle_slots_owned{instance="a:1"}', values: 1000x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="b:1"}', values: 0+0x100 }
+      - { series: 'waggle_slots_owned{instance="b:1"}', values: 1000x100 }
+    alert_rule_test:
+      - { eval_time: 16m, alertname: WaggleHotShard, exp_alerts: [] }
+
+  - name: A single node is not a hot shard.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_events_total{instance="a:1"}', values: 0+75000x100 }
+      - { series: 'waggle_slots_owned{instance="a:1"}', values: 1000x100 }
+    alert_rule_test:
+      - { eval_time: 16m, alertname: WaggleHotShard, exp_alerts: [] }
+
+  - name: Misses count only with enough traffic, and also if there is no hit at all.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="us"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="c:1", node="c", cell="c1", region="asia"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="d:1", node="d", cell="c1", region="africa"}', values: 1x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="a:1", result="hit"}', values: 0+70x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="a:1", result="miss"}', values: 0+30x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="b:1", result="hit"}', values: 0+90x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="b:1", result="miss"}', values: 0+10x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="c:1", result="miss"}', values: 0+1x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="d:1", result="miss"}', values: 0+100x100 }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WaggleEdgeCacheMisses, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WaggleEdgeCacheMisses
+        exp_alerts:
+          - exp_labels: { severity: ticket, region: eu }
+            exp_annotations:
+              summary: More than 20 % of the edge cache's look-ups in eu miss.
+              runbook_url: docs/alerts.md#waggleedgecachemisses
+          - exp_labels: { severity: ticket, region: africa }
+            exp_annotations:
+              summary: More than 20 % of the edge cache's look-ups in africa miss.
+              runbook_url: docs/alerts.md#waggleedgecachemisses
+
+  - name: A consumer is behind by time or by logs.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_consumer_lag_seconds{instance="a", consumer="search"}', values: 90x100 }
+      - { series: 'waggle_consumer_lag_seconds{instance="a", consumer="files"}', values: 30x100 }
+      - { series: 'waggle_consumer_logs_behind{instance="a", consumer="kafka"}', values: 60000x100 }
+      - { series: 'waggle_consumer_logs_behind{instance="b", consumer="kafka"}', values: 60000x100 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WaggleConsumerLag, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WaggleConsumerLag
+        exp_alerts:
+          - exp_labels: { severity: ticket, consumer: search }
+            exp_annotations:
+              summary: The consumer search is more than a minute or 100,000 logs behind.
+              runbook_url: docs/alerts.md#waggleconsumerlag
+          - exp_labels: { severity: ticket, consumer: kafka }
+            exp_annotations:
+              summary: The consumer kafka is more than a minute or 100,000 logs behind.
+              runbook_url: docs/alerts.md#waggleconsumerlag
+
+  - name: A ratio of exactly 2 is tolerated.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_handshakes_pending_ratio{instance="a:1"}', values: 2.5x100 }
+      - { series: 'waggle_handshakes_pending_ratio{instance="b:1"}', values: 2x100 }
+    alert_rule_test:
+      - { eval_time: 30s, alertname: WaggleHandshakesPending, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: WaggleHandshakesPending
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a has more than two pending handshakes per connection.
+              runbook_url: docs/alerts.md#wagglehandshakespending
+
+  - name: Each node is compared with its own capacity.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'channel_server_channels_per_host{instance="a:1"}', values: 850x100 }
+      - { series: 'channel_server_channels_per_host{instance="b:1"}', values: 850x100 }
+      - { series: 'waggle_channels_capacity{instance="a:1"}', values: 1000x100 }
+      - { series: 'waggle_channels_capacity{instance="b:1"}', values: 2000x100 }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WaggleChannelsNearCapacity, exp_alerts: [] }
+      - eval_time: 11m
+        alertname: WaggleChannelsNearCapacity
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a has more than 80 % of the active channels that it is sized for.
+              runbook_url: docs/alerts.md#wagglechannelsnearcapacity
+
+  - name: A certificate has 20 days left, and is then renewed.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - series: 'waggle_certificate_expiry_timestamp_seconds{instance="a:1", certificate="node"}'
+        values: 1728000x8 31536000x20
+      - series: 'waggle_certificate_expiry_timestamp_seconds{instance="a:1", certificate="gateway"}'
+        values: 2592000x30
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: WaggleCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu, certificate: node }
+            exp_annotations:
+              summary: The node certificate of a expires within 21 days, or has expired.
+              runbook_url: docs/alerts.md#wagglecertificateexpiring
+      - { eval_time: 4m, alertname: WaggleCertificateExpiring, exp_alerts: [] }
+
+  - name: A disk becomes full, and then has space again.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_store_full{instance="a:1"}', values: 0x4 1x4 0x10 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: WaggleDiskFull, exp_alerts: [] }
+      - eval_time: 1m30s
+        alertname: WaggleDiskFull
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: The disk of a is full, so posts are refused.
+              runbook_url: docs/alerts.md#wagglediskfull
+      - { eval_time: 3m, alertname: WaggleDiskFull, exp_alerts: [] }
+
+  - name: A restart is tolerated.
+    interval: 15s
+    input_series:
+      - { series: 'up{job="waggle", instance="a:1"}', values: 0x30 }
+      - { series: 'up{job="waggle", instance="b:1"}', values: 1x6 0x4 1x20 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: WaggleNodeDown, exp_alerts: [] }
+      - eval_time: 2m30s
+        alertname: WaggleNodeDown
+        exp_alerts:
+          - exp_labels: { severity: ticket, job: waggle, instance: "a:1" }
+            exp_annotations:
+              summary: a:1 does not answer scrapes.
+              runbook_url: docs/alerts.md#wagglenodedown
+
+  - name: No gateway is ready during five of twenty minutes.
+    interval: 15s
+    input_series:
+      - { series: 'up{job="waggle", instance="a:1"}', values: 1x100 }
+      - { series: 'waggle_gateway_ready{instance="a:1"}', values: 1x19 0x19 1x60 }
+    alert_rule_test:
+      - { eval_time: 6m, alertname: WaggleUnavailable, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: WaggleUnavailable
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: No gateway accepts clients, or more than 5 % of the requests fail.
+              runbook_url: docs/alerts.md#waggleunavailable
+      - { eval_time: 11m, alertname: WaggleUnavailable, exp_alerts: [] }
+    promql_expr_test:
+      - expr: waggle:availability:ratio30d
+        eval_time: 19m45s
+        exp_samples: [{ labels: 'waggle:availability:ratio30d', value: 0.75 }]
+
+  - name: A gateway is ready, but one request in eight fails.
+    interval: 15s
+    input_series:
+      - { series: 'up{job="waggle", instance="a:1"}', values: 1x100 }
+      - { series: 'waggle_gateway_ready{instance="a:1"}', values: 1x100 }
+      - { series: 'waggle_api_calls_total{ok="true"}', values: 0+45x100 }
+      - { series: 'waggle_http_requests_total{route="api", status="503"}', values: 0+15x100 }
+      - { series: 'waggle_session_commands_total{outcome="served"}', values: 0+60x100 }
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: WaggleUnavailable
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: No gateway accepts clients, or more than 5 % of the requests fail.
+              runbook_url: docs/alerts.md#waggleunavailable
+    promql_expr_test:
+      - expr: round(1000 * waggle:request_success:ratio30d)
+        eval_time: 10m
+        exp_samples: [{ labels: '{}', value: 875 }]
+
+  - name: One request in a hundred fails for five minutes.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_api_calls_total{ok="true"}', values: 0+1000x100 }
+      - { series: 'waggle_api_failures_total', values: 0x20 0+10x20 200x60 }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: WaggleErrorBudgetBurning, exp_alerts: [] }
+      - eval_time: 10m
+        alertname: WaggleErrorBudgetBurning
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: Requests fail at 20 times the rate that 99.99 % allows.
+              runbook_url: docs/alerts.md#waggleerrorbudgetburning
+      - { eval_time: 17m, alertname: WaggleErrorBudgetBurning, exp_alerts: [] }

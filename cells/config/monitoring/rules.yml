@@ -1,0 +1,212 @@
+# Prometheus rules for one Waggle cluster. docs/alerts.md has a runbook entry for each alert.
+# Test them with `promtool test rules rules.test.yml`.
+#
+# Histograms have the labels cell and region. Other series get them from waggle:node_info.
+
+groups:
+  - name: waggle
+    rules:
+      - record: waggle:node_info
+        expr: max by (instance, node, cell, region) (waggle_node_info)
+      - record: waggle:connections_active
+        expr: |
+          sum by (instance, gateway_id) (ws_connections_active)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+      - record: waggle:message_delivery_seconds:p99
+        expr: |
+          histogram_quantile(0.99, sum by (region, le) (rate(waggle_message_delivery_duration_seconds_bucket[2m])))
+      - record: waggle:message_persist_seconds:p99
+        expr: |
+          histogram_quantile(0.99,
+            sum by (region, cell, le) (rate(waggle_message_persist_duration_seconds_bucket[2m])))
+      - record: waggle:channels_active
+        expr: |
+          sum by (instance) (channel_server_channels_per_host)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+      - record: waggle:channels_of_capacity:ratio
+        expr: waggle:channels_active / on (instance) group_left () (waggle_channels_capacity > 0)
+      - record: waggle:edge_cache_lookups:rate5m
+        expr: |
+          sum by (region, result) (rate(waggle_edge_cache_lookups_total[5m])
+            * on (instance) group_left (node, cell, region) waggle:node_info)
+      - record: waggle:edge_cache_hit:ratio5m
+        expr: |
+          sum by (region) (waggle:edge_cache_lookups:rate5m{result="hit"} or waggle:edge_cache_lookups:rate5m * 0)
+          / sum by (region) (waggle:edge_cache_lookups:rate5m)
+      - record: waggle:store_calls:rate5m
+        expr: sum by (shard, operation) (rate(waggle_store_calls_total[5m]))
+      - record: waggle:fan_out:mean5m
+        expr: |
+          sum by (channel_size_bucket) (rate(waggle_event_fanout_nodes_sum[5m]))
+          / sum by (channel_size_bucket) (rate(waggle_event_fanout_nodes_count[5m]))
+      - record: waggle:reconnections:rate5m
+        expr: |
+          sum by (region) (rate(reconnection_rate[5m])
+            * on (instance) group_left (node, cell, region) waggle:node_info)
+      - record: waggle:unplanned_disconnects:increase1m
+        expr: |
+          sum by (instance) (increase(waggle_disconnects_total{cause="unplanned"}[1m]))
+          * on (instance) group_left (node, cell, region) waggle:node_info
+      # A shard is the set of slots that one node owns.
+      - record: waggle:shard_events:rate5m
+        expr: |
+          (sum by (instance) (rate(waggle_events_total[5m])) and on (instance) waggle_slots_owned > 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+      - record: waggle:shard_events_to_others:ratio5m
+        expr: |
+          waggle:shard_events:rate5m * (scalar(count(waggle:shard_events:rate5m)) - 1)
+          / (scalar(sum(waggle:shard_events:rate5m)) - waggle:shard_events:rate5m)
+      # The median of all observers, because a node that is cut off sees every other cell as unhealthy.
+      - record: waggle:cell_unhealthy:ratio
+        expr: quantile by (cell) (0.5, waggle_cell_nodes_unhealthy / waggle_cell_nodes)
+      # Availability. A dropped call is one that a gateway refused or timed out before its method could answer.
+      - record: waggle:requests_dropped:rate1m
+        expr: |
+          (sum(rate(waggle_http_requests_total{route="api", status="503"}[1m])) or vector(0))
+          + (sum(rate(waggle_gateway_refusals_total{limit=~"calls_max|call_timeout_ms"}[1m])) or vector(0))
+      - record: waggle:requests_failed:rate1m
+        expr: |
+          waggle:requests_dropped:rate1m
+          + (sum(rate(waggle_api_failures_total[1m])) or vector(0))
+          + (sum(rate(waggle_session_commands_total{outcome="failed"}[1m])) or vector(0))
+      - record: waggle:requests:rate1m
+        expr: |
+          waggle:requests_dropped:rate1m
+          + (sum(rate(waggle_api_calls_total[1m])) or vector(0))
+          + (sum(rate(waggle_session_commands_total[1m])) or vector(0))
+      - record: waggle:request_success:ratio5m
+        expr: |
+          1 - sum_over_time(waggle:requests_failed:rate1m[5m]) / (sum_over_time(waggle:requests:rate1m[5m]) > 0)
+      - record: waggle:request_success:ratio1h
+        expr: |
+          1 - sum_over_time(waggle:requests_failed:rate1m[1h]) / (sum_over_time(waggle:requests:rate1m[1h]) > 0)
+      - record: waggle:request_success:ratio30d
+        expr: |
+          1 - sum_over_time(waggle:requests_failed:rate1m[30d]) / (sum_over_time(waggle:requests:rate1m[30d]) > 0)
+      # 1 while a gateway accepts clients and at most 5 % of the requests fail.
+      - record: waggle:available
+        expr: |
+          (max(waggle_gateway_ready) or vector(0))
+          * (waggle:requests_failed:rate1m <= bool 0.05 * waggle:requests:rate1m)
+          and on () count(up{job="waggle"})
+      - record: waggle:availability:ratio30d
+        expr: avg_over_time(waggle:available[30d])
+
+      - alert: WaggleDeliverySlow
+        expr: waggle:message_delivery_seconds:p99 > 0.5
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "Delivery p99 in {{ $labels.region }} is above 500 ms."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggledeliveryslow"
+
+      - alert: WagglePersistSlow
+        expr: waggle:message_persist_seconds:p99 > 0.05
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "Persist p99 in {{ $labels.cell }} is above 50 ms."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglepersistslow"
+
+      - alert: WaggleMassDisconnects
+        expr: waggle:unplanned_disconnects:increase1m > 10000
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} lost more than 10,000 clients within a minute."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglemassdisconnects"
+
+      - alert: WaggleCellDegraded
+        expr: |
+          max by (cell) (waggle_cell_gray) == 1
+          or (waggle:cell_unhealthy:ratio >= 0.5 unless max by (cell) (waggle_cell_drained_ratio) == 1)
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.cell }} is gray, or at least half of its nodes are unhealthy."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglecelldegraded"
+
+      - alert: WaggleHotShard
+        expr: waggle:shard_events_to_others:ratio5m > 2 and waggle:shard_events:rate5m > 100
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} writes more than twice the average of the other nodes."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglehotshard"
+
+      - alert: WaggleEdgeCacheMisses
+        expr: waggle:edge_cache_hit:ratio5m < 0.8 and sum by (region) (waggle:edge_cache_lookups:rate5m) > 1
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "More than 20 % of the edge cache's look-ups in {{ $labels.region }} miss."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleedgecachemisses"
+
+      - alert: WaggleConsumerLag
+        expr: |
+          max by (consumer) (waggle_consumer_lag_seconds) > 60
+          or sum by (consumer) (waggle_consumer_logs_behind) > 100000
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The consumer {{ $labels.consumer }} is more than a minute or 100,000 logs behind."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleconsumerlag"
+
+      - alert: WaggleHandshakesPending
+        expr: |
+          (waggle_handshakes_pending_ratio > 2)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} has more than two pending handshakes per connection."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglehandshakespending"
+
+      - alert: WaggleChannelsNearCapacity
+        expr: waggle:channels_of_capacity:ratio > 0.8
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} has more than 80 % of the active channels that it is sized for."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglechannelsnearcapacity"
+
+      - alert: WaggleCertificateExpiring
+        expr: |
+          (waggle_certificate_expiry_timestamp_seconds - time() < 21 * 86400)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        labels: { severity: ticket }
+        annotations:
+          summary: "The {{ $labels.certificate }} certificate of {{ $labels.node }} expires within 21 days, or has expired."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglecertificateexpiring"
+
+      - alert: WaggleDiskFull
+        expr: |
+          (waggle_store_full == 1)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        labels: { severity: page }
+        annotations:
+          summary: "The disk of {{ $labels.node }} is full, so posts are refused."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglediskfull"
+
+      - alert: WaggleNodeDown
+        expr: up{job="waggle"} == 0
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglenodedown"
+
+      - alert: WaggleUnavailable
+        expr: waggle:available == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "No gateway accepts clients, or more than 5 % of the requests fail."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleunavailable"
+
+      - alert: WaggleErrorBudgetBurning
+        expr: waggle:request_success:ratio1h < 0.998 and waggle:request_success:ratio5m < 0.998
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "Requests fail at 20 times the rate that 99.99 % allows."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleerrorbudgetburning"
