@@ -13,6 +13,9 @@
 // time as `^t<16 hex digits>z`. Prints `open` and the seconds it took, then: `post` prints one line of JSON and ends;
 // `watch` reads letters from stdin: r resets the counts, s prints them, l prints for each post, named by its time, how many
 // nanoseconds after that it came last, q (or the end) ends it. Pings are answered.
+//
+// With LOAD_PROTOCOL=nats or jetstream, it speaks the NATS protocol instead. A first frame must then end with PING, and a
+// channel is a subject. With JetStream, connection i must subscribe to `ack.i`.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
@@ -65,6 +68,7 @@ static struct {
 
 static Conn *conns;
 static int count, port, epoll, opened, ready, publishing, plain;
+static enum { WAGGLE, NATS, JETSTREAM } protocol;
 static uint32_t window = 1;
 static Blob *hellos;
 static int hello_count;
@@ -159,12 +163,18 @@ static void post(Conn *c, uint64_t due) {
   memset(text, '.', TEXT_BYTES);
   memcpy(text + sprintf(text, "^t%016llxz", (unsigned long long)due), ".", 1);
   const char *channel = c->channels[c->channel_at++ % c->channel_count];
+  c->due[++c->next_id % window] = due;
+  c->waiting++;
+  if (protocol != WAGGLE) {
+    char reply[32] = "";
+    if (protocol == JETSTREAM) sprintf(reply, " ack.%d", (int)(c - conns));
+    int size = snprintf((char *)frame, sizeof frame, "PUB %s%s %d\r\n%.*s\r\n", channel, reply, TEXT_BYTES, TEXT_BYTES, text);
+    return send_frame(c, 2, frame, size);
+  }
   size_t content_size = put_field(content, 1, text, TEXT_BYTES) - content;
   at = put_field(body, 1, channel, strlen(channel));
   at = put_field(at, 2, key, put_key(key));
   at = put_field(at, 3, content, content_size);
-  c->due[++c->next_id % window] = due;
-  c->waiting++;
   uint8_t *end = put_varint(frame, 1 << 3);
   end = put_field(put_varint(end, c->next_id), 5, body, at - body);
   send_frame(c, 2, frame, end - frame);
@@ -243,6 +253,18 @@ static void refused(const uint8_t *at, const uint8_t *end) {
   if (end - at > 2 && at[0] == 0x0a && !seen.refusal[0]) snprintf(seen.refusal, sizeof seen.refusal, "%.*s", at[1], at + 2);
 }
 
+// One frame of nats-server, which holds whole messages. Acknowledgements arrive in the order of the posts.
+static void nats_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_t t) {
+  if (c->state == WELCOME) {
+    if (memmem(at, end - at, "PONG", 4)) c->state = OPEN, ready++;
+    return;
+  }
+  if (!publishing) return delivered(at, end, t);
+  if (memmem(at, end - at, "\"error\"", 7) || memmem(at, end - at, "-ERR", 4)) errno = 0, die("nats-server refused a post");
+  const char *ack = protocol == NATS ? "+OK" : "\"seq\":";
+  for (; (at = memmem(at, end - at, ack, strlen(ack))); at++) seen.acked++, answered(c, c->next_id - c->waiting + 1, t);
+}
+
 // One ServerFrame (proto/schema/session.proto gives the numbers).
 static void server_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_t t) {
   seen.frames++;
@@ -252,6 +274,7 @@ static void server_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_
     seen.last = t;
     return;
   }
+  if (protocol != WAGGLE) return nats_frame(c, at, end, t);
   uint64_t re = 0;
   if (at < end && *at == 1 << 3) at++, re = varint(&at, end);
   if (at == end) return;
@@ -463,6 +486,8 @@ int main(int argc, char **argv) {
     fprintf(stderr, "usage: load watch PORT N HELLOS | load post PORT N HELLOS CHANNELS WINDOW RATE COUNT\n");
     return 2;
   }
+  const char *spoken = getenv("LOAD_PROTOCOL") ?: "";
+  protocol = !strcmp(spoken, "nats") ? NATS : !strcmp(spoken, "jetstream") ? JETSTREAM : WAGGLE;
   port = atoi(argv[2]), count = atoi(argv[3]);
   conns = calloc(count, sizeof *conns);
   epoll = epoll_create1(0);
