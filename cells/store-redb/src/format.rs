@@ -99,7 +99,7 @@ fn check_and_migrate(database: &Database) -> Result<u32, EngineError> {
         Err(error) => return Err(error.into()),
     };
     let is_first = match found {
-        Some(Ok(earlier @ 1..FORMAT)) => earlier == 1,
+        Some(Ok(earlier)) if (1..FORMAT).contains(&earlier) => earlier == 1,
         Some(Ok(WITH_WAL)) if wal::generation(database)?.is_some() => return Ok(FORMAT),
         Some(Ok(format)) => return Ok(format),
         Some(Err(_)) => return Err(EngineError::Damaged("the format row is not a number".into())),
