@@ -33,7 +33,11 @@ impl InlineRuntime {
     }
 
     pub fn host(&self) -> Host {
-        Host::new(self.seam.clone(), Entropy::from_u64(1))
+        self.host_with_seed(1)
+    }
+
+    pub fn host_with_seed(&self, seed: u64) -> Host {
+        Host::new(self.seam.clone(), Entropy::from_u64(seed))
     }
 
     /// Runs a future and every task that it needs.

@@ -267,9 +267,7 @@ impl Engine {
                 Some(wal.write(at, payload)?)
             }
             _ => {
-                let previous = last.map_or(0, |(_, position)| position.generation);
-                let begin = |wal: &Wal| wal.begin(previous.wrapping_add(self.host.entropy().next_u64() | 1));
-                let next = wal.map(begin).transpose()?;
+                let next = wal.map(|wal| wal.begin(self.host.entropy().next_u64())).transpose()?;
                 if self.wal.is_some() {
                     wal::set_generation(&transaction, next.map(|position| position.generation))?;
                 }

@@ -2,7 +2,7 @@
 
 use crate::disk::Disk;
 use crate::engine::{EngineError, catch_panic, close};
-use crate::overlay::Overlay;
+use crate::overlay::{Overlay, OverlayHandle};
 use crate::tables::{Tables, defs};
 use crate::wal::{self, Wal};
 use crate::{OpenError, slots};
@@ -27,40 +27,57 @@ pub const FORMAT_KEY: &[u8] = b"format";
 /// trial reads every page.
 pub fn open(disk: &Disk, wal: Option<&Wal>, cache_bytes: usize, verify: bool) -> Result<Database, OpenError> {
     if disk.len().map_err(OpenError::Io)? > 0 && !disk.clear_unfinished().map_err(OpenError::Io)? {
-        let overlay = overlay(disk)?;
-        let handle = overlay.leash();
-        let trial = recover(open_on(overlay, TRIAL_CACHE_BYTES, verify)?, wal, false)?;
-        // Closing writes. On damage that the open did not detect, redb would panic twice and abort the process. With
-        // the overlay disconnected, closing just fails.
-        handle.end();
-        close(trial).map_err(|engine_error| OpenError::Damaged(engine_error.refusal().to_string()))?;
+        let (trial, overlay) = open_on_overlay(disk, wal, TRIAL_CACHE_BYTES, verify)?;
+        close_on_overlay(trial, overlay)?;
     }
-    recover(open_on(disk.clone(), cache_bytes, false)?, wal, true).inspect(|_| drop(disk.take_fault()))
+    let database = open_on(disk.clone(), cache_bytes, false)?;
+    if let Err(error) = recover(&database, wal, true) {
+        // The trial found no damage, so the disk has failed. The next open recovers the file.
+        let _ = close(database);
+        return Err(error);
+    }
+    drop(disk.take_fault());
+    Ok(database)
 }
 
 /// Opens the database read-only. Nothing is written to the disk.
 pub fn open_read_only(disk: &Disk, wal: Option<&Wal>, cache_bytes: usize) -> Result<Database, OpenError> {
-    recover(open_on(overlay(disk)?, cache_bytes, false)?, wal, false)
+    Ok(open_on_overlay(disk, wal, cache_bytes, false)?.0)
+}
+
+fn open_on_overlay(
+    disk: &Disk,
+    wal: Option<&Wal>,
+    cache_bytes: usize,
+    verify: bool,
+) -> Result<(Database, OverlayHandle), OpenError> {
+    let overlay = Overlay::new(disk.clone()).map_err(OpenError::Io)?;
+    let handle = overlay.leash();
+    let database = open_on(overlay, cache_bytes, verify)?;
+    match recover(&database, wal, false) {
+        Ok(()) => Ok((database, handle)),
+        Err(error) => Err(close_on_overlay(database, handle).err().unwrap_or(error)),
+    }
+}
+
+/// Closing writes. On damage that the open did not detect, redb would panic twice and abort the process. With the
+/// overlay disconnected, closing just fails.
+fn close_on_overlay(database: Database, overlay: OverlayHandle) -> Result<(), OpenError> {
+    overlay.end();
+    close(database).map_err(|engine_error| OpenError::Damaged(engine_error.refusal().to_string()))
 }
 
 /// Repeats the appends of the write-ahead log, if the database depends on it.
-fn recover(database: Database, wal: Option<&Wal>, make_durable: bool) -> Result<Database, OpenError> {
-    let replay = || match wal::generation(&database)? {
-        Some(generation) => wal.ok_or_else(wal::missing)?.replay(&database, generation, make_durable),
+fn recover(database: &Database, wal: Option<&Wal>, make_durable: bool) -> Result<(), OpenError> {
+    let replay = || match wal::generation(database)? {
+        Some(generation) => wal.ok_or_else(wal::missing)?.replay(database, generation, make_durable),
         None => Ok(()),
     };
-    match catch_panic(replay) {
-        Ok(()) => Ok(database),
-        Err(EngineError::Redb(redb::Error::Io(error))) => {
-            let _ = close(database); // the next open recovers the file
-            Err(OpenError::Io(error))
-        }
-        Err(engine_error) => {
-            // Closing a damaged file can abort the process.
-            std::mem::forget(database);
-            Err(OpenError::Damaged(engine_error.refusal().to_string()))
-        }
-    }
+    catch_panic(replay).map_err(|engine_error| match engine_error {
+        EngineError::Redb(redb::Error::Io(error)) => OpenError::Io(error),
+        EngineError::Damaged(why) => OpenError::Damaged(why),
+        other => OpenError::Damaged(other.refusal().to_string()),
+    })
 }
 
 /// Writes the file's format version.

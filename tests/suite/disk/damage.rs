@@ -20,7 +20,8 @@ struct KilledNodeData {
 }
 
 async fn killed_node_data() -> Result<KilledNodeData> {
-    let fixture = NodeFixture::start().await?;
+    // Without a write-ahead log, every acknowledged message is in the database file.
+    let fixture = NodeFixture::with(&[("WAGGLE_STORAGE__WAL_BYTES", "0")]).await?;
     let ada = fixture.person("ada").await?;
     let channels = [fixture.channel("general", &[&ada]).await?, fixture.channel("random", &[&ada]).await?];
     let (client, mut keys) = (fixture.client(&ada).await?, KeyGenerator::default());

@@ -285,7 +285,10 @@ fn me_message_has_its_subtype() {
 fn a_search_finds_what_the_caller_may_read_by_pages() {
     SlackFixture::run(async |fixture| {
         let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let (tea, secret) = (fixture.channel(&ann, "tea").await, fixture.channel(&bob, "secret").await);
+        let tea = fixture.channel(&ann, "tea").await;
+        let created =
+            fixture.ok(&bob, "conversations.create", json!({ "name": "secret", "is_private": true })).await;
+        let secret = created["channel"]["id"].as_str().unwrap().to_owned();
         for text in ["green tea", "black tea", "coffee"] {
             fixture.post(&ann, &tea, text).await;
         }

@@ -10,8 +10,8 @@ use cluster::host::Entropy;
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
 use std::fs;
 
-fn open(machine: &InlineRuntime, disks: &(SimDisk, SimDisk), wal_bytes: u64) -> Result<RedbStore, OpenError> {
-    RedbStore::open_with_wal(machine.host(), disks.clone(), StorageConfig { wal_bytes, ..config() })
+fn open(machine: &InlineRuntime, disks: &(SimDisk, SimDisk)) -> Result<RedbStore, OpenError> {
+    RedbStore::open_with_wal(machine.host(), disks.clone(), config())
 }
 
 fn post(machine: &InlineRuntime, store: &RedbStore, log: &mut LogBuilder, count: usize) {
@@ -30,7 +30,7 @@ fn tail(machine: &InlineRuntime, store: &RedbStore, log: &LogBuilder) -> u64 {
 #[test]
 fn an_append_costs_one_sync_and_no_write_to_the_database() {
     let (machine, disks) = (InlineRuntime::new(), (SimDisk::recording(), SimDisk::recording()));
-    let (store, mut log) = (open(&machine, &disks, 1 << 20).unwrap(), LogBuilder::new("C1"));
+    let (store, mut log) = (open(&machine, &disks).unwrap(), LogBuilder::new("C1"));
     post(&machine, &store, &mut log, 1);
     let (database, wal, syncs) = (disks.0.position(), disks.1.position(), disks.1.syncs());
     post(&machine, &store, &mut log, 100);
@@ -44,7 +44,9 @@ fn the_two_files_may_lose_their_unsynced_writes_independently() {
     for round in 0..48 {
         let machine = InlineRuntime::new();
         // A log of 4 KiB holds eight records. Some runs turn it off, which must still recover the previous one.
-        let store = open(&machine, &disks, if round % 5 == 4 { 0 } else { 4096 }).unwrap();
+        let config = StorageConfig { wal_bytes: if round % 5 == 4 { 0 } else { 4096 }, ..config() };
+        let store =
+            RedbStore::open_with_wal(machine.host_with_seed(round as u64), disks.clone(), config).unwrap();
         assert_eq!(tail(&machine, &store, &log), log.tail, "round {round}");
         post(&machine, &store, &mut log, rng.below(20) as usize);
         let [database, wal] = [round % 4, round / 4 % 4].map(|mode| POWER_LOSS_MODES[mode]);
@@ -55,12 +57,12 @@ fn the_two_files_may_lose_their_unsynced_writes_independently() {
 #[test]
 fn a_damaged_or_missing_log_is_reported_and_nothing_is_changed() {
     let (machine, disks) = (InlineRuntime::new(), (SimDisk::new(), SimDisk::new()));
-    post(&machine, &open(&machine, &disks, 1 << 20).unwrap(), &mut LogBuilder::new("C1"), 5);
+    post(&machine, &open(&machine, &disks).unwrap(), &mut LogBuilder::new("C1"), 5);
     let flipped = SimDisk::holding(disks.1.bytes());
     flipped.flip(512 + 40);
     for (wal, reason) in [(flipped, "invalid record at byte 512"), (SimDisk::new(), "is missing")] {
         let (copies, before) = ((SimDisk::holding(disks.0.bytes()), wal.clone()), wal.bytes());
-        let error = open(&machine, &copies, 1 << 20).map(drop).unwrap_err();
+        let error = open(&machine, &copies).map(drop).unwrap_err();
         assert!(matches!(&error, OpenError::Damaged(why) if why.contains(reason)), "{error}");
         assert!(copies.0.bytes() == disks.0.bytes() && wal.bytes() == before);
     }
