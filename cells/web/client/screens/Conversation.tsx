@@ -22,6 +22,7 @@ import { isAttended } from "../state/notifications";
 import { loadPins, pins } from "../state/pins";
 import { conversationPath, isSidebarOpen, navigate, type Route } from "../state/router";
 import { save } from "../state/storage";
+import { markThread } from "../state/threads";
 import { type Timeline, timeline } from "../state/timeline";
 import { InlineMrkdwn } from "../text/Mrkdwn";
 import { Button, IconButton } from "../ui/controls";
@@ -32,6 +33,7 @@ import { useLoaded } from "../ui/states";
 import { ConversationIcon } from "./ConversationIcon";
 import { addPeople, Details } from "./Details";
 import { Invitations } from "./Invitations";
+import { FollowButton } from "./NotificationSettings";
 import { PageHeader } from "./PageHeader";
 
 /** With more unread messages, a conversation opens at its read mark instead of its end. */
@@ -208,6 +210,14 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   conversationChanges.track();
   const list = timeline(of.id, threadUs);
   useMemo(() => prepare(list, of, targetUs), [targetUs]);
+  const markedUs = useRef(threadUs);
+  const isReading = isAttended.value && !isSidebarOpen.value;
+  const onCaughtUp = () => {
+    const newest = list.messages.findLast(({ kind, user }) => kind === "plain" && user !== myId());
+    if (!newest || newest.us <= markedUs.current || !isReading || !of.isMember) return;
+    markedUs.current = newest.us;
+    markThread(of.id, threadUs, newest.us).catch(() => {});
+  };
   const close = () => {
     navigate(conversationPath(of.id));
     requestAnimationFrame(() =>
@@ -226,9 +236,10 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           <p class="grow muted">
             <bdi>{label(of)}</bdi>
           </p>
+          {of.isMember && <FollowButton channel={of.id} threadUs={threadUs} />}
           <IconButton icon={X} label="Close thread" onClick={close} />
         </header>
-        <MessageList key={targetUs} timeline={list} label="Replies" canAct={canWrite(of)} targetUs={targetUs} />
+        <MessageList key={targetUs} timeline={list} label="Replies" canAct={canWrite(of)} targetUs={targetUs} onCaughtUp={onCaughtUp} />
         {canWrite(of) && <Composer timeline={list} label="Reply" />}
       </DropZone>
     </aside>

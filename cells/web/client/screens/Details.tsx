@@ -14,10 +14,11 @@ import { Button, Field, Form, SearchField, Tabs } from "../ui/controls";
 import { closeOverlay, confirmThen, Dialog, reporting, show } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { channelName } from "./channels";
+import { ConversationNotifications } from "./NotificationSettings";
 import { PEOPLE_SHOWN_MAX, PeoplePicker, PersonRow } from "./people";
 import { MessageCard } from "./Search";
 
-type Tab = "About" | "Members" | "Pinned";
+type Tab = "About" | "Members" | "Pinned" | "Notifications";
 
 const membersOf = (channel: string) => apiList<string>("conversations.members", "members", { channel });
 
@@ -135,11 +136,15 @@ export function Details({ of, first }: { of: Conversation; first: Tab }) {
   conversationChanges.track();
   const isEditable = of.isMember && !isDirect(of) && !of.info?.is_archived;
   const names: Tab[] = isEditable ? ["About", "Members", "Pinned"] : ["Members", "Pinned"];
+  if (of.isMember) names.push("Notifications");
   const [tab, setTab] = useState(names.includes(first) ? first : "Members");
   return (
     <Dialog label={label(of)} look="tall">
       <Tabs names={names} current={tab} onSelect={setTab} />
-      {tab === "About" ? <About of={of} /> : tab === "Members" ? <Members of={of} /> : <Pinned channel={of.id} />}
+      {tab === "About" && <About of={of} />}
+      {tab === "Members" && <Members of={of} />}
+      {tab === "Pinned" && <Pinned channel={of.id} />}
+      {tab === "Notifications" && <ConversationNotifications of={of} />}
     </Dialog>
   );
 }

@@ -14,10 +14,11 @@ import { Icon } from "../ui/Icon";
 import { closeOverlay, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { setTheme, THEMES, theme } from "../ui/theme";
+import { NotificationSettings } from "./NotificationSettings";
 
 export const PASSWORD_CHARS_MIN = 8;
 const PERMISSIONS: Record<string, string> = {
-  granted: "On for mentions and direct messages, while Waggle is open in a tab.",
+  granted: "On while Waggle is open in a tab. Choose the messages under Notifications.",
   denied: "Blocked. Allow notifications for this site in your browser's settings.",
   unsupported: "This browser does not offer them for this site.",
 };
@@ -155,7 +156,7 @@ function Sessions() {
   );
 }
 
-const PAGES = { Profile, Preferences, Password, Sessions };
+const PAGES = { Profile, Preferences, Notifications: NotificationSettings, Password, Sessions };
 type Name = keyof typeof PAGES;
 
 export function SettingsDialog() {

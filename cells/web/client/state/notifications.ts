@@ -5,7 +5,9 @@ import { plainText } from "../text/markup";
 import { type Conversation, isDirect, label } from "./conversations";
 import { myId } from "./http";
 import type { Message } from "./message";
+import { channelPrefs, globalPrefs, hasKeyword, isPaused } from "./prefs";
 import { navigate, permalink, route } from "./router";
+import { loadFollowing, setFollowing } from "./threads";
 import { displayName } from "./users";
 
 const BODY_CHARS_MAX = 200;
@@ -34,13 +36,45 @@ export async function askForNotifications(): Promise<void> {
   permission.value = await Notification.requestPermission();
 }
 
+/** Applies the user's settings. The result is `thread` if the message notifies only the followers of its thread. */
+function isWanted(conversation: Conversation, { text, threadUs, isBroadcast }: Message): boolean | "thread" {
+  const { desktop, muted, suppress_at_channel } = channelPrefs(conversation.id);
+  const { global_desktop, threads_everything } = globalPrefs.peek();
+  const level = desktop ?? global_desktop;
+  if (muted || level === "nothing") return false;
+  const isInChannel = !threadUs || isBroadcast;
+  const isForAll = level === "everything" || (!suppress_at_channel && /<!(here|channel|everyone)[|>]/.test(text));
+  const isForMe =
+    isDirect(conversation) ||
+    conversation.id.startsWith("D") ||
+    new RegExp(`<@${myId()}[|>]`).test(text) ||
+    (isInChannel && isForAll) ||
+    hasKeyword(() => plainText(text));
+  return isForMe || (Boolean(threadUs) && threads_everything !== false && "thread");
+}
+
 export function notify(conversation: Conversation, message: Message): void {
   const { id } = conversation;
+  if (message.user === myId()) {
+    if (message.threadUs) setFollowing(id, message.threadUs, true);
+    return;
+  }
   const { channel, threadUs } = route.peek();
   const isOnScreen = isAttended.peek() && channel === id && (!message.threadUs || message.threadUs === threadUs);
-  const isMention = new RegExp(`<(@${myId()}|!here|!channel|!everyone)[|>]`).test(message.text);
-  const isForMe = isMention || isDirect(conversation) || id.startsWith("D");
-  if (message.user === myId() || !(isOnScreen || isForMe) || Date.now() - (lastMs.get(id) ?? 0) < QUIET_MS) return;
+  const wanted = isOnScreen || isWanted(conversation, message);
+  if (!wanted || (!isOnScreen && isPaused())) return;
+  if (wanted === true) show(conversation, message, isOnScreen);
+  else if (permission.peek() === "granted") {
+    loadFollowing(id, message.threadUs ?? 0).then(
+      (isFollowing) => isFollowing && show(conversation, message, false),
+      () => {},
+    );
+  }
+}
+
+function show(conversation: Conversation, message: Message, isOnScreen: boolean): void {
+  const { id } = conversation;
+  if (Date.now() - (lastMs.get(id) ?? 0) < QUIET_MS) return;
   lastMs.set(id, Date.now());
   const sender = displayName(message.user);
   const body = plainText(message.text).slice(0, BODY_CHARS_MAX) || "Sent an attachment";

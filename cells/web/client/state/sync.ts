@@ -22,7 +22,10 @@ import { fromEvent } from "./message";
 import { notify } from "./notifications";
 import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
+import { applyToPrefs, loadPrefs } from "./prefs";
 import { presenceChanged, startedTyping, stoppedTyping } from "./presence";
+import { renewPush } from "./push";
+import { applyToThreads } from "./threads";
 import { timelinesOf } from "./timeline";
 import { addUsers, refreshUser, type SlackUser } from "./users";
 
@@ -58,6 +61,8 @@ function conversationEvent(channel: string, event: LogEvent): void {
 
 function userEvent(event: LogEvent): void {
   const { conversationJoined: joined, conversationLeft: left, whispered, itemKept, itemDropped } = event;
+  applyToPrefs(event);
+  applyToThreads(event);
   if (joined) {
     ensureConversation(joined.channel).isMember = true;
     inBackground(refreshConversation(joined.channel));
@@ -114,4 +119,6 @@ export async function start(): Promise<void> {
     for (const { id } of conversations()) for (const one of timelinesOf(id)) if (one.error) void one.open();
   });
   restorePending();
+  inBackground(loadPrefs());
+  inBackground(renewPush());
 }

@@ -1,0 +1,221 @@
+//! The notifications scenario. Users mention each other and delete some of these messages, while nodes crash or pause,
+//! the store restarts, and the mail server refuses some e-mails.
+//!
+//! The scenario checks that:
+//! - every mention that was not deleted is mailed to its user, and to nobody else;
+//! - a message is mailed again only if its sender died, and then only after the lease;
+//! - a deleted message is not mailed;
+//! - all queues end up empty, and cursors are stored at most once per log and interval.
+
+use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::{POLL_INTERVAL, post, retry_until_acked};
+use crate::harness::deployment::lock;
+use crate::scenarios::Settings;
+use crate::world::World;
+use crate::world::machine::{Crash, Hardware, MachineIncarnation};
+use crate::world::report::Violation;
+use actors_model::command::{Command, Operation};
+use actors_services::notifications::transport::{Mail, Mailer, SendError};
+use actors_services::notifications::{self, Notifier};
+use actors_store::{LogId, READ_ROWS_MAX, Store};
+use cluster::host::{Entropy, Host};
+use futures::FutureExt;
+use futures::future::{BoxFuture, join_all};
+use proto::id::UserId;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+const CHECK: &str = "notifications";
+/// Default duration, in virtual hours.
+const HOURS: f64 = 0.04;
+const USERS: usize = 6;
+/// Number of times that each user is mentioned. One e-mail can quote them all.
+const MENTIONS: usize = 16;
+const MAIL_DELAY: Duration = Duration::from_secs(40);
+/// Maximum duration of a pause or a store outage.
+const OUTAGE_MS_MAX: u64 = 6000;
+/// The time by which an outage can separate the last check of a message from its e-mail.
+const CHECK_TO_MAIL_MAX: Duration = Duration::from_secs(20);
+/// The minimum time between an e-mail and its repetition: what remains of a lease when sending starts.
+const REPEATED_AFTER_MIN: Duration = Duration::from_secs(30);
+/// The time between the mail server's acceptance of an e-mail and its reply, in which the sender may die.
+const REPLY_DELAY: Duration = Duration::from_secs(3);
+/// The time within which all queues must be empty after the last fault. Refusals double the interval between attempts.
+const SENT_WITHIN: Duration = Duration::from_secs(900);
+/// Minimum interval between writes of a log's cursor by one node.
+const CURSOR_INTERVAL_S: u64 = 30;
+
+#[derive(Default)]
+struct History {
+    /// The time at which each acknowledged text was deleted, if it was.
+    posted: BTreeMap<String, Option<Duration>>,
+    /// The time and the sender of each text's latest e-mail.
+    mailed: BTreeMap<String, (Duration, MachineIncarnation)>,
+    is_calm: bool,
+}
+
+struct SimulatedMailer {
+    world: World,
+    host: Host,
+    incarnation: MachineIncarnation,
+    history: Arc<Mutex<History>>,
+}
+
+impl SimulatedMailer {
+    fn accept(&self, mail: &Mail) -> Result<(), Violation> {
+        let (mut history, now) = (lock(&self.history), self.world.now());
+        for quote in mail.text.lines().filter_map(|line| line.strip_prefix("> @")) {
+            let (name, text) = quote.split_once(' ').unwrap_or_default();
+            let is_own = mail.address == format!("{name}@example.org");
+            Violation::unless(is_own, CHECK, || format!("{quote} was mailed to {}", mail.address))?;
+            let deleted = history.posted.get(text).copied().flatten();
+            Violation::unless(deleted.is_none_or(|at| now < at + CHECK_TO_MAIL_MAX), CHECK, || {
+                format!("{text} was deleted at {deleted:?} and mailed at {now:?}")
+            })?;
+            if let Some((at, sender)) = history.mailed.insert(text.to_owned(), (now, self.incarnation)) {
+                let is_allowed = !self.world.is_running(sender) && now >= at + REPEATED_AFTER_MIN;
+                Violation::unless(is_allowed, CHECK, || format!("{text} was mailed at {at:?} and at {now:?}"))?;
+                self.world.count("notifications.repeated", 1);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Mailer for SimulatedMailer {
+    fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
+        async move {
+            let is_calm = lock(&self.history).is_calm;
+            if !is_calm && self.host.entropy().chance(1, 4) {
+                self.world.count("notifications.refused", 1);
+                return Err(SendError::Refused("451 try again later".to_owned()));
+            }
+            if let Err(violation) = self.accept(&mail) {
+                self.world.violate(violation);
+            }
+            self.world.count("notifications.mails", 1);
+            self.host.sleep(REPLY_DELAY).await;
+            Ok(())
+        }
+        .boxed()
+    }
+}
+
+/// Runs the scenario for the configured time.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
+    let history = Arc::new(Mutex::new(History::default()));
+    let clients = world.boot(world.machine("people", Hardware::default()));
+    for number in 0..fixture.node_count() {
+        let (booted, notified, history) = (fixture.clone(), fixture.clone(), history.clone());
+        clients.spawn("boots", async move { booted.keep_up(number).await });
+        clients.spawn("notifiers", async move { keep_notifier_running(&notified, number, &history).await });
+    }
+    let (logs, rng) = (fixture.populate(USERS).await, world.entropy("addresses"));
+    for person in 0..USERS {
+        let fields = vec![("email".to_owned(), format!("p{person}@example.org"))];
+        let change = Command::system(format!("email-{person}"), Operation::ChangeUser { user: user(person), fields });
+        retry_until_acked(&fixture, &LogId::of_workspace(&workspace()), change, "an address", &rng).await;
+    }
+    world.sleep(Duration::from_secs(2)).await;
+    let (span, mut work) = (settings.span_or(HOURS), Vec::new());
+    for person in 0..USERS {
+        work.push(write(&fixture, &history, &logs, person, span).boxed());
+    }
+    work.push(inject_faults(&fixture, span).boxed());
+    join_all(work).await;
+    lock(&history).is_calm = true;
+    let until = world.now() + SENT_WITHIN;
+    while let Some(problem) = unfinished(&fixture, &history).await {
+        Violation::unless(world.now() < until, CHECK, || problem)?;
+        world.sleep(Duration::from_secs(1)).await;
+    }
+    let cursors = LogId::of_user(&workspace(), &UserId::parse("UNOTIFYCURSORS").expect("a valid ID"));
+    let writes = fixture.read_log(&cursors).await.len() as u64;
+    world.count("notifications.cursor_writes", writes);
+    // A log's former and present owner may both store its cursor.
+    let allowed = 2 * logs.len() as u64 * (world.now().as_secs() / CURSOR_INTERVAL_S);
+    Violation::unless(writes <= allowed, CHECK, || format!("{writes} cursors were stored, more than {allowed}"))
+}
+
+/// Starts notifications on every incarnation of a node.
+async fn keep_notifier_running(fixture: &FailoverCluster, number: usize, history: &Arc<Mutex<History>>) {
+    loop {
+        if let Some((incarnation, node)) = fixture.node(number)
+            && Notifier::of(&node.context).is_none()
+        {
+            let (world, host, history) = (fixture.world.clone(), node.context.host.clone(), history.clone());
+            let mailer: Arc<dyn Mailer> = Arc::new(SimulatedMailer { world, host, incarnation, history });
+            let settings = notifications::Settings {
+                mailer: Some(mailer),
+                mail_delay: MAIL_DELAY,
+                pusher: None,
+                push_delay: Duration::ZERO,
+            };
+            Notifier::start(&node.context, settings, number < fixture.nodes);
+        }
+        fixture.world.sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Mentions the next user, between posts that mention nobody, and deletes some of the mentions.
+async fn write(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogId], person: usize, span: Duration) {
+    let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
+    for number in 0..MENTIONS {
+        world.sleep(random_span(&rng, 2 * span.as_millis() as u64 / MENTIONS as u64)).await;
+        let (log, text) = (&logs[rng.below(logs.len() as u64) as usize], format!("{person}-{number}"));
+        Box::pin(post(fixture, log, person, &format!("plain-{text}"), &rng)).await;
+        let content = proto::v1::Content { text: format!("<@{}> {text}", user((person + 1) % USERS)), ..Default::default() };
+        let verb = Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        let command = Command::by(&user(person), verb).keyed(format!("mention-{text}"));
+        let target_us = Box::pin(retry_until_acked(fixture, log, command, &text, &rng)).await.us;
+        let mut deleted = None;
+        if rng.chance(1, 4) {
+            world.sleep(random_span(&rng, 2000)).await;
+            let delete = Command::by(&user(person), Operation::Delete { target_us }).keyed(format!("delete-{text}"));
+            Box::pin(retry_until_acked(fixture, log, delete, &text, &rng)).await;
+            deleted = Some(world.now());
+            world.count("notifications.deleted", 1);
+        }
+        lock(history).posted.insert(text, deleted);
+        world.count("messages", 2);
+    }
+}
+
+fn random_span(rng: &Entropy, ms_max: u64) -> Duration {
+    Duration::from_millis(rng.below(ms_max.max(1)))
+}
+
+/// Crashes or pauses one owner at a time, or restarts the store.
+async fn inject_faults(fixture: &FailoverCluster, span: Duration) {
+    let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
+    let until = world.now() + span;
+    while world.now() < until {
+        world.sleep(Duration::from_secs(10) + random_span(&rng, 10_000)).await;
+        let (number, outage) = (rng.below(fixture.nodes as u64) as usize, random_span(&rng, OUTAGE_MS_MAX));
+        match rng.below(4) {
+            _ if !fixture.all_run() => {}
+            0 => fixture.restart_store(outage).await,
+            1 => {
+                world.pause(fixture.machine(number), outage);
+                world.sleep(outage).await;
+            }
+            _ => {
+                fixture.boot_at_once(rng.chance(1, 2).then_some(number));
+                world.crash(fixture.machine(number), Crash::Process);
+                world.count("notifications.crashes", 1);
+            }
+        }
+    }
+}
+
+/// Describes a mention that is not mailed yet, or a queue that is not empty.
+async fn unfinished(fixture: &FailoverCluster, history: &Mutex<History>) -> Option<String> {
+    let queues = fixture.store.all_due(None, READ_ROWS_MAX).await.expect("the in-memory store cannot fail");
+    let history = lock(history);
+    let mut kept = history.posted.iter().filter(|(_, deleted)| deleted.is_none());
+    let lost = kept.find(|(text, _)| !history.mailed.contains_key(*text));
+    let lost = lost.map(|(text, _)| format!("{text} was never mailed"));
+    lost.or_else(|| queues.rows.first().map(|(log, _)| format!("{log:?} still has a queue")))
+}

@@ -1,0 +1,111 @@
+//! The mail server and the push service. Dropping one kills its process.
+
+use crate::stored_data::eventually;
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+use tests::harness::{ScratchDir, http, step};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::process::{Child, Command};
+
+struct Server {
+    _process: Child,
+    port: String,
+    folder: ScratchDir,
+}
+
+impl Server {
+    async fn start(name: &str) -> Result<Self> {
+        let folder = ScratchDir::new()?;
+        fs::create_dir_all(folder.path())?;
+        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("servers/{name}/run")));
+        command.arg(folder.path()).kill_on_drop(true);
+        let mut process = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(folder.log()?).spawn()?;
+        let mut lines = BufReader::new(process.stdout.take().context("its output")?).lines();
+        let port = step(name, lines.next_line()).await??.with_context(|| folder.log_tail(2000))?;
+        Ok(Self { _process: process, port, folder })
+    }
+}
+
+pub(super) struct MailServer(Server);
+
+impl MailServer {
+    pub(super) async fn start() -> Result<Self> {
+        Ok(Self(Box::pin(Server::start("smtp")).await?))
+    }
+
+    pub(super) fn url(&self) -> String {
+        format!("smtp://127.0.0.1:{}", self.0.port)
+    }
+
+    /// Makes the server refuse every recipient with this reply, or accept them again.
+    pub(super) fn refuse(&self, reply: Option<&str>) -> Result<()> {
+        let (file, draft) = (self.0.folder.path().join("refuse"), self.0.folder.path().join("draft"));
+        let Some(reply) = reply else { return Ok(fs::remove_file(file)?) };
+        fs::write(&draft, reply)?;
+        Ok(fs::rename(draft, file)?)
+    }
+
+    /// Returns the e-mails that a user has received.
+    pub(super) fn mails(&self, name: &str) -> Vec<Value> {
+        let lines = fs::read_to_string(self.0.folder.path().join("mail.jsonl")).unwrap_or_default();
+        let mails = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        mails.filter(|mail| mail["recipients"] == json!([format!("{name}@example.org")])).collect()
+    }
+
+    /// Returns the lines that a user's e-mails quote, sorted.
+    pub(super) fn quotes(&self, name: &str) -> Vec<String> {
+        let mails = self.mails(name);
+        let lines = mails.iter().flat_map(|mail| mail["text"].as_str().unwrap_or_default().lines());
+        let mut quotes: Vec<String> = lines.filter_map(|line| line.strip_prefix("> ")).map(str::to_owned).collect();
+        quotes.sort();
+        quotes
+    }
+
+    /// Waits until a user's e-mails quote these lines, and checks that they quote each once and no other.
+    pub(super) async fn expect(&self, name: &str, expected: &[&str]) -> Result<()> {
+        let what = format!("{name} to be mailed {expected:?}");
+        let arrived = eventually(&what, async || Ok(self.quotes(name).len() >= expected.len()));
+        Box::pin(arrived).await.with_context(|| format!("received {:?}", self.quotes(name)))?;
+        let mut expected = expected.to_vec();
+        expected.sort_unstable();
+        assert_eq!(self.quotes(name), expected, "{name}");
+        Ok(())
+    }
+}
+
+pub(super) struct PushService(Server);
+
+impl PushService {
+    pub(super) async fn start() -> Result<Self> {
+        Ok(Self(Box::pin(Server::start("push")).await?))
+    }
+
+    async fn post(&self, path: &str, body: Value) -> Result<Value> {
+        let (url, headers) = (format!("http://127.0.0.1:{}/{path}", self.0.port), [("content-type", "application/json")]);
+        let reply = Box::pin(http::send("POST", &url, &headers, body.to_string().into_bytes())).await?;
+        ensure!(reply.status == 200, "{path}: {}", reply.text());
+        Ok(reply.json().unwrap_or_default()["data"].clone())
+    }
+
+    /// Subscribes as a browser does. Returns the arguments for `notifications/subscribe`, and the subscription's `id`.
+    pub(super) async fn subscribe(&self, key: &Value) -> Result<Value> {
+        let made = self.post("subscribe", json!({ "userVisibleOnly": "true", "applicationServerKey": key })).await?;
+        let (keys, id) = (&made["keys"], &made["clientHash"]);
+        Ok(json!({ "endpoint": made["endpoint"], "p256dh": keys["p256dh"], "auth": keys["auth"], "id": id }))
+    }
+
+    pub(super) async fn expire(&self, device: &Value) -> Result<()> {
+        let path = format!("expire-subscription/{}", device["id"].as_str().context("an id")?);
+        self.post(&path, json!({})).await.map(drop)
+    }
+
+    /// Returns the payloads whose signature the service has verified, as the device decrypts them.
+    pub(super) async fn received(&self, device: &Value) -> Result<Vec<Value>> {
+        let data = self.post("get-notifications", json!({ "clientHash": device["id"] })).await?;
+        let texts: Vec<String> = serde_json::from_value(data["messages"].clone())?;
+        texts.iter().map(|text| serde_json::from_str::<Value>(text).context("a payload")).collect()
+    }
+}
