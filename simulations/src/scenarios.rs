@@ -4,6 +4,7 @@ pub mod cells;
 pub mod chaos;
 pub mod echo;
 pub mod failover;
+pub mod fairness;
 pub mod membership;
 pub mod reconnect_storm;
 pub mod supervision;
@@ -95,9 +96,19 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::write_behind::run(world, settings)),
     },
     Scenario {
+        name: "console",
+        about: "one-time sign-in links and sampled traces, while nodes crash and pause",
+        run: |world, settings| Box::pin(failover::console::run(world, settings)),
+    },
+    Scenario {
         name: "consumers",
         about: "search indexing while nodes, the store, the index and the broker fail",
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
+    },
+    Scenario {
+        name: "notifications",
+        about: "mentions are mailed once while owners crash and pause, the store restarts and the mail server refuses",
+        run: |world, settings| Box::pin(failover::notifications::run(world, settings)),
     },
     Scenario {
         name: "cassandra",
@@ -120,9 +131,24 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),
     },
     Scenario {
+        name: "presence",
+        about: "users who flap, become idle and change gateways, while gateways and owners fail",
+        run: |world, settings| Box::pin(failover::activity::run(world, settings)),
+    },
+    Scenario {
         name: "storm",
         about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),
+    },
+    Scenario {
+        name: "noisy-tenant",
+        about: "one workspace offers a hundred times the load of another, and is delayed and refused",
+        run: |world, settings| Box::pin(fairness::noisy_tenant::run(world, settings)),
+    },
+    Scenario {
+        name: "overload",
+        about: "three times the store's capacity: the shedding order, fair shares, goodput and recovery",
+        run: |world, settings| Box::pin(fairness::overload::run(world, settings)),
     },
     Scenario {
         name: "membership",

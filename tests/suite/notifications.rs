@@ -54,14 +54,17 @@ impl Office {
     /// Creates a user whose address is `NAME@example.org`.
     async fn person(&self, name: &str) -> Result<TestUser> {
         let (node, email) = (&self.server.node, format!("{name}@example.org"));
-        let id = Box::pin(node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &email])).await?;
-        let token = Box::pin(node.admin(&["token", "create", "--workspace", WORKSPACE, "--user", &id])).await?;
+        let id = Box::pin(node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &email]))
+            .await?;
+        let token =
+            Box::pin(node.admin(&["token", "create", "--workspace", WORKSPACE, "--user", &id])).await?;
         Ok(TestUser { id, token })
     }
 
     /// Signs a user in as the web client does.
     async fn browser(&self, name: &str) -> Result<Browser> {
-        let link = Box::pin(self.server.node.admin(&["user", "link", "--workspace", WORKSPACE, name])).await?;
+        let link =
+            Box::pin(self.server.node.admin(&["user", "link", "--workspace", WORKSPACE, name])).await?;
         let mut browser = Browser::at(&self.server.node.base_url);
         Box::pin(browser.ok("link/confirm", json!({ "code": code(&link) }))).await?;
         Ok(browser)
@@ -73,10 +76,12 @@ impl Office {
 
     /// Creates a private channel of Ann and these users.
     async fn channel(&self, name: &str, users: &[&TestUser]) -> Result<String> {
-        let made = self.call(&self.ann, "conversations.create", json!({ "name": name, "is_private": true })).await?;
+        let made =
+            self.call(&self.ann, "conversations.create", json!({ "name": name, "is_private": true })).await?;
         let users: Vec<&str> = users.iter().map(|user| user.id.as_str()).collect();
         let channel = made["channel"]["id"].as_str().context("an id")?;
-        self.call(&self.ann, "conversations.invite", json!({ "channel": channel, "users": users.join(",") })).await?;
+        self.call(&self.ann, "conversations.invite", json!({ "channel": channel, "users": users.join(",") }))
+            .await?;
         Ok(channel.to_owned())
     }
 

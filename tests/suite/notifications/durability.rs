@@ -25,7 +25,8 @@ async fn a_batch_survives_a_kill_and_is_sent_once() -> Result<()> {
     let office = Box::pin(office.restart(options(Some(&mail), &[]))).await?;
     office.resume(&bob).await?;
     office.until(SENT, 1).await?;
-    let subjects: Vec<Value> = mail.mails("bob").iter().map(|mail| mail["headers"]["subject"].clone()).collect();
+    let subjects: Vec<Value> =
+        mail.mails("bob").iter().map(|mail| mail["headers"]["subject"].clone()).collect();
     assert_eq!(subjects, ["[acme] 3 new messages, the latest from ann"]);
 
     // No cursor has been stored yet, so the next node reads the same messages again.
@@ -65,9 +66,11 @@ async fn neither_old_history_nor_an_import_is_mailed() -> Result<()> {
     fs::write(folder.join("users.json"), json!([{ "id": users[0], "name": "ines" }, omar]).to_string())?;
     fs::write(folder.join("channels.json"), json!([channel]).to_string())?;
     fs::write(folder.join("old/2024-03-01.json"), json!([message]).to_string())?;
-    Box::pin(office.server.node.admin(&["import", &folder.display().to_string(), "--workspace", WORKSPACE])).await?;
+    Box::pin(office.server.node.admin(&["import", &folder.display().to_string(), "--workspace", WORKSPACE]))
+        .await?;
     office.call(&office.ann, "conversations.join", json!({ "channel": "C0000000OLD" })).await?;
-    let history = office.call(&office.ann, "conversations.history", json!({ "channel": "C0000000OLD" })).await?;
+    let history =
+        office.call(&office.ann, "conversations.history", json!({ "channel": "C0000000OLD" })).await?;
     assert!(history.to_string().contains("imported"), "{history}");
     office.say("C0000000OLD", "<!channel> live").await?;
     mail.expect("omar", &["@channel live"]).await?;
@@ -80,7 +83,8 @@ async fn neither_old_history_nor_an_import_is_mailed() -> Result<()> {
 #[tokio::test]
 async fn the_other_nodes_send_what_a_killed_node_had_queued() -> Result<()> {
     let mail = MailServer::start().await?;
-    let office = Office::open(ServeOptions { launch: LaunchMode::Up(3), ..options(Some(&mail), &[]) }).await?;
+    let office =
+        Office::open(ServeOptions { launch: LaunchMode::Up(3), ..options(Some(&mail), &[]) }).await?;
     let (cluster, names, mut users) = (&office.server.node, ["bob", "cat", "dan", "eve", "fay"], Vec::new());
     for name in names {
         let user = office.person(name).await?;
@@ -91,13 +95,17 @@ async fn the_other_nodes_send_what_a_killed_node_had_queued() -> Result<()> {
     let mut urls = Vec::new();
     for node in cluster.ready["nodes"].as_array().context("nodes")? {
         if node["node"].as_str().is_some_and(|name| name.starts_with("node-")) {
-            urls.push((node["base_url"].as_str().context("a URL")?, node["pid"].as_u64().context("a pid")? as u32));
+            urls.push((
+                node["base_url"].as_str().context("a URL")?,
+                node["pid"].as_u64().context("a pid")? as u32,
+            ));
         }
     }
     let (browser, mut keys) = (office.browser("bob").await?, Vec::new());
     for (url, _) in &urls {
         let headers = [("origin", browser.origin()), ("content-type", "application/json")];
-        let info = Box::pin(browser.moved_to(url).send("POST", "web/notifications/info", &headers, "{}")).await?;
+        let info =
+            Box::pin(browser.moved_to(url).send("POST", "web/notifications/info", &headers, "{}")).await?;
         keys.push(info.json()?["push_key"].as_str().context("a key")?.to_owned());
     }
     assert_eq!(keys, [keys[0].as_str(); 3], "all nodes have the same VAPID key");

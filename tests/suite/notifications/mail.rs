@@ -44,7 +44,8 @@ async fn header_characters_in_a_name_stay_text() -> Result<()> {
     assert_eq!(headers["to"], "bob@example.org");
     assert_eq!(headers["subject"], "[acme] New message from Zoë  Bcc: eve@example.org    = ?utf-8?q?=0A?=");
 
-    let odd = ["user", "create", "--workspace", WORKSPACE, "odd", "--email", "a@example.org>,<eve@example.org"];
+    let odd =
+        ["user", "create", "--workspace", WORKSPACE, "odd", "--email", "a@example.org>,<eve@example.org"];
     let odd = node.admin(&odd).await?;
     office.say(&odd, "undeliverable").await?;
     office.until(&series("dropped", "mail", "no_destination"), 1).await?;

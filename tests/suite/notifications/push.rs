@@ -51,7 +51,8 @@ async fn a_subscription_is_pushed_to_until_it_expires_or_its_session_ends() -> R
         office.until(&format!("{REMOVED}{{cause=\"{cause}\"}}"), 1).await?;
     }
     office.until(&series("dropped", "push", "no_destination"), 2).await?;
-    let info = Box::pin(laptop.moved_to(&office.server.node.base_url).ok("notifications/info", json!({}))).await?;
+    let info =
+        Box::pin(laptop.moved_to(&office.server.node.base_url).ok("notifications/info", json!({}))).await?;
     assert_eq!((&info["devices"], &info["push_key"]), (&json!(0), &key));
     assert_eq!((service.received(&on_phone).await?.len(), office.metric(QUEUED).await?), (1, 4));
     Ok(())
@@ -59,7 +60,8 @@ async fn a_subscription_is_pushed_to_until_it_expires_or_its_session_ends() -> R
 
 #[tokio::test]
 async fn endpoints_pass_the_address_guard_and_a_refusal_is_retried() -> Result<()> {
-    let (service, busy) = (PushService::start().await?, MockServer::start(|_| Some((503, String::new()))).await?);
+    let (service, busy) =
+        (PushService::start().await?, MockServer::start(|_| Some((503, String::new()))).await?);
     let office = Office::open(options(None, &[])).await?;
     let bob = office.person("bob").await?;
     let mut browser = office.browser("bob").await?;

@@ -15,19 +15,26 @@ async fn mentions_direct_messages_and_keywords_follow_the_preferences() -> Resul
     let tea = office.channel("tea", &[&bob, &cat, &dan, &eve]).await?;
     let in_tea = |set| json!({ "channels": { tea.as_str(): set } }).to_string();
     let no_broadcasts = in_tea(json!({ "suppress_at_channel": true }));
-    let keywords = json!({ "highlight_words": "Green Tea, c++, 北京", "all_notifications_prefs": no_broadcasts });
+    let keywords =
+        json!({ "highlight_words": "Green Tea, c++, 北京", "all_notifications_prefs": no_broadcasts });
     office.set_prefs(&cat, keywords).await?;
-    office.set_prefs(&dan, json!({ "all_notifications_prefs": in_tea(json!({ "desktop": "everything" })) })).await?;
+    office
+        .set_prefs(&dan, json!({ "all_notifications_prefs": in_tea(json!({ "desktop": "everything" })) }))
+        .await?;
     office.set_prefs(&eve, json!({ "muted_channels": tea })).await?;
     let crew = json!({ "name": "Crew", "handle": "crew" });
     let crew = office.call(&office.ann, "usergroups.create", crew).await?["usergroup"]["id"].take();
-    office.call(&office.ann, "usergroups.users.update", json!({ "usergroup": crew, "users": bob.id })).await?;
+    office
+        .call(&office.ann, "usergroups.users.update", json!({ "usergroup": crew, "users": bob.id }))
+        .await?;
     let secret = office.channel("secret", &[&bob]).await?;
 
     office.say(&secret, &mention(&cat, "green tea for a stranger")).await?;
     office.say(&secret, &mention(&bob, "secret")).await?;
     let group = format!("<!subteam^{}|@crew> group", crew.as_str().unwrap_or_default());
-    for text in ["green teapot", "<!here> now", &mention(&eve, "muted"), "<!channel> all", &group, "GREEN tea!"] {
+    for text in
+        ["green teapot", "<!here> now", &mention(&eve, "muted"), "<!channel> all", &group, "GREEN tea!"]
+    {
         office.say(&tea, text).await?;
     }
     for text in ["in C++", "去北京了", &mention(&bob, "a & b")] {
@@ -38,7 +45,9 @@ async fn mentions_direct_messages_and_keywords_follow_the_preferences() -> Resul
     let for_bob = ["@bob secret", "@channel all", "@crew group", "@bob a & b"];
     let for_cat = ["GREEN tea!", "in C++", "去北京了"];
     let for_dan = [&for_bob[1..], &for_cat[..], &["green teapot", "@here now", "@eve muted"][..]].concat();
-    for (name, expected) in [("bob", &for_bob[..]), ("cat", &for_cat[..]), ("dan", &for_dan[..]), ("eve", &["direct"][..])] {
+    for (name, expected) in
+        [("bob", &for_bob[..]), ("cat", &for_cat[..]), ("dan", &for_dan[..]), ("eve", &["direct"][..])]
+    {
         mail.expect(name, expected).await?;
     }
     office.until(QUEUED, 17).await?;
@@ -66,7 +75,9 @@ async fn replies_notify_the_followers_of_their_thread() -> Result<()> {
     let ts = office.reply(&bob, &tea, &thread, "back").await?;
     office.reply(&office.ann, &tea, &thread, "three").await?;
     mail.expect("bob", &["one", "three"]).await?;
-    office.call(&cat, "subscriptions.thread.mark", json!({ "channel": tea, "thread_ts": thread, "ts": ts })).await?;
+    office
+        .call(&cat, "subscriptions.thread.mark", json!({ "channel": tea, "thread_ts": thread, "ts": ts }))
+        .await?;
     // Reading the channel does not read its threads.
     let ts = office.say(&tea, "later").await?;
     office.call(&cat, "conversations.mark", json!({ "channel": tea, "ts": ts })).await?;
@@ -79,7 +90,8 @@ async fn nothing_is_sent_once_it_is_read_deleted_or_out_of_reach() -> Result<()>
     let mail = MailServer::start().await?;
     let office = Office::open(options(Some(&mail), &[])).await?;
     let (ann, bob, cat) = (&office.ann, office.person("bob").await?, office.person("cat").await?);
-    let (tea, secret) = (office.channel("tea", &[&bob, &cat]).await?, office.channel("secret", &[&bob]).await?);
+    let (tea, secret) =
+        (office.channel("tea", &[&bob, &cat]).await?, office.channel("secret", &[&bob]).await?);
     office.snooze(&bob).await?;
     office.snooze(&cat).await?;
     let mut stamps = Vec::new();
@@ -93,7 +105,9 @@ async fn nothing_is_sent_once_it_is_read_deleted_or_out_of_reach() -> Result<()>
     office.call(&bob, "conversations.mark", json!({ "channel": tea, "ts": stamps[0] })).await?;
     office.call(ann, "chat.delete", json!({ "channel": tea, "ts": stamps[1] })).await?;
     office.call(ann, "chat.update", json!({ "channel": tea, "ts": stamps[2], "text": "never mind" })).await?;
-    office.call(ann, "chat.update", json!({ "channel": tea, "ts": stamps[3], "text": mention(&bob, "typo") })).await?;
+    office
+        .call(ann, "chat.update", json!({ "channel": tea, "ts": stamps[3], "text": mention(&bob, "typo") }))
+        .await?;
     office.call(ann, "conversations.kick", json!({ "channel": secret, "user": bob.id })).await?;
     office.resume(&bob).await?;
     mail.expect("bob", &["@bob typo"]).await?;
@@ -126,9 +140,17 @@ async fn a_schedule_or_a_connection_postpones_the_mail() -> Result<()> {
     let ts = office.say(&office.ann.id, "the time").await?;
     let now_s = proto::ts::parse(ts.as_str().unwrap_or_default()).unwrap_or_default() as i64 / 1_000_000;
     let offset = 12 * 3600 - now_s % 86_400;
-    office.set_prefs(&bob, json!({ "dnd_start_hour": "11:00", "dnd_end_hour": "13:00", "dnd_tz_offset": offset })).await?;
+    office
+        .set_prefs(
+            &bob,
+            json!({ "dnd_start_hour": "11:00", "dnd_end_hour": "13:00", "dnd_tz_offset": offset }),
+        )
+        .await?;
     let status = office.call(&office.ann, "dnd.info", json!({ "user": bob.id })).await?;
-    assert_eq!((&status["next_dnd_start_ts"], &status["next_dnd_end_ts"]), (&json!(now_s - 3600), &json!(now_s + 3600)));
+    assert_eq!(
+        (&status["next_dnd_start_ts"], &status["next_dnd_end_ts"]),
+        (&json!(now_s - 3600), &json!(now_s + 3600))
+    );
     office.say(&bob.id, "lunch?").await?;
     office.until(&series("postponed", "mail", "dnd"), 1).await?;
 

@@ -20,9 +20,11 @@ impl Server {
     async fn start(name: &str) -> Result<Self> {
         let folder = ScratchDir::new()?;
         fs::create_dir_all(folder.path())?;
-        let mut command = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("servers/{name}/run")));
+        let mut command =
+            Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("servers/{name}/run")));
         command.arg(folder.path()).kill_on_drop(true);
-        let mut process = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(folder.log()?).spawn()?;
+        let mut process =
+            command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(folder.log()?).spawn()?;
         let mut lines = BufReader::new(process.stdout.take().context("its output")?).lines();
         let port = step(name, lines.next_line()).await??.with_context(|| folder.log_tail(2000))?;
         Ok(Self { _process: process, port, folder })
@@ -59,7 +61,8 @@ impl MailServer {
     pub(super) fn quotes(&self, name: &str) -> Vec<String> {
         let mails = self.mails(name);
         let lines = mails.iter().flat_map(|mail| mail["text"].as_str().unwrap_or_default().lines());
-        let mut quotes: Vec<String> = lines.filter_map(|line| line.strip_prefix("> ")).map(str::to_owned).collect();
+        let mut quotes: Vec<String> =
+            lines.filter_map(|line| line.strip_prefix("> ")).map(str::to_owned).collect();
         quotes.sort();
         quotes
     }
@@ -84,7 +87,8 @@ impl PushService {
     }
 
     async fn post(&self, path: &str, body: Value) -> Result<Value> {
-        let (url, headers) = (format!("http://127.0.0.1:{}/{path}", self.0.port), [("content-type", "application/json")]);
+        let (url, headers) =
+            (format!("http://127.0.0.1:{}/{path}", self.0.port), [("content-type", "application/json")]);
         let reply = Box::pin(http::send("POST", &url, &headers, body.to_string().into_bytes())).await?;
         ensure!(reply.status == 200, "{path}: {}", reply.text());
         Ok(reply.json().unwrap_or_default()["data"].clone())
@@ -92,7 +96,8 @@ impl PushService {
 
     /// Subscribes as a browser does. Returns the arguments for `notifications/subscribe`, and the subscription's `id`.
     pub(super) async fn subscribe(&self, key: &Value) -> Result<Value> {
-        let made = self.post("subscribe", json!({ "userVisibleOnly": "true", "applicationServerKey": key })).await?;
+        let made =
+            self.post("subscribe", json!({ "userVisibleOnly": "true", "applicationServerKey": key })).await?;
         let (keys, id) = (&made["keys"], &made["clientHash"]);
         Ok(json!({ "endpoint": made["endpoint"], "p256dh": keys["p256dh"], "auth": keys["auth"], "id": id }))
     }

@@ -239,7 +239,14 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           {of.isMember && <FollowButton channel={of.id} threadUs={threadUs} />}
           <IconButton icon={X} label="Close thread" onClick={close} />
         </header>
-        <MessageList key={targetUs} timeline={list} label="Replies" canAct={canWrite(of)} targetUs={targetUs} onCaughtUp={onCaughtUp} />
+        <MessageList
+          key={targetUs}
+          timeline={list}
+          label="Replies"
+          canAct={canWrite(of)}
+          targetUs={targetUs}
+          onCaughtUp={onCaughtUp}
+        />
         {canWrite(of) && <Composer timeline={list} label="Reply" />}
       </DropZone>
     </aside>

@@ -23,7 +23,7 @@ import { notify } from "./notifications";
 import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
 import { applyToPrefs, loadPrefs } from "./prefs";
-import { presenceChanged, startedTyping, stoppedTyping } from "./presence";
+import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
 import { renewPush } from "./push";
 import { applyToThreads } from "./threads";
 import { timelinesOf } from "./timeline";
@@ -112,6 +112,7 @@ export async function start(): Promise<void> {
   client.on("reset", reset);
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);
+  reportActivity(client);
   client.on("state", (state) => {
     if (state !== "online") return;
     inBackground(refreshOffers());

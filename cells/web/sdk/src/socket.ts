@@ -2,6 +2,8 @@
 export interface Socket {
   send(text: string): void;
   close(): void;
+  /** Drops the connection without waiting for the server. Only the `ws` package has it. */
+  terminate?(): void;
   addEventListener(type: "open" | "error", listener: () => void): void;
   addEventListener(type: "message", listener: (event: { data: unknown }) => void): void;
   addEventListener(type: "close", listener: (event: { code: number; reason: string }) => void): void;
@@ -22,6 +24,7 @@ export function readClose(code: number, reason: string) {
     name: name || "closed",
     isFatal: FATAL.has(code),
     isHandover: code === GOING_AWAY,
+    isOverBudget: code === TOO_MANY_CONNECTIONS,
     delayMs: Number(delay) || (code === TOO_MANY_CONNECTIONS ? TOO_MANY_CONNECTIONS_DELAY_MS : 0),
     address,
   };

@@ -75,7 +75,9 @@ impl SimulatedMailer {
             })?;
             if let Some((at, sender)) = history.mailed.insert(text.to_owned(), (now, self.incarnation)) {
                 let is_allowed = !self.world.is_running(sender) && now >= at + REPEATED_AFTER_MIN;
-                Violation::unless(is_allowed, CHECK, || format!("{text} was mailed at {at:?} and at {now:?}"))?;
+                Violation::unless(is_allowed, CHECK, || {
+                    format!("{text} was mailed at {at:?} and at {now:?}")
+                })?;
                 self.world.count("notifications.repeated", 1);
             }
         }
@@ -115,7 +117,8 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let (logs, rng) = (fixture.populate(USERS).await, world.entropy("addresses"));
     for person in 0..USERS {
         let fields = vec![("email".to_owned(), format!("p{person}@example.org"))];
-        let change = Command::system(format!("email-{person}"), Operation::ChangeUser { user: user(person), fields });
+        let change =
+            Command::system(format!("email-{person}"), Operation::ChangeUser { user: user(person), fields });
         retry_until_acked(&fixture, &LogId::of_workspace(&workspace()), change, "an address", &rng).await;
     }
     world.sleep(Duration::from_secs(2)).await;
@@ -136,7 +139,9 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     world.count("notifications.cursor_writes", writes);
     // A log's former and present owner may both store its cursor.
     let allowed = 2 * logs.len() as u64 * (world.now().as_secs() / CURSOR_INTERVAL_S);
-    Violation::unless(writes <= allowed, CHECK, || format!("{writes} cursors were stored, more than {allowed}"))
+    Violation::unless(writes <= allowed, CHECK, || {
+        format!("{writes} cursors were stored, more than {allowed}")
+    })
 }
 
 /// Starts notifications on every incarnation of a node.
@@ -160,20 +165,31 @@ async fn keep_notifier_running(fixture: &FailoverCluster, number: usize, history
 }
 
 /// Mentions the next user, between posts that mention nobody, and deletes some of the mentions.
-async fn write(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogId], person: usize, span: Duration) {
+async fn write(
+    fixture: &FailoverCluster,
+    history: &Mutex<History>,
+    logs: &[LogId],
+    person: usize,
+    span: Duration,
+) {
     let (world, rng) = (&fixture.world, fixture.world.entropy(&format!("writer/{person}")));
     for number in 0..MENTIONS {
         world.sleep(random_span(&rng, 2 * span.as_millis() as u64 / MENTIONS as u64)).await;
         let (log, text) = (&logs[rng.below(logs.len() as u64) as usize], format!("{person}-{number}"));
         Box::pin(post(fixture, log, person, &format!("plain-{text}"), &rng)).await;
-        let content = proto::v1::Content { text: format!("<@{}> {text}", user((person + 1) % USERS)), ..Default::default() };
-        let verb = Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        let content = proto::v1::Content {
+            text: format!("<@{}> {text}", user((person + 1) % USERS)),
+            ..Default::default()
+        };
+        let verb =
+            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
         let command = Command::by(&user(person), verb).keyed(format!("mention-{text}"));
         let target_us = Box::pin(retry_until_acked(fixture, log, command, &text, &rng)).await.us;
         let mut deleted = None;
         if rng.chance(1, 4) {
             world.sleep(random_span(&rng, 2000)).await;
-            let delete = Command::by(&user(person), Operation::Delete { target_us }).keyed(format!("delete-{text}"));
+            let delete =
+                Command::by(&user(person), Operation::Delete { target_us }).keyed(format!("delete-{text}"));
             Box::pin(retry_until_acked(fixture, log, delete, &text, &rng)).await;
             deleted = Some(world.now());
             world.count("notifications.deleted", 1);
