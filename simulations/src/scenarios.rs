@@ -111,6 +111,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::notifications::run(world, settings)),
     },
     Scenario {
+        name: "edge-cache",
+        about: "queries at any node follow writes across failovers; a workspace becomes dormant and wakes",
+        run: |world, settings| Box::pin(failover::edge_cache::run(world, settings)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),
@@ -124,6 +129,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "cell-traffic",
         about: "three cells: the bridge under faults, gray cells, and the automatic drain",
         run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
+    },
+    Scenario {
+        name: "regions",
+        about: "three regions 30 to 200 ms apart: delivery times, the bridge's breaker, drains, and a lost region",
+        run: |world, settings| Box::pin(failover::regions::run(world, settings)),
     },
     Scenario {
         name: "gateway-drain",

@@ -1,4 +1,4 @@
-//! Notifications by e-mail and Web Push, on real processes and the servers of `tests/servers`.
+//! Notifications by email and Web Push, on real processes and the servers of `tests/servers`.
 
 mod durability;
 mod mail;

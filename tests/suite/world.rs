@@ -75,6 +75,14 @@ fn notifications_survive_failovers() {
 }
 
 #[test]
+fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
+    let runs = run_twice("edge-cache", "", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 2, "{runs:?}");
+    assert_eq!(total("edge_cache.woken"), 2, "{runs:?}");
+}
+
+#[test]
 fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     let runs = run_twice("cassandra", "", "1..2");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
@@ -180,6 +188,13 @@ fn a_cell_whose_owners_die_and_freeze_replays_to_the_byte() {
 fn bridges_survive_faults_and_gray_cells_are_drained() {
     let lines = printed(start(&simulator_path(), "cell-traffic", "", "1..6", &[]));
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
+}
+
+/// The first seed has random distances and cuts a region off. The second has the extremes and a power failure.
+#[test]
+fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
+    let lines = printed(start(&simulator_path(), "regions", "", "1..2", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
 }
 
 #[test]

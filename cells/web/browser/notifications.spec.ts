@@ -47,8 +47,8 @@ test("notification settings are stored, shared and obeyed", async ({ server, vis
   await expect(button(page, "Unfollow")).toBeVisible();
   await page.goto(path);
   await openSettings(page);
-  await expect(page.getByLabel("Send me e-mails")).toBeDisabled();
-  await page.getByLabel("Keywords").fill("green tea, <b>c++");
+  await expect(page.getByLabel("Send me emails")).toBeDisabled();
+  await page.getByLabel("Keywords", { exact: true }).fill("green tea, <b>c++");
   await page.getByLabel("Pause every day").check();
   await page.getByLabel("Until").fill("07:30");
   await page.getByLabel("Until").press("Enter");

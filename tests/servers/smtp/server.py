@@ -1,4 +1,4 @@
-"""Receives e-mail on a free loopback port, and appends each message to DIR/mail.jsonl as a mail client decodes it.
+"""Receives email on a free loopback port, and appends each message to DIR/mail.jsonl as a mail client decodes it.
 
 While the file DIR/refuse exists, its content is the reply to every recipient.
 """

@@ -1,4 +1,4 @@
-//! The e-mail itself: its headers, its unsubscribe link, and a mail server that refuses it.
+//! The email itself: its headers, its unsubscribe link, and a mail server that refuses it.
 
 use super::servers::MailServer;
 use super::{Office, QUEUED, SENT, mention, options, series};

@@ -115,7 +115,7 @@ async fn nothing_is_sent_once_it_is_read_deleted_or_out_of_reach() -> Result<()>
         office.until(&series("dropped", "mail", cause), 1).await?;
     }
 
-    // A connection holds Cat's e-mail after the snooze, and her deactivation then ends the connection.
+    // A connection holds Cat's email after the snooze, and her deactivation then ends the connection.
     let _connection = Box::pin(office.server.client(&cat)).await?;
     office.resume(&cat).await?;
     office.until(&series("postponed", "mail", "active"), 1).await?;

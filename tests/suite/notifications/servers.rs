@@ -50,14 +50,14 @@ impl MailServer {
         Ok(fs::rename(draft, file)?)
     }
 
-    /// Returns the e-mails that a user has received.
+    /// Returns the emails that a user has received.
     pub(super) fn mails(&self, name: &str) -> Vec<Value> {
         let lines = fs::read_to_string(self.0.folder.path().join("mail.jsonl")).unwrap_or_default();
         let mails = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         mails.filter(|mail| mail["recipients"] == json!([format!("{name}@example.org")])).collect()
     }
 
-    /// Returns the lines that a user's e-mails quote, sorted.
+    /// Returns the lines that a user's emails quote, sorted.
     pub(super) fn quotes(&self, name: &str) -> Vec<String> {
         let mails = self.mails(name);
         let lines = mails.iter().flat_map(|mail| mail["text"].as_str().unwrap_or_default().lines());
@@ -67,7 +67,7 @@ impl MailServer {
         quotes
     }
 
-    /// Waits until a user's e-mails quote these lines, and checks that they quote each once and no other.
+    /// Waits until a user's emails quote these lines, and checks that they quote each once and no other.
     pub(super) async fn expect(&self, name: &str, expected: &[&str]) -> Result<()> {
         let what = format!("{name} to be mailed {expected:?}");
         let arrived = eventually(&what, async || Ok(self.quotes(name).len() >= expected.len()));

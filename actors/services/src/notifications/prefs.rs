@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 pub const SNOOZE: &str = "snooze";
 /// The setting that holds the end, in seconds, of the scheduled period that the user has ended early.
 pub const DND_ENDED: &str = "dnd_ended_ts";
-/// The setting that is `none` if the user wants no e-mail.
+/// The setting that is `none` if the user wants no email.
 pub(super) const EMAIL: &str = "email_alerts";
 const ALL: &str = "all_notifications_prefs";
 const MUTED: &str = "muted_channels";
@@ -72,7 +72,7 @@ pub struct Prefs {
     keywords: Vec<(String, Vec<String>)>,
     ignores_threads: bool,
     quiet_hours: Option<QuietHours>,
-    /// Whether the user has turned e-mail off.
+    /// Whether the user has turned email off.
     pub refuses_mail: bool,
     /// A sentence about each setting that is ignored because it is invalid.
     pub problems: Vec<String>,

@@ -92,7 +92,7 @@ function SavedField(props: { label: string; value: string; type?: "time"; hint?:
 }
 
 function WhileAway({ info: { has_mail, email, push_key } }: { info: NotificationInfo }) {
-  const noMail = has_mail ? !email && "Your profile has no e-mail address." : "This server sends no e-mail.";
+  const noMail = has_mail ? !email && "Your profile has no email address." : "This server sends no email.";
   const noPush = push_key
     ? !isPushSupported && "Push needs HTTPS. On an iPhone or iPad, add Waggle to the home screen first."
     : "This server sends no push notifications.";
@@ -100,7 +100,7 @@ function WhileAway({ info: { has_mail, email, push_key } }: { info: Notification
     <fieldset>
       <legend>While you are away</legend>
       <Toggle
-        label={noMail ? "Send me e-mails" : `Send e-mails to ${email}`}
+        label={noMail ? "Send me emails" : `Send emails to ${email}`}
         isOn={!noMail && prefs.value?.email_alerts !== "none"}
         isDisabled={Boolean(noMail)}
         onChange={(isOn) => saving(savePrefs({ email_alerts: isOn ? "all" : "none" }))}

@@ -1,5 +1,5 @@
 //! The notifications scenario. Users mention each other and delete some of these messages, while nodes crash or pause,
-//! the store restarts, and the mail server refuses some e-mails.
+//! the store restarts, and the mail server refuses some emails.
 //!
 //! The scenario checks that:
 //! - every mention that was not deleted is mailed to its user, and to nobody else;
@@ -30,16 +30,16 @@ const CHECK: &str = "notifications";
 /// Default duration, in virtual hours.
 const HOURS: f64 = 0.04;
 const USERS: usize = 6;
-/// Number of times that each user is mentioned. One e-mail can quote them all.
+/// Number of times that each user is mentioned. One email can quote them all.
 const MENTIONS: usize = 16;
 const MAIL_DELAY: Duration = Duration::from_secs(40);
 /// Maximum duration of a pause or a store outage.
 const OUTAGE_MS_MAX: u64 = 6000;
-/// The time by which an outage can separate the last check of a message from its e-mail.
+/// The time by which an outage can separate the last check of a message from its email.
 const CHECK_TO_MAIL_MAX: Duration = Duration::from_secs(20);
-/// The minimum time between an e-mail and its repetition: what remains of a lease when sending starts.
+/// The minimum time between an email and its repetition: what remains of a lease when sending starts.
 const REPEATED_AFTER_MIN: Duration = Duration::from_secs(30);
-/// The time between the mail server's acceptance of an e-mail and its reply, in which the sender may die.
+/// The time between the mail server's acceptance of an email and its reply, in which the sender may die.
 const REPLY_DELAY: Duration = Duration::from_secs(3);
 /// The time within which all queues must be empty after the last fault. Refusals double the interval between attempts.
 const SENT_WITHIN: Duration = Duration::from_secs(900);
@@ -50,7 +50,7 @@ const CURSOR_INTERVAL_S: u64 = 30;
 struct History {
     /// The time at which each acknowledged text was deleted, if it was.
     posted: BTreeMap<String, Option<Duration>>,
-    /// The time and the sender of each text's latest e-mail.
+    /// The time and the sender of each text's latest email.
     mailed: BTreeMap<String, (Duration, MachineIncarnation)>,
     is_calm: bool,
 }
