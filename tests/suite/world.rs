@@ -47,6 +47,15 @@ fn write_behind_loses_no_accepted_post() {
 }
 
 #[test]
+fn a_link_opens_one_session_and_a_post_gets_one_trace() {
+    for run in run_twice("console", "0.02", "1..2") {
+        for name in ["sessions", "traces", "traces_during_faults"] {
+            assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
+        }
+    }
+}
+
+#[test]
 fn indexes_end_up_with_exactly_the_existing_messages() {
     let runs = run_twice("consumers", "0.02", "1..4");
     for name in ["crashes", "failed_requests", "records", "reindexed", "searches"] {
@@ -54,6 +63,23 @@ fn indexes_end_up_with_exactly_the_existing_messages() {
             |run: &serde_json::Value| run["counts"][format!("consumers.{name}")].as_u64() > Some(0);
         assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
     }
+}
+
+#[test]
+fn notifications_survive_failovers() {
+    let runs = run_twice("notifications", "", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    for name in ["mails", "refused", "deleted", "crashes", "cursor_writes"] {
+        assert!(total(&format!("notifications.{name}")) > 0, "no {name} in {runs:?}");
+    }
+}
+
+#[test]
+fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
+    let runs = run_twice("edge-cache", "", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 2, "{runs:?}");
+    assert_eq!(total("edge_cache.woken"), 2, "{runs:?}");
 }
 
 #[test]
@@ -164,6 +190,19 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
 }
 
+/// The first seed has random distances and cuts a region off. The second has the extremes and a power failure.
+#[test]
+fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
+    let lines = printed(start(&simulator_path(), "regions", "", "1..2", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+}
+
+#[test]
+fn presence_follows_activity_and_does_not_flicker() {
+    let lines = printed(start(&simulator_path(), "presence", "", "1..2", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+}
+
 #[test]
 fn nodes_that_gossip_on_bad_paths_replay_to_the_byte() {
     for line in run_twice("membership", "0.05", "1..4") {
@@ -177,6 +216,17 @@ fn clients_reconnect_within_the_read_budget() {
     for line in run_twice("reconnect-storm", "", "1..2") {
         assert!(field(&line, "ok").as_bool() == Some(true), "{line}");
         assert_eq!(field(&line, "counts")["storm.clients"], 400, "{line}");
+    }
+}
+
+#[test]
+fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() {
+    for (scenario, count) in
+        [("noisy-tenant", "fairness.noisy_refused"), ("overload", "fairness.recovery_ms")]
+    {
+        for line in run_twice(scenario, "", "1..1") {
+            assert!(field(&line, "counts")[count].as_u64() > Some(0), "{line}");
+        }
     }
 }
 

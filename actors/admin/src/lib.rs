@@ -7,6 +7,7 @@ pub mod audit;
 pub mod bootstrap;
 mod emoji;
 mod find;
+mod limits;
 mod list;
 mod retention;
 mod show;
@@ -24,6 +25,7 @@ use actors_services::context::Context;
 use actors_services::create_conversation::NewConversation;
 use actors_services::{auth, create_conversation};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+pub use archive::convert_archive_message;
 pub use bootstrap::{Bootstrap, bootstrap};
 use cluster::ownership::slots::BLOCKS;
 
@@ -77,6 +79,8 @@ pub async fn run(context: &Context, verb: &str, args: &Value) -> Result<Value, A
         "workspace.list" => admin.list_workspaces().await,
         "write_behind.show" => write_behind::show(&admin).await,
         "write_behind.set" => write_behind::set(&admin).await,
+        "limits.show" => limits::show(&admin).await,
+        "limits.set" => limits::set(&admin).await,
         "retention.show" => retention::show(&admin).await,
         "retention.set" => retention::set(&admin).await,
         "user.create" => admin.create_user().await,

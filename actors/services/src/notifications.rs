@@ -1,4 +1,4 @@
-//! Notifications by e-mail and Web Push, for users who are away.
+//! Notifications by email and Web Push, for users who are away.
 //!
 //! Owns: the node's attempts to send, and its consumer of the conversations' logs.
 //! Promises: a message enters each recipient's queue once, and is checked again just before it is sent; no post waits.
@@ -40,7 +40,7 @@ use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 use transport::{Mailer, Pusher};
 
-/// The id of a user's queue of e-mails.
+/// The id of a user's queue of emails.
 const MAIL_QUEUE: &str = "mail";
 /// The start of the id of a device's queue.
 const PUSH_QUEUE: &str = "push:";

@@ -20,7 +20,7 @@ pub enum Route<'a> {
     PublicFile(&'a str),
     /// The OAuth consent page.
     Authorize,
-    /// The unsubscribe link of a notification e-mail, by workspace, user and signature.
+    /// The unsubscribe link of a notification email, by workspace, user and signature.
     Unsubscribe(&'a str),
     /// An RTM socket, by ticket.
     Rtm(&'a str),

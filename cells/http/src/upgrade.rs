@@ -70,6 +70,7 @@ async fn negotiate<B>(
         Route::Rtm(_) | Route::App(_) => WireForm::Rtm,
         _ => native_form(request, &mut answer)?,
     };
+    node.gateway.admission().check_breaker().map_err(|refusal| Box::new(refusal_response(&refusal)))?;
     let permit = node.gateway.try_admit().map_err(|refusal| {
         count_refusal("sessions_max");
         Box::new(refusal_response(&refusal))
@@ -160,6 +161,9 @@ impl PendingUpgrade {
                 Ok(stream) => {
                     let socket = Box::new(Socket::new(stream, &already_read, limits));
                     match kind {
+                        _ if crate::echo::is_on(&permit) => {
+                            host.spawn_on(shard, "echo", crate::echo::run(permit, socket));
+                        }
                         SocketKind::Session(form, login) => {
                             host.spawn_on(shard, "session", session::run(permit, socket, form, login));
                         }

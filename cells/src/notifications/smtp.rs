@@ -1,4 +1,4 @@
-//! Sends e-mail through the configured SMTP server, on one connection per message.
+//! Sends email through the configured SMTP server, on one connection per message.
 
 use super::Config;
 use actors_services::notifications::transport::{Mail, Mailer, SendError};
@@ -52,7 +52,7 @@ impl SmtpMailer {
 
     fn message(&self, mail: Mail) -> Result<Message, SendError> {
         let invalid =
-            |error: &dyn std::fmt::Display| SendError::Gone(format!("invalid e-mail address: {error}"));
+            |error: &dyn std::fmt::Display| SendError::Gone(format!("invalid email address: {error}"));
         let address = mail.address.parse::<Address>().map_err(|error| invalid(&error))?;
         // A recipient whose name has header characters is addressed without it.
         let is_plain = |char: char| char.is_alphanumeric() || " .-'".contains(char);
