@@ -5,6 +5,7 @@
 
 mod conversations;
 mod export;
+mod files;
 mod message;
 mod messages;
 mod users;
@@ -47,6 +48,9 @@ pub(super) async fn run(admin: &AdminRequest<'_>, verb: &str) -> Option<Result<V
         }
         "archive.messages" | "archive.check_messages" => messages::import_messages(admin, mode).await,
         "archive.reactions" | "archive.check_reactions" => messages::import_reactions(admin, mode).await,
+        "archive.check_files" => files::check(admin),
+        "archive.files" => Box::pin(files::import_files(admin)).await,
+        "archive.file_content" => Box::pin(files::receive(admin)).await,
         "archive.settle" => conversations::finalize(admin).await,
         "archive.list_users" => export::users(admin).await,
         "archive.list" => export::conversations(admin).await,
@@ -54,6 +58,12 @@ pub(super) async fn run(admin: &AdminRequest<'_>, verb: &str) -> Option<Result<V
         "archive.history" => export::history(admin).await,
         _ => return None,
     })
+}
+
+/// Converts an archive's message as an import with the default limits does, for the fuzz targets and property tests.
+#[doc(hidden)]
+pub fn convert_archive_message(message: &Value) -> Result<proto::v1::Posted, &'static str> {
+    message::posted(message, false, &actors_channel::config::Config::default())
 }
 
 /// The outcome counts of one batch.

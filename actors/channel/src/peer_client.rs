@@ -28,6 +28,10 @@ use std::time::Duration;
 pub const CHANNELS: u32 = 1;
 /// A response that takes longer than this counts as lost. Calls to a hanging store time out sooner.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// The size limit of a replay for another node. A larger one would not fit into an RPC message.
+const REPLAY_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The same for a gateway in another region. All the repairs that it may request at once fit into a link's queue.
+const REMOTE_REPLAY_BYTES_MAX: usize = 192 * 1024;
 /// A link counts as late if it was late in this many recent seconds.
 const LATE_SECONDS_MIN: u32 = 3;
 
@@ -155,6 +159,10 @@ impl Peers {
     pub(crate) fn catch_up_limits(&self) -> Option<&CatchUpLimits> {
         self.0.catch_up.as_ref()
     }
+    /// Returns the size limit of a replay for this node.
+    pub fn replay_bytes_max(&self, node: &NodeId) -> usize {
+        if self.0.rpc.regions().map().is_remote(node) { REMOTE_REPLAY_BYTES_MAX } else { REPLAY_BYTES_MAX }
+    }
     fn breakers(&self) -> MutexGuard<'_, BTreeMap<CellId, Arc<BridgeBreaker>>> {
         self.0.breakers.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -180,6 +188,15 @@ impl Peers {
         call: &PeerCall,
     ) -> impl Future<Output = Result<PeerAnswer, PeerCallError>> + Send + use<> {
         self.call_encoded(node, call.encode())
+    }
+    /// Like [`Self::call`], but also returns whether a rate limit is delaying the workspace's commands.
+    pub(crate) fn call_throttled(
+        &self,
+        node: &NodeId,
+        call: &PeerCall,
+    ) -> impl Future<Output = Result<(PeerAnswer, bool), PeerCallError>> + Send + use<> {
+        let answer = self.0.rpc.call(node, Priority::Urgent, CHANNELS, call.encode(), RESPONSE_TIMEOUT);
+        async move { Ok(PeerAnswer::decode_throttled(answer.await?)?) }
     }
     /// Like [`Self::call`], for a call that is already encoded.
     pub(crate) fn call_encoded(

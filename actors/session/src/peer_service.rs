@@ -3,11 +3,12 @@
 //! A call is executed if this node owns the channel. Otherwise the caller is redirected; a call is never forwarded.
 
 use crate::relay::RelayHandle;
+use actors_channel::overload::Shed;
 use actors_channel::peer_client::Peers;
 use actors_channel::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_channel::relay_message::RelayMessage;
 use actors_channel::router::Router;
-use actors_store::StoreError;
+use actors_store::{LogId, StoreError};
 use bytes::Bytes;
 use cluster::node::NodeId;
 use cluster::ownership::slots::Slot;
@@ -63,18 +64,9 @@ impl PeerService {
                 };
                 done.map(answer).boxed()
             }
-            PeerCall::Read { log, after, limit, .. } => async move {
-                router.read_local(&log, after, limit).await.map_or_else(
-                    PeerAnswer::StoreError,
-                    |mut replay| {
-                        if cluster::planted!(PeerReplaySkipsFirst) && replay.events.len() > 1 {
-                            replay.events.remove(0);
-                        }
-                        PeerAnswer::Replay(replay)
-                    },
-                )
+            PeerCall::Read { log, after, limit, .. } => {
+                read(router, log, (after, limit), self.peers.replay_bytes_max(from)).boxed()
             }
-            .boxed(),
             PeerCall::Recall { log, user, after, limit, .. } => async move {
                 match router.degraded_read_local(&log, &user, (after, limit)).await {
                     Ok(Ok(replay)) => PeerAnswer::Replay(replay),
@@ -113,6 +105,7 @@ impl PeerService {
             PeerNotice::SlotsAnew(slots) => self.resubscribe(slots),
             // Bypass the relay, whose mailbox may be full. The owner will not send this update again.
             PeerNotice::Presence(log, presence) => self.relay.watches.on_update(&log, presence),
+            PeerNotice::Typing(..) if self.router.overload().sheds(Shed::Typing) => {}
             PeerNotice::Typing(log, user) => self.router.typing_local(&log, user),
             PeerNotice::Unsubscribe(log, boot) => {
                 if self.peers.is_current_incarnation(from, boot) {
@@ -138,9 +131,26 @@ impl PeerService {
     }
 }
 
+/// Reads events for another node.
+async fn read(router: Router, log: LogId, (after, limit): (u64, usize), bytes_max: usize) -> PeerAnswer {
+    router.read_local(&log, after, limit).await.map_or_else(PeerAnswer::StoreError, |mut replay| {
+        if cluster::planted!(PeerReplaySkipsFirst) && replay.events.len() > 1 {
+            replay.events.remove(0);
+        }
+        replay.truncate(bytes_max);
+        PeerAnswer::Replay(replay)
+    })
+}
+
 impl Service for PeerService {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
         let answer = match PeerCall::decode_with_activity(body) {
+            Ok((call @ PeerCall::Do { .. }, activity)) => {
+                let (router, workspace) = (self.router.clone(), call.log().workspace.clone());
+                let encode =
+                    move |answer: PeerAnswer| answer.encode_throttled(router.is_throttled(&workspace));
+                return self.handle_call(from, call, activity).map(encode).boxed();
+            }
             Ok((call, activity)) => self.handle_call(from, call, activity),
             Err(error) => {
                 tracing::warn!(peer = %from, %error, "failed to decode a peer's call");

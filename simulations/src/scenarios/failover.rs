@@ -9,24 +9,30 @@
 //! - a degraded node eventually owns no slots and is no user's preferred gateway;
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
+pub mod activity;
 mod bridge;
 pub mod cassandra;
 mod cassandra_reader;
 mod cassandra_rivals;
 pub mod cell_traffic;
+pub mod console;
 mod consumer_services;
 pub mod consumers;
 mod crashes;
 mod degraded_links;
+mod device;
+pub mod edge_cache;
 mod fan_out;
 mod fixture;
 pub mod gateway_drain;
 mod gray_cells;
 mod nemesis;
+pub mod notifications;
 mod owners;
 mod partitions;
 mod presence;
-mod subscriber;
+pub mod regions;
+pub(crate) mod subscriber;
 pub mod write_behind;
 mod wrong_views;
 

@@ -8,14 +8,14 @@ use tests::harness::{HttpReply, Node, http, step};
 pub(super) const PASSWORD: &str = "correct horse battery";
 
 #[derive(Clone)]
-pub(super) struct Browser {
+pub(crate) struct Browser {
     pub(super) base_url: String,
     /// `NAME=VALUE`, or empty.
     pub(super) cookie: String,
 }
 
 /// Returns the last segment of a link.
-pub(super) fn code(link: &str) -> &str {
+pub(crate) fn code(link: &str) -> &str {
     link.trim().rsplit('/').next().unwrap_or_default()
 }
 
@@ -36,7 +36,7 @@ pub(super) async fn member(node: &Node, name: &str) -> Result<Browser> {
 }
 
 impl Browser {
-    pub(super) fn at(base_url: &str) -> Self {
+    pub(crate) fn at(base_url: &str) -> Self {
         Self { base_url: base_url.to_owned(), cookie: String::new() }
     }
 
@@ -47,16 +47,16 @@ impl Browser {
     }
 
     /// Returns a browser with the same cookie at another address.
-    pub(super) fn moved_to(&self, base_url: &str) -> Self {
+    pub(crate) fn moved_to(&self, base_url: &str) -> Self {
         Self { cookie: self.cookie.clone(), ..Self::at(base_url) }
     }
 
-    pub(super) fn origin(&self) -> &str {
+    pub(crate) fn origin(&self) -> &str {
         self.base_url.trim_end_matches('/')
     }
 
     /// Sends a request with the cookie and these headers, and no others.
-    pub(super) async fn send(
+    pub(crate) async fn send(
         &self,
         method: &str,
         path: &str,
@@ -78,14 +78,14 @@ impl Browser {
         Ok(reply)
     }
 
-    pub(super) async fn ok(&mut self, action: &str, body: Value) -> Result<Value> {
+    pub(crate) async fn ok(&mut self, action: &str, body: Value) -> Result<Value> {
         let reply = self.post(action, body).await?;
         ensure!(reply.status == 200, "{action} returned {}: {}", reply.status, reply.text());
         reply.json()
     }
 
     /// Returns the status and the code of a call that must fail.
-    pub(super) async fn error(&mut self, action: &str, body: Value) -> Result<String> {
+    pub(crate) async fn error(&mut self, action: &str, body: Value) -> Result<String> {
         let reply = self.post(action, body).await?;
         let answer = reply.json()?;
         ensure!(answer["ok"] == false && answer["message"].is_string(), "{action} returned {answer}");
