@@ -116,6 +116,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::edge_cache::run(world, settings)),
     },
     Scenario {
+        name: "files",
+        about: "uploads, scans and deletions of identical files while nodes crash and the scanner fails",
+        run: |world, settings| Box::pin(failover::files::run(world, settings)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),

@@ -3,9 +3,14 @@
 mod backups;
 mod cassandra;
 mod copies;
+mod documents;
+mod file_texts;
+mod imported_files;
 mod installation;
 mod retention;
 mod s3;
+mod scans;
+mod shared_content;
 
 use anyhow::{Result, ensure};
 use std::path::Path;

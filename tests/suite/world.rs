@@ -83,6 +83,17 @@ fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory
 }
 
 #[test]
+fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
+    let runs = run_twice("files", "0.02", "1..2");
+    for name in
+        ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"]
+    {
+        let is_counted = |run: &serde_json::Value| run["counts"][format!("files.{name}")].as_u64() > Some(0);
+        assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
+    }
+}
+
+#[test]
 fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     let runs = run_twice("cassandra", "", "1..2");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();

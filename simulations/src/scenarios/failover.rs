@@ -23,6 +23,7 @@ mod degraded_links;
 mod device;
 pub mod edge_cache;
 mod fan_out;
+pub mod files;
 mod fixture;
 pub mod gateway_drain;
 mod gray_cells;

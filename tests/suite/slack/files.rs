@@ -409,6 +409,6 @@ fn search_finds_only_files_that_the_caller_can_access() {
         assert_eq!(found(&bob, "menu").await, ["menu.txt"]);
         assert_eq!(found(&ann, "menu in:#hidden").await, ["menu-2.txt"]);
         let all = fixture.ok(&bob, "search.all", json!({ "query": "menu" })).await;
-        assert_eq!((&all["messages"]["total"], &all["files"]["total"]), (&json!(1), &json!(1)));
+        assert_eq!((&all["messages"]["total"], &all["files"]["total"]), (&json!(2), &json!(1)));
     });
 }

@@ -43,7 +43,8 @@ async fn a_restored_installation_gives_the_same_answers_and_takes_posts() -> Res
 #[tokio::test]
 async fn a_backup_under_load_is_one_moment_with_all_of_its_files() -> Result<()> {
     let first = scratch()?;
-    let node = Node::serve(options(&first, &[])).await?;
+    // Each upload has a blob of its own, so that blobs disappear during the backups.
+    let node = Node::serve(options(&first, &["files.deduplicate=false"])).await?;
     let installation = Installation::new(&node).await?;
     let (acknowledged, uploads, is_done) = (Cell::new(0), Cell::new(0), Cell::new(false));
     let posting = async {

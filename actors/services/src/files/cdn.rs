@@ -42,7 +42,7 @@ impl Cdn {
     }
 
     /// Returns the URL of a file's content or thumbnail.
-    pub(super) fn sign(&self, names: &BlobNames, side: Option<u32>, now_us: Micros) -> String {
+    pub fn sign(&self, names: &BlobNames, side: Option<u32>, now_us: Micros) -> String {
         let expires_s = (now_us / 1_000_000 / self.period_s + 2).saturating_mul(self.period_s);
         let path = format!("{}/{}/{expires_s}", names.as_str(), side.unwrap_or(0));
         format!("{}/files-pub/{PATH_PREFIX}{path}/{}", self.base_url, self.signature(&path))

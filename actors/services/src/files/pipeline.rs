@@ -32,7 +32,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(15);
 const SLOW_SCAN_WORKERS: usize = 1;
 const TEXT_WORKERS: usize = 2;
 
-/// The optional steps of the pipeline, and their limits.
+/// The optional steps of the pipeline, and their limits. By default all of them are off.
 #[derive(Clone)]
 pub struct PipelineOptions {
     /// The virus scanner. With one, a new file is served only after its scan.
@@ -62,7 +62,7 @@ impl Default for PipelineOptions {
             slow_scan_timeout: Duration::from_secs(600),
             thumbnail_workers: 2,
             extractor: None,
-            deduplicate: true,
+            deduplicate: false,
             cdn: None,
         }
     }

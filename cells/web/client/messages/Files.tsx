@@ -1,6 +1,6 @@
 // Previews of a message's files.
 
-import { Download, FileText, FileX } from "lucide";
+import { Download, FileClock, FileText, FileX, ShieldAlert } from "lucide";
 import type { FileInfo } from "../state/message";
 import { withoutBidiControls } from "../state/users";
 import { fileSize } from "../ui/format";
@@ -12,6 +12,11 @@ const PREVIEW_WIDTH_MAX = 400;
 const PREVIEW_HEIGHT_MAX = 280;
 const TEXT_BYTES_MAX = 2000;
 const TEXT_LINES_MAX = 6;
+const SCAN_NOTES: Record<string, string> = {
+  pending: "Scanning for viruses…",
+  infected: "Quarantined: the virus scanner found malware",
+  unscannable: "Quarantined: too large for the virus scanner",
+};
 
 function Picture({ file, name }: { file: FileInfo; name: string }) {
   const { width = 1, height = 1, thumb, path } = file;
@@ -50,6 +55,17 @@ function SharedFile({ file }: { file: FileInfo }) {
     return (
       <div class="file unavailable">
         <Icon of={FileX} /> This file is not available.
+      </div>
+    );
+  }
+  if (file.scan && file.scan !== "clean") {
+    return (
+      <div class="file unavailable">
+        <Icon of={file.scan === "pending" ? FileClock : ShieldAlert} />
+        <span class="grow">
+          <bdi>{name}</bdi>
+          <small>{SCAN_NOTES[file.scan] ?? "Quarantined"}</small>
+        </span>
       </div>
     );
   }

@@ -13,6 +13,8 @@ export interface FileInfo {
   width?: number;
   height?: number;
   thumb?: number;
+  /** The state of the virus scan: `pending`, `clean`, `infected` or `unscannable`. */
+  scan?: string;
 }
 
 export interface Reaction {
@@ -58,6 +60,7 @@ interface SlackFile extends Partial<Record<`thumb_${number}`, string>> {
   alt_txt?: string;
   original_w?: number;
   original_h?: number;
+  scan_status?: string;
 }
 
 export interface SlackMessage {
@@ -124,6 +127,7 @@ export function fromSlack(message: SlackMessage): Message {
       width: file.original_w,
       height: file.original_h,
       thumb: THUMBS.find((side) => file[`thumb_${side}`]),
+      scan: file.scan_status,
     })),
     username: message.username,
     iconUrl: message.icons?.image_48,
@@ -157,6 +161,7 @@ export function fromContent(content: Content = {}) {
       width: file.width,
       height: file.height,
       thumb: THUMBS.find((side) => file.thumbs?.includes(side)),
+      scan: file.scan?.replace("FILE_SCAN_", "").toLowerCase(),
     })),
     username: content.username,
     iconUrl: content.iconUrl,

@@ -14,6 +14,8 @@ export interface SharedFile {
   width?: number;
   height?: number;
   thumbs?: number[];
+  /** Absent if the file was stored without a virus scanner. Otherwise only a clean file can be downloaded. */
+  scan?: "FILE_SCAN_PENDING" | "FILE_SCAN_CLEAN" | "FILE_SCAN_INFECTED" | "FILE_SCAN_UNSCANNABLE";
   deleted?: boolean;
 }
 

@@ -1,0 +1,298 @@
+//! The files scenario. Users upload, download and delete files with a few distinct contents, at any node. Meanwhile
+//! nodes crash, preferably during a scan, and the scanner is at times down or slow.
+//!
+//! The scenario checks that:
+//! - infected content is never served, and clean content is never missing while its file exists;
+//! - every file and its message get the right result, and the uploader of an infected file gets one notice;
+//! - once all files are deleted, the storage is empty.
+
+use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
+use super::{CLIENT_TIMEOUT, POLL_INTERVAL, text_of};
+use crate::harness::deployment::lock;
+use crate::scenarios::Settings;
+use crate::world::World;
+use crate::world::machine::{Crash, Hardware};
+use crate::world::report::Violation;
+use actors_services::context::Context;
+use actors_services::files::blobs::BlobReader;
+use actors_services::files::download::Download;
+use actors_services::files::memory::MemoryBlobs;
+use actors_services::files::pipeline::PipelineOptions;
+use actors_services::files::scan::{ScanError, Scanner, Verdict};
+use actors_services::files::upload::{FileUpload, UploadMetadata};
+use actors_services::files::{FileLimits, access};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store};
+use cluster::host::{Entropy, Host};
+use futures::future::BoxFuture;
+use proto::id::{self, FileId};
+use proto::v1::FileScan;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+const CHECK: &str = "files";
+/// Default duration, in virtual hours.
+const HOURS: f64 = 0.03;
+const UPLOADERS: usize = 3;
+/// The contents of all files. The first is infected.
+const CONTENTS: [&str; 3] = ["malware", "minutes", "menu"];
+const LIMITS: FileLimits = FileLimits { size_max: 100, upload_ms: 15_000 };
+const SCAN_TIMEOUT: Duration = Duration::from_secs(2);
+/// The time within which all nodes are back, and all jobs and sweeps have run.
+const SETTLED_WITHIN: Duration = Duration::from_secs(70);
+
+#[derive(Default)]
+struct State {
+    /// Every file whose content arrived, with that content, and whether it is shared and not being deleted.
+    files: BTreeMap<FileId, (&'static str, bool)>,
+    /// The node that began the latest scan, until that scan ends.
+    scanning: Option<usize>,
+    is_calm: bool,
+}
+
+struct Scenario {
+    fixture: FailoverCluster,
+    blobs: MemoryBlobs,
+    state: Mutex<State>,
+}
+
+/// One node's connection to the scanner.
+struct SimScanner {
+    scenario: Arc<Scenario>,
+    host: Host,
+    number: usize,
+}
+
+impl Scanner for SimScanner {
+    fn scan(&self, content: BlobReader) -> BoxFuture<'static, Result<Verdict, ScanError>> {
+        let (scenario, host, number) = (self.scenario.clone(), self.host.clone(), self.number);
+        Box::pin(async move {
+            let (rng, is_calm) = (host.entropy().clone(), lock(&scenario.state).is_calm);
+            if !is_calm && rng.chance(1, 5) {
+                return Err(ScanError::Failed("the scanner is down".into()));
+            }
+            lock(&scenario.state).scanning = Some(number);
+            host.sleep(Duration::from_millis(rng.below(if is_calm { 100 } else { 2500 }))).await;
+            lock(&scenario.state).scanning = None;
+            let bytes = content.read_to_end().await.map_err(|error| ScanError::Failed(error.to_string()))?;
+            Ok(if bytes == CONTENTS[0].as_bytes() {
+                Verdict::Infected("Test".into())
+            } else {
+                Verdict::Clean
+            })
+        })
+    }
+}
+
+/// Runs the scenario for the configured time.
+pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    let fixture = FailoverCluster::new(&world, NODES_MIN);
+    let scenario = Arc::new(Scenario { fixture, blobs: MemoryBlobs::default(), state: Mutex::default() });
+    let (fixture, clients) = (&scenario.fixture, world.boot(world.machine("people", Hardware::default())));
+    for number in 0..fixture.node_count() {
+        let booted = scenario.clone();
+        clients.spawn("boots", async move { booted.fixture.keep_up(number).await });
+        clients.spawn("storage", open_files(scenario.clone(), number));
+    }
+    let log = fixture.populate(UPLOADERS).await.swap_remove(0);
+    let (mut users, (_, node)) = (Vec::new(), fixture.node(0).expect("all nodes are running"));
+    for person in 0..UPLOADERS {
+        let args = json!({ "workspace": workspace().as_str(), "user": user(person).as_str() });
+        let created = Box::pin(actors_admin::run(&node.context, "token.create", &args)).await;
+        let token = created.expect("no fault is active")["token"].as_str().unwrap_or_default().to_owned();
+        let rng = world.entropy(&format!("uploader/{person}"));
+        let uploader =
+            Arc::new(Uploader { scenario: scenario.clone(), person, token, log: log.clone(), rng });
+        users.push(uploader.clone());
+        clients.spawn("uploads", async move { Box::pin(uploader.run()).await });
+    }
+    inject_faults(&scenario, settings.span_or(HOURS)).await;
+    lock(&scenario.state).is_calm = true;
+    world.sleep(SETTLED_WITHIN).await;
+    let files = lock(&scenario.state).files.clone();
+    for (id, (content, is_shared)) in files {
+        let Some(owner) = users.iter().find(|owner| id.owner() == Some(user(owner.person))) else { continue };
+        if is_shared {
+            Box::pin(owner.check_result(&id, content)).await?;
+        }
+        Box::pin(owner.call("files.delete", json!({ "file": id.as_str() }))).await;
+    }
+    world.sleep(Duration::from_millis(3 * LIMITS.upload_ms)).await;
+    let left = scenario.blobs.names();
+    Violation::unless(left.is_empty(), CHECK, || format!("all files are deleted, but {left:?} are stored"))
+}
+
+/// Gives every incarnation of a node the shared storage and a scanner.
+async fn open_files(scenario: Arc<Scenario>, number: usize) {
+    loop {
+        if let Some((_, node)) = scenario.fixture.node(number)
+            && node.context.files.store().is_none()
+        {
+            let scanner = SimScanner { scenario: scenario.clone(), host: node.context.host.clone(), number };
+            let options = PipelineOptions {
+                scanner: Some(Arc::new(scanner)),
+                scan_timeout: SCAN_TIMEOUT,
+                deduplicate: true,
+                ..PipelineOptions::default()
+            };
+            node.context.files.open_with(&node.context, Arc::new(scenario.blobs.clone()), LIMITS, options);
+        }
+        scenario.fixture.world.sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Crashes one node at a time. It stays down for so long that another must finish its scans.
+async fn inject_faults(scenario: &Scenario, span: Duration) {
+    let (fixture, world) = (&scenario.fixture, &scenario.fixture.world);
+    let (rng, until) = (world.entropy("faults"), world.now() + span);
+    while world.now() < until {
+        world.sleep(Duration::from_millis(rng.below(5000))).await;
+        if fixture.all_run() {
+            let scanning = lock(&scenario.state).scanning.take();
+            world.count("files.crashes_during_scans", u64::from(scanning.is_some()));
+            let number = scanning.unwrap_or_else(|| rng.below(fixture.node_count() as u64) as usize);
+            world.crash(fixture.machine(number), Crash::Process);
+        }
+    }
+}
+
+struct Uploader {
+    scenario: Arc<Scenario>,
+    person: usize,
+    token: String,
+    /// The conversation in which files are shared.
+    log: LogId,
+    rng: Entropy,
+}
+
+impl Uploader {
+    /// Runs work at random nodes until one neither crashes nor times out, and the work returns a result.
+    async fn at_any_node<T>(&self, work: impl Fn(Context) -> BoxFuture<'static, Option<T>>) -> T {
+        let fixture = &self.scenario.fixture;
+        loop {
+            let node = fixture.node(self.rng.below(fixture.node_count() as u64) as usize);
+            if let Some((incarnation, node)) = node.filter(|(_, node)| node.context.files.store().is_some()) {
+                let attempt = work(node.context.clone());
+                if let Some(Some(result)) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, attempt).await {
+                    return result;
+                }
+            }
+            fixture.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Repeats a call until it succeeds or the file is not found. Returns whether it succeeded.
+    async fn call(&self, method: &str, args: Value) -> bool {
+        let attempt = |context: Context| -> BoxFuture<'static, Option<bool>> {
+            let request = actors_api::Request {
+                method: method.to_owned(),
+                args: args.as_object().cloned().unwrap_or_default().into_iter().collect(),
+                bearer: Some(self.token.clone()),
+                request_id: String::new(),
+                key: None,
+            };
+            Box::pin(async move {
+                let response = Box::pin(actors::dispatch::call(&context, request)).await;
+                let body: Value = serde_json::from_slice(&response.body).ok()?;
+                (body["ok"] == true || body["error"] == "file_not_found").then(|| body["ok"] == true)
+            })
+        };
+        self.at_any_node(attempt).await
+    }
+
+    async fn run(&self) {
+        let (state, world) = (&self.scenario.state, &self.scenario.fixture.world);
+        let mut own: Vec<(FileId, &str)> = Vec::new();
+        while !lock(state).is_calm {
+            let (content, owner) =
+                (CONTENTS[self.rng.below(CONTENTS.len() as u64) as usize], user(self.person));
+            let name = format!("{:016x}.bin", self.rng.next_u64());
+            let upload = |context: Context| -> BoxFuture<'static, Option<FileId>> {
+                let (owner, metadata) =
+                    (owner.clone(), UploadMetadata { name: name.clone(), ..Default::default() });
+                Box::pin(async move {
+                    let mut upload =
+                        FileUpload::for_owner(&context, &workspace(), &owner, metadata).await.ok()?;
+                    upload.write(content.into()).await.ok()?;
+                    Some(upload.finish().await.ok()?.0)
+                })
+            };
+            let id = self.at_any_node(upload).await;
+            let args =
+                json!({ "files": [{ "id": id.as_str() }], "channel_id": self.log.channel.to_string() });
+            let is_shared = self.call("files.completeUploadExternal", args).await;
+            lock(state).files.insert(id.clone(), (content, is_shared));
+            own.extend(is_shared.then_some((id, content)));
+            for (id, content) in &own {
+                if let Err(violation) = self.download(id, content).await {
+                    return world.violate(violation);
+                }
+            }
+            world.sleep(Duration::from_millis(self.rng.below(2000))).await;
+            // Few files exist at a time, so contents often lose their last reference.
+            while own.len() as u64 > 1 + self.rng.below(4) {
+                let (id, content) = own.swap_remove(self.rng.below(own.len() as u64) as usize);
+                lock(state).files.insert(id.clone(), (content, false));
+                self.call("files.delete", json!({ "file": id.as_str() })).await;
+                world.count("files.deleted", 1);
+            }
+        }
+    }
+
+    /// Downloads a file and checks the outcome. Returns whether its scan has a result.
+    async fn download(&self, id: &FileId, content: &str) -> Result<bool, Violation> {
+        let attempt = |context: Context| -> BoxFuture<'static, Option<String>> {
+            let (token, address) = (self.token.clone(), format!("{}-{id}/name", workspace()));
+            Box::pin(async move {
+                let read = match Download::open(&context, &token, &address).await {
+                    Ok(file) => file.read(0..file.size).await,
+                    Err(failure) => Err(failure),
+                };
+                match read {
+                    Ok(reader) => String::from_utf8(reader.read_to_end().await.ok()?).ok(),
+                    Err(failure) => failure.code.starts_with("file_").then(|| failure.code.to_string()),
+                }
+            })
+        };
+        let (outcome, world) = (self.at_any_node(attempt).await, &self.scenario.fixture.world);
+        let (expected, count) = if content == CONTENTS[0] {
+            ("file_quarantined", "files.quarantined")
+        } else {
+            (content, "files.downloads")
+        };
+        let is_pending = outcome == "file_scan_pending";
+        world.count(if is_pending { "files.refused_pending" } else { count }, 1);
+        Violation::unless(is_pending || outcome == expected, CHECK, || {
+            format!("{id} holds {content}, but its download gave {outcome}")
+        })?;
+        Ok(!is_pending)
+    }
+
+    /// Checks a shared file, its message and its notice, while no fault is active.
+    async fn check_result(&self, id: &FileId, content: &str) -> Result<(), Violation> {
+        let fixture = &self.scenario.fixture;
+        Violation::unless(self.download(id, content).await?, CHECK, || format!("{id} was never scanned"))?;
+        let (_, node) = fixture.node(0).expect("all nodes are running");
+        let kept = access::stored_metadata(&node.context, &workspace(), id).await.ok().flatten();
+        let file = kept.and_then(|kept| kept.file).unwrap_or_default();
+        fixture.world.count("files.shared_content", u64::from(!file.stored_under.is_empty()));
+        let range = MessageRange {
+            from_us: id.created_us(),
+            to_us: u64::MAX,
+            newest_first: false,
+            limit: READ_ROWS_MAX,
+        };
+        let rows = fixture.store.messages(&self.log, range).await.expect("the in-memory store cannot fail");
+        let shown = rows.into_iter().flat_map(|row| row.content.unwrap_or_default().files);
+        let shown: Vec<FileScan> =
+            shown.filter(|shown| shown.id == file.id).map(|shown| shown.scan()).collect();
+        Violation::unless(shown == [file.scan()], CHECK, || format!("{file:?} is shown as {shown:?}"))?;
+        let own = LogId::of_conversation(&workspace(), &id::direct(&workspace(), &[user(self.person)]));
+        let notices =
+            fixture.read_log(&own).await.iter().filter(|event| text_of(event).contains(&file.name)).count();
+        Violation::unless(notices == usize::from(content == CONTENTS[0]), CHECK, || {
+            format!("{id} holds {content}, and its uploader got {notices} notices")
+        })
+    }
+}
