@@ -13,7 +13,7 @@ receivers:
   - name: waggle
     slack_configs:
       # This file holds the URL that `waggle admin webhook create` prints.
-      - api_url_file: waggle-webhook-url
+      - api_url_file: /etc/prometheus/waggle-webhook-url
         send_resolved: true
         title: "{{ .GroupLabels.alertname }} is {{ .Status }}"
         text: |-

@@ -55,7 +55,9 @@ impl Harness {
         }
         self.world.note(None, "fault", [0, 0], fault.name());
         self.world.narrate(|| format!("{}: {fault:?}", names::FAULTS.name(fault.name())));
-        let _span = self.world.draw_fault(names::FAULTS.name(fault.name()), || format!("{fault:?}"));
+        // Bit rot takes effect at the end of the run.
+        let draw = || self.world.draw_fault(names::FAULTS.name(fault.name()), || format!("{fault:?}"));
+        let _span = (!matches!(fault, Fault::BitRot { .. })).then(draw);
         match (fault.site(), fault.client()) {
             (Some(site), _) => self.at_site(&self.sites[site].clone(), fault, &rng).await,
             (_, Some(client)) => {

@@ -272,6 +272,8 @@ async fn disconnect_all_clients(harness: &Harness) -> Result<(), Violation> {
 
 /// Cuts the power to all machines at once and reboots them.
 async fn power_cycle_all(harness: &Harness) -> Result<(), Violation> {
+    let _span =
+        harness.world.draw_fault("final power cut", || "all machines, to check their disks".to_owned());
     let up: Vec<_> = harness.sites.iter().flat_map(|site| site.up()).collect();
     up.into_iter().for_each(|machine| harness.world.crash(machine, Crash::Power));
     harness.world.sleep(Duration::from_secs(1)).await;
@@ -288,6 +290,7 @@ async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Result<(), Violation> 
         let Fault::BitRot { site, flips } = fault.what else { continue };
         harness.world.count_of("fault", fault.what.name());
         harness.world.count(ENGINE_MAY_PANIC, 1);
+        let _span = harness.world.draw_fault(fault.what.name(), || format!("{:?}", fault.what));
         let site = &harness.sites[site];
         let rng = harness.world.entropy(&format!("rot/{}", site.number));
         site.up().into_iter().for_each(|machine| harness.world.crash(machine, Crash::Power));

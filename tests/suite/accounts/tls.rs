@@ -79,8 +79,11 @@ async fn logged(node: &Node, message: &str) -> Result<()> {
 
 #[tokio::test]
 async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one() -> Result<()> {
-    let (first, second) = (Certificate::valid_until(2200)?, Certificate::valid_until(2200)?);
+    let (first, second) = (Certificate::valid_until(2200)?, Certificate::valid_until(2201)?);
     let node = start(&first).await?;
+    let expiry =
+        |year| format!("{{certificate=\"gateway\"}} {}\n", date_time_ymd(year, 1, 1).unix_timestamp());
+    assert!(https(&node, &first, "GET /metrics").await?.contains(&expiry(2200)));
     let confirm = format!("POST /web/link/confirm?code={}", code(&link(&node, "admin").await?));
     let response = https(&node, &first, &confirm).await?;
     assert!(
@@ -112,6 +115,7 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
     install(&node.data, &second.pem, &second.key)?;
     logged(&node, "loaded a new TLS certificate").await?;
     assert!(https(&node, &second, "GET /readyz").await?.starts_with("HTTP/1.1 200"));
+    assert!(https(&node, &second, "GET /metrics").await?.contains(&expiry(2201)));
     assert!(https(&node, &first, "GET /readyz").await.is_err());
 
     // The socket from before the reload still carries a message of several TLS records in both directions.

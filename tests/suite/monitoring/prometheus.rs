@@ -32,7 +32,7 @@ struct Monitoring {
 }
 
 impl Monitoring {
-    /// Starts both with the shipped files. Only their addresses and their intervals are changed.
+    /// Starts both with the shipped files. Only their addresses, paths and intervals are changed.
     fn start(targets: &[String], webhook: &str) -> Result<Self> {
         let scratch = ScratchDir::new()?;
         let (own, manager) = (port::stable_port()?, port::stable_port()?);
@@ -42,10 +42,15 @@ impl Monitoring {
         ensure!(prometheus.contains(&manager), "prometheus.yml does not name the expected Alertmanager");
         for (name, content) in [
             ("prometheus.yml", prometheus),
-            ("alertmanager.yml", shipped("alertmanager.yml")?.replace("group_wait: 30s", "group_wait: 0s")),
+            (
+                "alertmanager.yml",
+                shipped("alertmanager.yml")?
+                    .replace("/etc/prometheus/", "")
+                    .replace("group_wait: 30s", "group_wait: 0s"),
+            ),
             ("rules.yml", shipped("rules.yml")?),
             ("waggle-nodes.yml", json!([{ "targets": targets }]).to_string()),
-            ("waggle-webhook-url", webhook.to_owned()),
+            ("waggle-webhook-url", format!("{webhook}\n")),
         ] {
             std::fs::write(scratch.root().join(name), content)?;
         }

@@ -7,7 +7,7 @@ use crate::up::processes;
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use tests::client::KeyGenerator;
-use tests::harness::{HttpReply, LaunchMode, Node, ScratchDir, ServeOptions, http, step, until};
+use tests::harness::{HttpReply, LaunchMode, Node, ScratchDir, ServeOptions, http, send_signal, step, until};
 use tokio::net::TcpStream;
 
 async fn get(url: &str) -> Result<HttpReply> {
@@ -141,6 +141,30 @@ async fn local_cluster_gives_each_process_a_private_address_and_forwards_no_scra
         assert_eq!(get(&format!("{url}metrics")).await?.status, 404, "{name}");
         let file = std::fs::read_to_string(node.data.path().join(&name).join("waggle.toml"))?;
         assert!(file.contains("metrics_listen"), "{name} would expose its metrics after a restart");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_dead_node_counts_as_unhealthy_in_its_cell() -> Result<()> {
+    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..serve_options(&[]) }).await?;
+    let url = format!("{}metrics", processes(&node)?[0].2);
+    for (unhealthy, victim) in [(0.0, Some("node-2")), (1.0, None)] {
+        let scraping = async {
+            loop {
+                let page = get(&url).await?.text();
+                let count = |name: &str| value(&page, name, &["cell=\"cell-1\""]);
+                if (count("waggle_cell_nodes"), count("waggle_cell_nodes_unhealthy"))
+                    == (Some(2.0), Some(unhealthy))
+                {
+                    return anyhow::Ok(());
+                }
+            }
+        };
+        step(&format!("{unhealthy} of 2 nodes to be unhealthy"), scraping).await??;
+        if let Some(victim) = victim {
+            send_signal(node.pid_of(victim)?, libc::SIGKILL)?;
+        }
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tests::harness::fault_proxy::{FaultProxy, NetworkConditions};
-use tests::harness::{LaunchMode, Node, ServeOptions, StartingNode, send_signal, step, wait_for_exit};
+use tests::harness::{LaunchMode, Node, ServeOptions, StartingNode, http, send_signal, step, wait_for_exit};
 
 /// The cell behind the proxies. Its nodes' names sort last, so the other nodes dial them.
 const GRAY: &str = "cell-3";
@@ -53,6 +53,17 @@ async fn until(
     Box::pin(step(what, polling)).await?
 }
 
+/// Scrapes the node that judges for the first cell until it exports this sample.
+async fn wait_for_sample(cells: &CellsFixture, sample: &str) -> Result<()> {
+    let judge = cells.members_of("cell-1").into_iter().next().context("a node of cell-1")?;
+    let url = format!("{}metrics", judge.base_url);
+    let scraping = async {
+        while !Box::pin(http::send("GET", &url, &[], Vec::new())).await?.text().contains(sample) {}
+        anyhow::Ok(())
+    };
+    step(sample, scraping).await?
+}
+
 /// Returns one field of each cell in the output of `status`.
 fn of_cells(status: &Value, field: &str) -> Value {
     status["cells"].as_array().into_iter().flatten().map(|cell| cell[field].clone()).collect()
@@ -78,10 +89,12 @@ async fn slow_cell_is_named_and_drained_until_it_recovers() -> Result<()> {
     let sentence =
         format!("{GRAY} is gray: in the last 15 s, round trips from cell-1 and cell-2 were late in");
     assert!(health["troubles"].to_string().contains(&sentence), "{health}");
+    Box::pin(wait_for_sample(&cells, &format!("waggle_cell_gray{{cell=\"{GRAY}\"}} 1\n"))).await?;
     let is_drained = |status: &Value| {
         of_cells(status, "drain_percent") == json!([0, 0, 100]) && of_cells(status, "slots")[2] == 0
     };
     until(&cells, "status", "the automatic drain", is_drained).await?;
+    Box::pin(wait_for_sample(&cells, &format!("waggle_cell_drained_ratio{{cell=\"{GRAY}\"}} 1\n"))).await?;
     let post = json!({ "channel": channel, "text": "still served" });
     cells.fixture.node.ok("chat.postMessage", &ann.token, post).await?;
 

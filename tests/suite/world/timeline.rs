@@ -4,19 +4,19 @@ use super::simulator_path;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::{Child, Command, Stdio};
 use tests::harness::ScratchDir;
 
 /// A short chaos run in which a node of a cell loses power.
 const RUN: [&str; 9] = ["replay", "3", "--json", "--nodes", "3", "--fault", "power-cut", "--hours", "0.004"];
 
-fn replay(page: Option<&Path>) -> Result<Output> {
+fn replay(page: Option<&Path>) -> Result<Child> {
     let mut command = Command::new(simulator_path());
     command.args(RUN);
     if let Some(page) = page {
         command.arg("--html").arg(page);
     }
-    Ok(command.output()?)
+    Ok(command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?)
 }
 
 /// Returns the page's document after its script has run.
@@ -45,6 +45,7 @@ fn page_shows_the_run_in_chromium_without_changing_it() -> Result<()> {
     let scratch = ScratchDir::new()?;
     let file = scratch.root().join("run.html");
     let (plain, drawn) = (replay(None)?, replay(Some(&file))?);
+    let (plain, drawn) = (plain.wait_with_output()?, drawn.wait_with_output()?);
     ensure!(drawn.status.success(), "{}", String::from_utf8_lossy(&drawn.stderr));
     let result: Value = serde_json::from_slice(&drawn.stdout)?;
     assert_eq!(result, serde_json::from_slice::<Value>(&plain.stdout)?);
@@ -76,7 +77,7 @@ fn page_shows_the_run_in_chromium_without_changing_it() -> Result<()> {
 #[test]
 fn unwritable_file_is_reported_before_the_run() -> Result<()> {
     let scratch = ScratchDir::new()?;
-    let output = replay(Some(&scratch.root().join("missing/run.html")))?;
+    let output = replay(Some(&scratch.root().join("missing/run.html")))?.wait_with_output()?;
     assert!(!output.status.success() && output.stdout.is_empty());
     assert!(String::from_utf8_lossy(&output.stderr).contains("cannot write the timeline to"));
     Ok(())

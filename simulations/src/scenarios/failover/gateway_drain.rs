@@ -16,7 +16,7 @@ const PROPERTY: &str = "gateway drain";
 /// The number of disconnects per minute that a gateway tolerates.
 const LIMIT: u64 = 20;
 /// Time within which a gateway has asked its members, and all nodes know the result.
-const SETTLED_WITHIN: Duration = Duration::from_secs(12);
+const SETTLED_WITHIN: Duration = Duration::from_secs(4);
 const MINUTE: Duration = Duration::from_secs(61);
 
 /// Runs the scenario.

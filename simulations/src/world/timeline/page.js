@@ -182,10 +182,11 @@ function enableZoom() {
     };
   };
   byId("show-all").onclick = () => draw(0, run.end);
-  byId("show-faults").disabled = run.faults.length === 0;
+  const planned = run.faults.filter((fault) => !["final power cut", "bit-rot"].includes(fault.name));
+  byId("show-faults").disabled = planned.length === 0;
   byId("show-faults").onclick = () => {
-    const last = run.faults.reduce((latest, fault) => Math.max(latest, endOf(fault)), 0);
-    draw(Math.max(run.faults[0].start - 1, 0), Math.min(last + 5, run.end));
+    const last = planned.reduce((latest, fault) => Math.max(latest, endOf(fault)), 0);
+    draw(Math.max(planned[0].start - 1, 0), Math.min(last + 5, run.end));
   };
   window.onresize = () => draw(...period);
 }
@@ -208,7 +209,9 @@ function summarise() {
   byId("verdict").className = run.violation ? "failed" : "passed";
   const longest = run.waits.toSorted((one, other) => lengthOf(other) - lengthOf(one));
   const wait = (share) => (longest.length ? duration(lengthOf(longest[Math.floor(longest.length * share)])) : "none");
-  const moved = run.moves.filter((move) => move.from !== null).reduce((sum, move) => sum + move.slots, 0);
+  const moved = run.moves
+    .filter((move) => move.from !== null && move.from !== move.to)
+    .reduce((sum, move) => sum + move.slots, 0);
   const figures = {
     "Virtual time": duration(run.end),
     Faults: run.faults.length,
