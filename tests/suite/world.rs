@@ -48,7 +48,7 @@ fn write_behind_loses_no_accepted_post() {
 
 #[test]
 fn a_link_opens_one_session_and_a_post_gets_one_trace() {
-    for run in run_twice("console", "0.02", "1..2") {
+    for run in run_twice("console", "0.01", "1..2") {
         for name in ["sessions", "traces", "traces_during_faults"] {
             assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
         }
