@@ -372,10 +372,10 @@ static void readable(Conn *c) {
 static void report(double span_s) {
   printf("{\"deliveries\":%lu,\"frames\":%lu,\"reads\":%lu,\"bytes\":%lu,\"closed\":%lu,\"lagging\":%lu,\"skips\":%lu,"
          "\"pings\":%lu,\"acked\":%lu,\"refused\":%lu,\"refusal\":\"%s\",\"span_s\":%.6f,"
-         "\"p50_ms\":%.3f,\"p99_ms\":%.3f,\"p999_ms\":%.3f,\"p9995_ms\":%.3f,\"max_ms\":%.3f}\n",
+         "\"p50_ms\":%.3f,\"p95_ms\":%.3f,\"p99_ms\":%.3f,\"p999_ms\":%.3f,\"p9995_ms\":%.3f,\"max_ms\":%.3f}\n",
          seen.deliveries, seen.frames, seen.reads, seen.bytes, seen.closed, seen.lagging, seen.skips, seen.pings,
-         seen.acked, seen.refused, seen.refusal, span_s, quantile_ms(.5), quantile_ms(.99), quantile_ms(.999),
-         quantile_ms(.9995), seen.worst / 1e6);
+         seen.acked, seen.refused, seen.refusal, span_s, quantile_ms(.5), quantile_ms(.95), quantile_ms(.99),
+         quantile_ms(.999), quantile_ms(.9995), seen.worst / 1e6);
   fflush(stdout);
 }
 

@@ -176,10 +176,10 @@ class Node(Operated):
 class Town:
     """A workspace with users, a token each, and channels that they are in: `members[c]` are indices of users."""
 
-    def __init__(self, node, users, members, spread=1):
+    def __init__(self, node, users, members, spread=1, name="bench"):
         began = time.time()
         self.node = node
-        workspace = node.ask_all([("workspace.create", {"name": "bench", "spread": spread})])[0]["id"]
+        workspace = node.ask_all([("workspace.create", {"name": name, "spread": spread})])[0]["id"]
         asks = [("user.create", {"workspace": workspace, "name": f"user{i}"}) for i in range(users)]
         self.users = [answer["id"] for answer in node.ask_all(asks)]
         asks = [("token.create", {"workspace": workspace, "user": user}) for user in self.users]

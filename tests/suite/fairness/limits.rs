@@ -42,7 +42,7 @@ async fn each_override_limits_a_lone_workspace_and_the_defaults_do_not() -> Resu
     let (ann, bob) = (fixture.person("ann").await?, fixture.person("bob").await?);
     let channel = fixture.channel("tea", &[&ann, &bob]).await?;
     assert_eq!(refusals(&fixture, &ann, &channel).await?, 0);
-    for (name, rate) in [("messages", 1), ("bytes", 100), ("fan-out", 2)] {
+    for (name, rate) in [("messages", 1), ("bytes", 110), ("fan-out", 2)] {
         limit(&fixture, &format!("--{name} {rate}")).await?;
         assert!((15..=27).contains(&refusals(&fixture, &ann, &channel).await?), "{name}");
         limit(&fixture, &format!("--{name} default")).await?;

@@ -17,6 +17,7 @@ use cluster::node::{BootId, CellId, Node as Me};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::refusal::Refusal;
+use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Content, Posted};
 use std::ops::Range;
@@ -130,13 +131,13 @@ fn content() -> Content {
     Content { text: "tea?".into(), ..Content::default() }
 }
 
-pub(super) fn post() -> Operation {
+pub(super) fn post(_: Micros) -> Operation {
     Operation::Post { content: content(), thread_us: 0, reply_broadcast: false, client_msg_id: String::new() }
 }
 
-pub(super) fn import() -> Operation {
+pub(super) fn import(at_us: Micros) -> Operation {
     let what = Box::new(Body::Posted(Posted { content: Some(content()), ..Posted::default() }));
-    Operation::Import { at_us: 0, after_us: 0, what }
+    Operation::Import { at_us, after_us: 0, what }
 }
 
 pub(super) struct SharedNode {
@@ -163,7 +164,13 @@ impl SharedNode {
     }
 
     /// Starts to send commands to random channels at random times, whether or not the node keeps up.
-    pub(super) fn offer(&self, tenant: &Tenant, verb: fn() -> Operation, per_s: u64, span: Duration) -> Load {
+    pub(super) fn offer(
+        &self,
+        tenant: &Tenant,
+        verb: fn(Micros) -> Operation,
+        per_s: u64,
+        span: Duration,
+    ) -> Load {
         let (world, router, load) = (self.world.clone(), self.node.context.router.clone(), Load::default());
         let logs: Vec<_> = tenant.channels.iter().map(|channel| tenant.log(channel)).collect();
         let (user, until, sent) = (tenant.people[0].0.clone(), world.now() + span, load.clone());
@@ -173,7 +180,8 @@ impl SharedNode {
                 let (channel, number) = (rng.below(logs.len() as u64) as usize, lock(&sent.0).len());
                 lock(&sent.0).push(Sent { at: world.now(), channel, answer: None });
                 let reply = RecordedReply { world: world.clone(), load: sent.clone(), number };
-                router.submit(&logs[channel], router.keyed(Command::by(&user, verb())), Box::new(reply));
+                let command = Command::by(&user, verb(router.host().now_us()));
+                router.submit(&logs[channel], router.keyed(command), Box::new(reply));
                 world.sleep(Duration::from_micros(1 + rng.below(2_000_000 / per_s))).await;
             }
         });

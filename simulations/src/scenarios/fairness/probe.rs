@@ -30,7 +30,7 @@ impl Probe {
     pub(super) async fn start(node: &SharedNode, tenant: &Tenant) -> Self {
         let (probe, world, typist_id) = (Self::default(), node.world.clone(), tenant.people[1].0.clone());
         let message =
-            node.node.context.execute(tenant.log(&tenant.channels[0]), Command::by(&typist_id, post()));
+            node.node.context.execute(tenant.log(&tenant.channels[0]), Command::by(&typist_id, post(0)));
         let target_us = message.await.expect("no fault is active").us;
         let [watcher, typist] = [0, 1].map(|person| probe.connect(node, &tenant.people[person].1));
         let channels = [0, 1].map(|channel| tenant.channels[channel].to_string());

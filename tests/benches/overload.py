@@ -1,0 +1,122 @@
+"""The overload row: a quiet workspace beside a noisy one (R9), threefold overload (R18) and a reconnect storm (P9)."""
+
+import json
+import os
+import sys
+import time
+from typing import Any
+
+import machine
+from machine import Process, Watch, post
+from node import PLAIN, Node, Town, counted, hello, write_lines
+from rows import Samples, rounded
+
+QUIET_PER_S = 50
+QUIET_S = 3
+# The sizes of the noisy workspace's posts, each with the factor by which it posts more often than the quiet one.
+NOISE = {"small": (128, 100), "large": (30_000, 20)}
+OVERLOAD_S = 6
+RECOVERY_MAX_S = 30
+
+
+class Posters:
+    """A workspace whose users each post to a channel of their own."""
+
+    def __init__(self, node: Node, name: str, users: int, connections: int) -> None:
+        self.node, self.connections = node, connections
+        self.town = Town(node, users, [[user] for user in range(users)], name=name)
+        self.hellos = write_lines(f"hellos-{name}.txt", [hello(token, manual=True) for token in self.town.tokens])
+        channels = [self.town.channels[number % users] for number in range(connections)]
+        self.channels = write_lines(f"channels-{name}.txt", channels)
+
+    def post(self, window: int, rate: float, count: float) -> dict[str, Any]:
+        return post(self.node.port, self.connections, self.hellos, self.channels, window, rate, int(count))
+
+
+def crowd(*words: object) -> Process:
+    """Starts a crowd of clients on the clients' core, and waits until it is ready."""
+    script = os.path.join(machine.HERE, "overload_clients.py")
+    process = Process([sys.executable, script, *map(str, words)], 1, "crowd")
+    process.line()
+    return process
+
+
+def noisy_neighbour(scale: float) -> dict[str, float]:
+    """Acknowledgement latency of a quiet workspace: alone, and beside 48 sockets of another workspace."""
+    with Node(0, PLAIN) as node:
+        quiet, noisy = Posters(node, "quiet", 1, 1), Posters(node, "noisy", 1, 1).town
+        quiet.post(1, 0, 20)
+        alone = quiet.post(32, QUIET_PER_S, QUIET_PER_S * QUIET_S)["p95_ms"]
+        figures = {"quiet_p95_ms": alone}
+        for name, (size, factor) in NOISE.items():
+            load = (48, max(1, int(factor * QUIET_PER_S * scale)), size, QUIET_S + 2)
+            with crowd("noisy", node.port, noisy.tokens[0], noisy.channels[0], *load) as clients:
+                print(file=clients.child.stdin, flush=True)
+                quiet.post(32, QUIET_PER_S, QUIET_PER_S * 1.5)  # The noisy workspace uses up its burst.
+                beside = quiet.post(32, QUIET_PER_S, QUIET_PER_S * QUIET_S)
+                sent = json.loads(clients.line())
+            figures |= {f"{name}_p95_ms": beside["p95_ms"], f"{name}_p95_times": beside["p95_ms"] / alone}
+            figures |= {f"{name}_quiet_refused": beside["refused"]}
+            figures |= {f"{name}_noisy_{key}": value for key, value in sent.items()}
+        return figures
+
+
+def threefold(scale: float) -> dict[str, float]:
+    """Goodput of one workspace that offers three times its peak, and the time until nothing is shed any more."""
+    with Node(0, PLAIN) as node:
+        posters = Posters(node, "busy", 100, max(100, int(1000 * scale)))
+        posters.post(1, 0, posters.connections)
+        best = posters.post(1, 0, 30_000 * scale)
+        peak = best["acked"] / best["span_s"]
+        sent = posters.post(32, 3 * peak, 3 * peak * OVERLOAD_S)
+        ended, (level,) = time.monotonic(), counted(node.port, "waggle_overload_level")
+        while counted(node.port, "waggle_overload_level") != [0] and time.monotonic() < ended + RECOVERY_MAX_S:
+            time.sleep(0.1)
+        return {
+            "peak_per_s": peak,
+            "offered_times": (sent["acked"] + sent["refused"]) / sent["span_s"] / peak,
+            "goodput_percent": 100 * sent["acked"] / sent["span_s"] / peak,
+            "overload_refused": sent["refused"],
+            "overload_level": level,
+            "recovery_s": time.monotonic() - ended,
+        }
+
+
+def reconnect_storm(scale: float) -> dict[str, float]:
+    """Delivery latency of 20 connected users: alone, and while 10,000 clients of 1,000 other users reconnect."""
+    users = max(10, int(1000 * scale))
+    with Node(0, PLAIN) as node:
+        stormy = Town(node, users, [list(range(first, users, 10)) for first in range(10)], name="stormy")
+        calm = Posters(node, "calm", 1, 1)
+        command = [os.path.join(machine.OUT, "load"), "post", node.port, 1, calm.hellos, calm.channels, 32, 200, 10**6]
+        tokens = write_lines("tokens.txt", stormy.tokens)
+        listeners = calm.town.hellos()
+        with crowd("storm", node.port, tokens, 10 * users) as clients, Watch(node.port, 20, listeners) as watch:
+            with Process(list(map(str, command)), 1, "post") as publisher:
+                publisher.line()
+                time.sleep(0.5)
+                watch.reset()
+                time.sleep(QUIET_S)
+                alone = watch.seen()["p99_ms"]
+                watch.reset()
+                storm, seen = json.loads(clients.ask("\n")), watch.seen()
+        return {
+            "reconnected": storm["clients"],
+            "reconnect_s": storm["ms"] / 1000,
+            "reconnect_retries": storm.get("retries", 0),
+            "connected_p99_ms": alone,
+            "storm_p99_ms": seen["p99_ms"],
+            "storm_p99_times": seen["p99_ms"] / alone,
+            "connected_closed": seen["closed"],
+        }
+
+
+def overload(repeats: int, scale: float) -> Samples:
+    samples = Samples("overload")
+    for _ in range(repeats):
+        for part in (noisy_neighbour, threefold, reconnect_storm):
+            samples.add(**rounded(part(scale)))
+    return samples
+
+
+ROWS = {"overload": overload}
