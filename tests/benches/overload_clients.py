@@ -14,6 +14,7 @@ import random
 import re
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 UPGRADE = (
@@ -31,7 +32,7 @@ Socket = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 counts: collections.Counter[str] = collections.Counter()
 
 
-class Retry(Exception):
+class RetryError(Exception):
     """The server asked for another attempt after `args[0]` seconds."""
 
 
@@ -55,7 +56,7 @@ async def receive(socket: Socket) -> bytes:
             writer.write(frame(PONG, payload))
         if opcode == CLOSE:
             words = payload[2:].split()
-            raise Retry(int(words[1]) / 1000 if len(words) > 1 else 1)
+            raise RetryError(int(words[1]) / 1000 if len(words) > 1 else 1)
 
 
 async def handshake(socket: Socket, hello: dict[str, Any]) -> dict[str, Any]:
@@ -64,7 +65,7 @@ async def handshake(socket: Socket, hello: dict[str, Any]) -> dict[str, Any]:
     head = await reader.readuntil(b"\r\n\r\n")
     if b" 101 " not in head:
         named = re.search(rb"retry-after: (\d+)", head)
-        raise Retry(int(named[1]) if named else 1)
+        raise RetryError(int(named[1]) if named else 1)
     writer.write(frame(TEXT, json.dumps({"id": 1, "hello": hello}).encode()))
     while "welcome" not in (answer := json.loads(await receive(socket))):
         pass
@@ -77,10 +78,10 @@ async def connect(port: int, hello: dict[str, Any]) -> tuple[Socket, dict[str, A
         socket = await asyncio.open_connection("127.0.0.1", port)
         try:
             return socket, await handshake(socket, hello)
-        except (Retry, OSError, asyncio.IncompleteReadError) as error:
+        except (RetryError, OSError, asyncio.IncompleteReadError) as error:
             socket[1].transport.abort()
             counts["retries"] += 1
-            await asyncio.sleep(error.args[0] if isinstance(error, Retry) else 1 + random.random() * JITTER_S)
+            await asyncio.sleep(error.args[0] if isinstance(error, RetryError) else 1 + random.random() * JITTER_S)
 
 
 def wait_for_start() -> None:
@@ -149,8 +150,7 @@ def main() -> None:
         asyncio.run(noisy(int(port), rest[0], rest[1], [int(word) for word in rest[2:]]))
         report()
     else:
-        with open(rest[0]) as tokens:
-            asyncio.run(storm(int(port), tokens.read().split(), int(rest[1])))
+        asyncio.run(storm(int(port), Path(rest[0]).read_text().split(), int(rest[1])))
 
 
 if __name__ == "__main__":
