@@ -112,10 +112,11 @@ class Operated(machine.Process):
 class Cluster(Operated):
     """Nodes and a store as processes on a fresh directory, all pinned to one core (None: free)."""
 
-    def __init__(self, nodes, core=None, settings=None, cells=None):
+    def __init__(self, nodes, core=None, settings=None, cells=None, flags=()):
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         command = [machine.WAGGLE, "up", "--nodes", str(nodes), "--listen", "127.0.0.1:0", "--data", self.data]
         command += ["--cells", str(cells)] if cells else []
+        command += flags
         super().__init__(command + settings_of(settings), core, "cluster")
         ready = json.loads(self.line())
         self.operator = ready["operator"]
@@ -175,10 +176,10 @@ class Node(Operated):
 class Town:
     """A workspace with users, a token each, and channels that they are in: `members[c]` are indices of users."""
 
-    def __init__(self, node, users, members, spread=1):
+    def __init__(self, node, users, members, spread=1, name="bench"):
         began = time.time()
         self.node = node
-        workspace = node.ask_all([("workspace.create", {"name": "bench", "spread": spread})])[0]["id"]
+        workspace = node.ask_all([("workspace.create", {"name": name, "spread": spread})])[0]["id"]
         asks = [("user.create", {"workspace": workspace, "name": f"user{i}"}) for i in range(users)]
         self.users = [answer["id"] for answer in node.ask_all(asks)]
         asks = [("token.create", {"workspace": workspace, "user": user}) for user in self.users]

@@ -2,9 +2,12 @@
 
 mod accounts;
 mod archive;
+mod capacity;
 mod cassandra;
+mod conformance;
 mod core;
 mod disk;
+mod fairness;
 mod fold;
 mod inline;
 mod kill;
@@ -12,7 +15,9 @@ mod mock_server;
 mod monitoring;
 mod names;
 mod native;
+mod notifications;
 mod outbound;
+mod parsers;
 mod production;
 mod released;
 mod search;
