@@ -204,8 +204,8 @@ async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatch
 }
 
 async fn run(service: &OperatorService, request: &Request) -> Reply {
-    match request.verb.starts_with("archive.") {
-        // Log at debug level, because one import or export sends thousands of these.
+    match ["archive.", "cluster.latency", "cluster.slots"].iter().any(|verb| request.verb.starts_with(verb)) {
+        // Log at debug level, because an import, an export or an open console sends thousands of these.
         true => tracing::debug!(verb = request.verb, "operator"),
         false => tracing::info!(verb = request.verb, "operator"),
     }

@@ -46,7 +46,7 @@ function NodeTile({ row, canMove, before, highlight }: Omit<MapProps, "status"> 
           <b>{count(row.slots)}</b> slots
         </span>
         <span>
-          <b>{count(row.sessions)}</b> clients
+          <b>{count(row.sessions)}</b> {row.sessions === 1 ? "client" : "clients"}
         </span>
         <span>
           <b>{count(rate(before, row, "ordered"))}</b> events/s

@@ -17,7 +17,7 @@ export function Health() {
     <>
       {troubles.length === 0 && (
         <Empty icon={CircleCheck} title="The cluster is healthy">
-          <p>The checks cover nodes, cells, slots, the store, disks, clocks and certificates.</p>
+          <p>The checks cover regions, cells, nodes, slots, the store, disks, clocks and certificates.</p>
         </Empty>
       )}
       {issuesOf(troubles).map(({ problem, remedy, isCritical, command, move }) => (

@@ -230,7 +230,7 @@ export function Inspect() {
   return (
     <>
       <Lookup workspace={workspace} onSubmit={(field) => open(field("workspace"), field("name"))}>
-        <SearchField name="name" label="#channel, @user or id; empty for the workspace" />
+        <SearchField key={key} name="name" label="#channel, @user or id; empty for the workspace" />
         <Button type="submit" look="primary">
           Inspect
         </Button>

@@ -18,11 +18,12 @@ import { Panel, Table } from "./parts";
 function Verdict({ status }: { status: Status }) {
   const issues = issuesOf(health.value?.troubles ?? []);
   const [worst] = issues;
-  const up = `${status.nodes.filter((row) => row.state === "up").length} of ${plural(status.nodes.length, "node")} up`;
+  const down = status.nodes.filter((row) => row.state !== "up").length;
+  const up = `${status.nodes.length - down} of ${plural(status.nodes.length, "node")} up`;
   const failure = failures.value.status ?? failures.value.health;
   const isKnown = health.value && !failure;
-  const tone = !isKnown ? "neutral" : !worst ? "good" : worst.isCritical ? "critical" : "warning";
-  const verdict = worst ? plural(issues.length, "issue") : "The cluster is healthy";
+  const tone = !isKnown ? "neutral" : !worst && !down ? "good" : worst?.isCritical ? "critical" : "warning";
+  const verdict = worst ? plural(issues.length, "issue") : down ? "Not every node is up" : "The cluster is healthy";
   return (
     <a class={`verdict ${tone}`} href={link("health")}>
       <Icon of={tone === "good" ? CircleCheck : TriangleAlert} />

@@ -25,6 +25,9 @@ async function readStatus(): Promise<void> {
     run<Slots>("cluster.slots"),
   ]);
   const [before, now, atMs] = [cluster.value?.now, { nodes: status.nodes, latency }, Date.now()];
+  const states = (reading: Reading) => reading.nodes.map((row) => `${row.state} ${row.drain_percent}`).join();
+  // The health must not lag behind what the map shows.
+  if (before && states(before) !== states(now)) refresh();
   batch(() => {
     cluster.value = { status, slots, now, before };
     samples.value = [...samples.value.filter((old) => old.atMs > atMs - HISTORY_MS), sample(before, now, atMs)];

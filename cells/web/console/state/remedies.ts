@@ -13,6 +13,7 @@ const RULES: [pattern: RegExp, isCritical: boolean, remedy: string, move?: "drai
   [/^(\S+) is (\d+ % )?drained/, false, "End the drain once the maintenance or the fault is over.", "undrain"],
   [/^(\S+) is gray/, true, "Drain the cell, so that its workspaces move to healthy ones.", "drain"],
   [/^(\S+) is down and owns [1-9]/, true, "Drain the cell, so that the other cells take its slots.", "drain"],
+  [/ is down or cut off/, true, "Check the region's nodes and its network. Drain it if its clients must move."],
   [/ is down /, true, "The other cells have taken its work. Restart its nodes."],
   [/without a majority/, true, "Restart the missing members, or forget those that will not return."],
   [/ is dead /, true, "Restart it with the same name, certificate and key. If it will not return, forget it."],
@@ -27,6 +28,7 @@ const RULES: [pattern: RegExp, isCritical: boolean, remedy: string, move?: "drai
   [/^the certificate .* has expired/, true, "Issue a new certificate. No restart is needed."],
   [/^the certificate /, false, "Issue a new certificate. No restart is needed."],
   [/^the clock of /, false, "Repair the time synchronisation of both machines."],
+  [/node\.region|next_regions|has nodes in both/, false, "Correct the configuration, and restart the node."],
   [/cannot form a majority/, false, "Undrain or restart the other cells, or add a cell."],
 ];
 

@@ -40,7 +40,9 @@ async fn sign_in(node: &Node, name: &str) -> Result<String> {
 }
 
 async fn status(url: &str, cookie: &str) -> Result<u16> {
-    Ok(operate(url, cookie, "cluster.status", json!({})).await?.status)
+    let reply = operate(url, cookie, "cluster.health", json!({})).await?;
+    ensure!(reply.status != 200 || reply.json()?["result"]["troubles"].is_array(), "{}", reply.text());
+    Ok(reply.status)
 }
 
 /// Returns the entries that were made through the console, oldest first.
