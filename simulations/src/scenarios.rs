@@ -106,9 +106,19 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
     },
     Scenario {
+        name: "notifications",
+        about: "mentions are mailed once while owners crash and pause, the store restarts and the mail server refuses",
+        run: |world, settings| Box::pin(failover::notifications::run(world, settings)),
+    },
+    Scenario {
         name: "edge-cache",
         about: "queries at any node follow writes across failovers; a workspace becomes dormant and wakes",
         run: |world, settings| Box::pin(failover::edge_cache::run(world, settings)),
+    },
+    Scenario {
+        name: "files",
+        about: "uploads, scans and deletions of identical files while nodes crash and the scanner fails",
+        run: |world, settings| Box::pin(failover::files::run(world, settings)),
     },
     Scenario {
         name: "cassandra",

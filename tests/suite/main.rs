@@ -15,6 +15,7 @@ mod mock_server;
 mod monitoring;
 mod names;
 mod native;
+mod notifications;
 mod outbound;
 mod parsers;
 mod production;
