@@ -67,8 +67,8 @@ pub(crate) enum Impossible {
     )]
     EmbeddedStoreTooSlow { most: u64 },
     #[error(
-        "the embedded store needs a machine with {cores} cores and {memory_gib} GiB; raise --node-cores or \
-         --node-memory-gib, or lower --store-cache-mib"
+        "the embedded store does not fit on the largest machine; use --node-cores {cores} and --node-memory-gib \
+         {memory_gib} or more, or lower --store-cache-mib"
     )]
     MachineTooSmall { cores: u64, memory_gib: u64 },
     #[error(
@@ -219,7 +219,8 @@ fn notes(request: &Request, linked_nodes: u64) -> Vec<String> {
     let mut notes = vec![store.to_owned(), others.to_owned()];
     if linked_nodes > MESH_NODES_MAX {
         notes.push(format!(
-            "{linked_nodes} nodes exceed the {MESH_NODES_MAX} or so for which the mesh of links is designed. Consider several clusters."
+            "{linked_nodes} nodes exceed the {MESH_NODES_MAX} or so for which the mesh of links is designed. \
+             Consider several clusters."
         ));
     }
     notes

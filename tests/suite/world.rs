@@ -201,11 +201,11 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
 }
 
-/// The first seed has random distances and cuts a region off. The second has the extremes and a power failure.
+/// This seed has round trips of 30 and 200 ms, and cuts a region off. The nightly run tries other distances and faults.
 #[test]
 fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
-    let lines = printed(start(&simulator_path(), "regions", "", "1..2", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+    let lines = printed(start(&simulator_path(), "regions", "", "4..4", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
 }
 
 #[test]

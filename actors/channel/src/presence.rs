@@ -23,7 +23,7 @@ pub const AWAY: &str = "away";
 const DISCONNECT_GRACE: Duration = Duration::from_secs(1);
 /// A user who was asked to change gateways, or whose gateway was lost, stays active this long. It covers the 5 s in
 /// which a client leaves a frozen gateway, and a reconnection.
-const MOVE_GRACE: Duration = Duration::from_secs(8);
+pub(crate) const MOVE_GRACE: Duration = Duration::from_secs(8);
 /// Minimum time between two changes of one user that a gateway receives. A change by hand is sent at once.
 const CHANGE_INTERVAL: Duration = Duration::from_secs(5);
 /// A user who was active under a previous owner stays active this long, so that their gateways can resubscribe.
@@ -128,6 +128,10 @@ impl WatchedUser {
     /// Records whether the user is expected at another gateway if they disconnect next.
     pub(crate) fn set_moving(&mut self, is_moving: bool) {
         self.is_moving = is_moving;
+    }
+    /// Records that the user disconnected before being watched, and is expected at another gateway until this time.
+    pub(crate) fn expect_until(&mut self, until: Duration) {
+        self.moving_until = self.moving_until.max(until);
     }
     /// Records that the user has set or cleared the manual away status.
     pub fn set_manual_away(&mut self, is_away: bool) {

@@ -6,6 +6,7 @@
 //! subscriptions are lost; the node is notified and its relay resubscribes.
 //! Never does: wait for the store or for another actor.
 
+mod departures;
 mod idle_tails;
 mod presence;
 
@@ -144,6 +145,7 @@ pub struct SlotState {
     running: BTreeMap<ActorId, LogId>,
     /// The tails of channels that are not in the table.
     idle_tails: IdleTailCache,
+    departures: departures::Departures,
     /// A counter, incremented whenever an actor is started or a tail is reported.
     generation: u64,
 }
@@ -169,7 +171,7 @@ impl Actor for SlotSupervisor {
         myself: ActorRef<SlotMessage>,
         args: SlotArgs,
     ) -> Result<SlotState, ActorProcessingErr> {
-        let (channels, running) = Default::default();
+        let (channels, running, departures) = Default::default();
         let quiet = IdleTailCache::new(args.pilot.host.clone(), args.config.dormant_after_ms);
         Ok(SlotState { args, myself, channels, running, idle_tails: quiet, generation: 0 })
     }
@@ -398,15 +400,13 @@ impl SlotState {
     }
 
     fn unsubscribe(&mut self, log: &LogId, gateway: &str) {
-        if let Some(entry) = self.channels.get(log) {
-            entry.subscribers.remove(gateway);
-            self.update_presence(log, |_| ());
-            self.evict_if_idle(log);
-        }
+        self.remove_subscriptions(gateway, Some(log));
+        self.update_presence(log, |_| ());
+        self.evict_if_idle(log);
     }
 
     fn remove_gateway(&mut self, gateway: &str) {
-        self.channels.values().for_each(|entry| entry.subscribers.remove(gateway));
+        self.remove_subscriptions(gateway, None);
         self.remove_watcher(gateway);
         let idle = self.channels.iter().filter(|(_, entry)| entry.is_idle());
         let idle: Vec<LogId> = idle.map(|(log, _)| log.clone()).collect();

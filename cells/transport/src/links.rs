@@ -479,9 +479,7 @@ impl<T: Transport> Links for StreamLinks<T> {
     }
 
     fn location(&self, peer: &NodeId) -> Option<(Location, CellId)> {
-        let state = self.0.state();
-        let connection = state.connections.get(peer)?;
-        Some((connection.location.clone()?, connection.cell.clone()))
+        self.0.state().connections.get(peer).and_then(|to| Some((to.location.clone()?, to.cell.clone())))
     }
 }
 

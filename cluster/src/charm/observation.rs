@@ -21,7 +21,9 @@ impl Charm {
         let (links, layout) = (self.rpc.peers(), self.layout.known.now());
         let gateways = links.keys().filter(|peer| self.rpc.roles(peer).has(Role::Gateway));
         self.cell_map.update((&self.me, &self.members), gateways, (&self.gossip.view(), &layout));
-        let (regions, near) = self.observe_regions(&links);
+        let regions = self.observe_regions();
+        let (distant, near): (BTreeMap<_, _>, _) =
+            links.clone().into_iter().partition(|(peer, _)| regions.is_distant(peer));
         let reports_by = |roles| {
             let mut reports = self.reports.reports_by(roles);
             reports.retain(|speaker, _| links.contains_key(speaker));
@@ -41,13 +43,7 @@ impl Charm {
         }
         let bad = self.link_quality.tick(self.host.monotonic(), late, &near);
         let mut good = health::healthy_links(&self.me.id, (&near, &bad), &by_all);
-        good.extend(
-            links
-                .iter()
-                .filter(|(peer, _)| regions.is_distant(peer))
-                .map(|(peer, boot)| (peer.clone(), *boot)),
-        );
-        good.extend(self.excused_links(&links, &layout));
+        good.extend(distant.into_iter().chain(self.excused_links(&links, &layout)));
         let storeless = self.store_health.unreachable_for(self.host.monotonic());
         let storeless_since = storeless.map(|(_, since)| since);
         let mut by_home_gateways = by_gateways.clone();
@@ -81,11 +77,9 @@ impl Charm {
         let reaches = cell.lives.keys().filter(is_reached).cloned().collect();
         let missed = self.ever_linked.intersection(&gone).cloned().collect();
         let is_leaving = self.is_leaving;
+        let view = self.view.load().next(Arc::new(cell), layout, self.cell_map.cells().clone());
         (
-            self.view
-                .load()
-                .next(Arc::new(cell), layout, self.cell_map.cells().clone())
-                .with_regions(regions),
+            view.with_regions(regions),
             PeerReport { gone, missed, is_leaving, ailing, reaches, gateway, store_takes, storeless_since },
         )
     }

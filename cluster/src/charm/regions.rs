@@ -1,22 +1,16 @@
-//! Adds the nodes of other regions to the manager's view, and keeps their links out of its judgement of health.
+//! Adds the nodes of other regions to the manager's view.
 
 use super::Charm;
-use crate::node::{BootId, NodeId};
 use crate::region::RegionMap;
 use crate::transport::link::roles::Role;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Charm {
-    /// Returns the regions, and those of `links` that stay within this node's region.
-    pub(super) fn observe_regions(
-        &mut self,
-        links: &BTreeMap<NodeId, BootId>,
-    ) -> (Arc<RegionMap>, BTreeMap<NodeId, BootId>) {
+    /// Returns the regions, and adds the cells of distant gateways to the cell map.
+    pub(super) fn observe_regions(&mut self) -> Arc<RegionMap> {
         self.rpc.regions().expire(self.host.monotonic());
-        let (regions, mut near) = (self.rpc.regions().map(), links.clone());
+        let regions = self.rpc.regions().map();
         if regions.has_several() {
-            near.retain(|peer, _| !regions.is_distant(peer));
             // Remote nodes are not in gossip, so the cells at either end of their links are known only from the links.
             let is_remote = regions.is_remote(&self.me.id);
             let gateways = self.rpc.traffic().cells().into_iter().filter(|(peer, _)| {
@@ -24,6 +18,6 @@ impl Charm {
             });
             self.cell_map.add_linked(gateways);
         }
-        (regions, near)
+        regions
     }
 }

@@ -1,4 +1,4 @@
-//! The directory, from which remote nodes learn their peers' addresses. They are not in gossip, which tells other nodes.
+//! The directory, from which remote nodes learn their peers' addresses. Other nodes learn them from gossip.
 //!
 //! Owns: this node's entry, and a cache of the entries of its connected peers.
 //! Promises: a listing holds only this node and connected peers, each as it describes itself.

@@ -32,6 +32,8 @@ pub mod notifications;
 mod owners;
 mod partitions;
 mod presence;
+mod region_episodes;
+mod region_users;
 pub mod regions;
 pub(crate) mod subscriber;
 pub mod write_behind;

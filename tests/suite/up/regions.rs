@@ -65,7 +65,11 @@ async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<(
     let ann = cells.fixture.person("ann").await?;
     let (channel, all) = (cells.fixture.channel("tea", &[&ann]).await?, cells.members());
     let (status, mut keys) = (cells.json(&["status"]).await?, KeyGenerator::default());
-    let region = |name: &str, is_home: bool, cell: &str| json!({ "region": name, "is_home": is_home, "cells": [cell], "nodes": 2, "up": 2, "drain_percent": 0 });
+    let region = |name: &str, is_home: bool, cell: &str| {
+        json!({
+            "region": name, "is_home": is_home, "cells": [cell], "nodes": 2, "up": 2, "drain_percent": 0
+        })
+    };
     assert_eq!(
         status["regions"],
         json!([region("region-1", true, HOME_CELL), region("region-2", false, REMOTE_CELL)])

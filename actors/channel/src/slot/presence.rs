@@ -43,10 +43,12 @@ impl SlotState {
             return;
         }
         let now = self.args.pilot.host.monotonic();
+        let expected_until = self.departures.expected_until(&log);
         let entry = self.entry(&log);
         let (is_connected, is_new) = (!entry.subscribers.is_empty(), entry.watched.is_none());
         let is_active = entry.subscribers.has_active_user();
         let watched = entry.watched.get_or_insert_with(|| Box::new(WatchedUser::new(is_active, now)));
+        watched.expect_until(expected_until);
         watched.watch(sink, known);
         let _ = reply.send(Ok(PresenceStatus { presence: Presence::Unknown, is_connected }));
         if !is_new {
@@ -76,6 +78,19 @@ impl SlotState {
                 host.sleep(wait).await;
                 let _ = myself.cast(SlotMessage::Look(log));
             });
+        }
+    }
+
+    /// Removes a gateway's subscription to one log, or to all logs.
+    pub(super) fn remove_subscriptions(&mut self, gateway: &str, log: Option<&LogId>) {
+        let (spans_regions, now) = (self.args.pilot.tenure.spans_regions(), self.args.pilot.host.monotonic());
+        let mut remove = |log: &LogId, entry: &ChannelEntry| match spans_regions {
+            true => self.departures.unsubscribe(log, &entry.subscribers, gateway, now),
+            false => entry.subscribers.remove(gateway),
+        };
+        match log {
+            Some(log) => self.channels.get(log).into_iter().for_each(|entry| remove(log, entry)),
+            None => self.channels.iter().for_each(|(log, entry)| remove(log, entry)),
         }
     }
 

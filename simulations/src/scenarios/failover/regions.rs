@@ -4,11 +4,9 @@
 //! Each seed checks delivery times and copies, packet loss, a flood, a brief outage, drains, and the loss and return of
 //! a region. Throughout, no slot moves, no cell is drained automatically, and no connected user is reported as away.
 
-mod episodes;
-mod users;
-
 use super::fixture::{FailoverCluster, user};
-use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory};
+use super::region_users::{USER_COUNT, Users};
+use super::{CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, region_episodes};
 use crate::invariants::convergence;
 use crate::scenarios::Settings;
 use crate::world::machine::{Hardware, MachineId};
@@ -23,44 +21,43 @@ use proto::v1::Content;
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
-use users::{USER_COUNT, Users};
 
 /// The number of slot owners. Two remote gateways of the second region follow them, and then two of the third.
-const OWNERS: usize = 6;
-const REGIONS: [&str; 3] = ["region-1", "region-2", "region-3"];
+pub(super) const OWNERS: usize = 6;
+pub(super) const REGIONS: [&str; 3] = ["region-1", "region-2", "region-3"];
 /// The range of round-trip times between regions, in ms.
 const ROUND_TRIP_MS: (u64, u64) = (30, 200);
 /// The time by which a segment may take longer than half of the round trip.
 const JITTER: Duration = Duration::from_millis(2);
 /// The target: a post reaches the subscribers in the sender's region within the round trip plus this time.
-const MARGIN: Duration = Duration::from_millis(50);
+pub(super) const MARGIN: Duration = Duration::from_millis(50);
 /// Time within which all links are up, all sessions have subscribed, and all beacons have been sent.
-const SETTLED_WITHIN: Duration = Duration::from_secs(6);
+pub(super) const SETTLED_WITHIN: Duration = Duration::from_secs(6);
 
 /// The running cluster.
-struct Regions {
-    fixture: Arc<FailoverCluster>,
-    world: World,
+pub(super) struct Regions {
+    pub(super) fixture: Arc<FailoverCluster>,
+    pub(super) world: World,
     /// The machine on which clients run.
-    clients: Host,
-    rng: Entropy,
-    history: SharedHistory,
-    users: Users,
+    pub(super) clients: Host,
+    pub(super) rng: Entropy,
+    pub(super) history: SharedHistory,
+    pub(super) users: Users,
     /// The round-trip time from each region to the home region.
-    round_trips: [Duration; 3],
+    pub(super) round_trips: [Duration; 3],
 }
 
 /// Returns the index of a node's region.
-fn region_of(node: usize) -> usize {
+pub(super) fn region_of(node: usize) -> usize {
     node.checked_sub(OWNERS).map_or(0, |remote| 1 + remote / 2)
 }
 
 /// Returns the nodes of a region.
-fn nodes_of(region: usize) -> Vec<usize> {
+pub(super) fn nodes_of(region: usize) -> Vec<usize> {
     (0..OWNERS + 4).filter(|node| region_of(*node) == region).collect()
 }
 
-fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
+pub(super) fn check(holds: bool, detail: impl FnOnce() -> String) -> Result<(), Violation> {
     Violation::unless(holds, "regions", detail)
 }
 
@@ -85,14 +82,14 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     regions.world.sleep(SETTLED_WITHIN).await;
     regions.users.start(&regions.clients).await;
     let epochs = regions.epochs();
-    Box::pin(episodes::run(&regions)).await?;
+    Box::pin(region_episodes::run(&regions)).await?;
     check(epochs == regions.epochs(), || "slots moved, although only remote regions had faults".to_owned())?;
     let orders = regions.world.metrics().sum("waggle_automatic_orders_total");
     check(orders == 0, || format!("{orders} automatic orders were given"))
 }
 
 impl Regions {
-    fn node(&self, number: usize) -> Node {
+    pub(super) fn node(&self, number: usize) -> Node {
         self.fixture.node(number).expect("no fault has ended this node").1
     }
 
@@ -102,13 +99,13 @@ impl Regions {
         Slot::all().map(|slot| table.owner(slot).map(|owner| owner.epoch)).collect()
     }
 
-    fn machines(&self, region: usize) -> Vec<MachineId> {
+    pub(super) fn machines(&self, region: usize) -> Vec<MachineId> {
         let nodes = nodes_of(region).into_iter().map(|node| self.fixture.machine(node));
         nodes.chain((region == 0).then_some(self.fixture.store_machine)).collect()
     }
 
     /// Returns the paths between the machines of two regions, in both directions.
-    fn paths(&self, one: usize, other: usize) -> Vec<(MachineId, MachineId)> {
+    pub(super) fn paths(&self, one: usize, other: usize) -> Vec<(MachineId, MachineId)> {
         let mut paths = Vec::new();
         for from in self.machines(one) {
             paths.extend(self.machines(other).into_iter().flat_map(|to| [(from, to), (to, from)]));
@@ -117,7 +114,7 @@ impl Regions {
     }
 
     /// Removes all network faults, and leaves the distances between the regions.
-    fn heal(&self) {
+    pub(super) fn heal(&self) {
         self.world.heal_all();
         let [_, second, third] = self.round_trips;
         for (one, other, round_trip) in [(0, 1, second), (0, 2, third), (1, 2, second.max(third))] {
@@ -127,19 +124,19 @@ impl Regions {
         }
     }
 
-    async fn operate(&self, verb: &str, args: Value) -> Result<Value, String> {
+    pub(super) async fn operate(&self, verb: &str, args: Value) -> Result<Value, String> {
         let node = self.node(self.rng.below(OWNERS as u64) as usize);
         Box::pin(node.operate(verb, &args)).await.map_err(|error| error.to_string())
     }
 
     /// Returns the health issues, as one text.
-    async fn health_issues(&self) -> String {
+    pub(super) async fn health_issues(&self) -> String {
         let answer = self.operate("cluster.health", Value::Null).await;
         answer.map_or_else(|error| error, |answer| answer["troubles"].to_string())
     }
 
     /// Posts a unique text of at least this size at a node, and returns its seq.
-    async fn post(&self, node: usize, log: &LogId, bytes: usize) -> Result<u64, Violation> {
+    pub(super) async fn post(&self, node: usize, log: &LogId, bytes: usize) -> Result<u64, Violation> {
         let text = format!("{:x} {}", self.rng.next_u64(), "x".repeat(bytes));
         let content = Content { text, ..Content::default() };
         let post =
@@ -152,12 +149,12 @@ impl Regions {
     }
 
     /// Returns a user among these who has not received a post.
-    fn lacks(&self, users: &[usize], log: &LogId, seq: u64) -> Option<usize> {
+    pub(super) fn lacks(&self, users: &[usize], log: &LogId, seq: u64) -> Option<usize> {
         users.iter().copied().find(|person| self.history.lock().last_delivered(*person, log) < seq)
     }
 
     /// Posts in a region, and checks that its subscribers have the post within the target.
-    async fn check_delivery_time(&self, region: usize) -> Result<(), Violation> {
+    pub(super) async fn check_delivery_time(&self, region: usize) -> Result<(), Violation> {
         let (readers, logs) = (self.users.in_region(region), self.fixture.logs());
         check(!readers.is_empty(), || format!("no user is connected in {}", REGIONS[region]))?;
         let (log, limit) =
@@ -172,7 +169,7 @@ impl Regions {
     }
 
     /// Waits for a condition.
-    async fn until(&self, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
+    pub(super) async fn until(&self, what: &str, holds: impl Fn() -> bool) -> Result<(), Violation> {
         let deadline = self.world.now() + CAUGHT_UP_WITHIN;
         while !holds() {
             check(self.world.now() < deadline, || format!("timed out waiting until {what}"))?;

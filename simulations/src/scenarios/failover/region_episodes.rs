@@ -1,10 +1,10 @@
 //! The episodes of the regions scenario, in the order in which each seed runs them.
 
-use super::users::USER_COUNT;
-use super::{REGIONS, Regions, SETTLED_WITHIN, check, nodes_of};
+use super::fixture::{user, workspace};
+use super::region_users::USER_COUNT;
+use super::regions::{MARGIN, REGIONS, Regions, SETTLED_WITHIN, check, nodes_of};
+use super::{USERS, check_logs, write};
 use crate::invariants::{cell_isolation, fan_out};
-use crate::scenarios::failover::fixture::{user, workspace};
-use crate::scenarios::failover::{USERS, check_logs, write};
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
 use actors_services::create_conversation::{self, NewConversation};
@@ -110,7 +110,7 @@ async fn flood(regions: &Regions) -> Result<(), Violation> {
     regions.until("all users have the flood", || regions.lacks(&EVERYBODY, log, last).is_none()).await?;
     regions.world.sleep(SETTLED_WITHIN).await;
     let seq = regions.post(0, log, 0).await?;
-    regions.world.sleep(regions.round_trips[2] / 2 + super::MARGIN).await;
+    regions.world.sleep(regions.round_trips[2] / 2 + MARGIN).await;
     check(regions.lacks(&[3, 4], log, seq).is_none(), || "the breaker has not closed again".to_owned())
 }
 

@@ -1,8 +1,8 @@
 //! The users of the regions scenario. Each connects in its own region, as long as that accepts clients.
 
-use super::{OWNERS, SETTLED_WITHIN, region_of};
-use crate::scenarios::failover::fixture::{FailoverCluster, user, workspace};
-use crate::scenarios::failover::{POLL_INTERVAL, SharedHistory, subscriber};
+use super::fixture::{FailoverCluster, user, workspace};
+use super::regions::{OWNERS, SETTLED_WITHIN, region_of};
+use super::{POLL_INTERVAL, SharedHistory, subscriber};
 use crate::world::report::Violation;
 use cluster::host::Host;
 use std::collections::BTreeMap;
