@@ -19,13 +19,13 @@ const DELAY_MS_MAX: u64 = 86_400_000;
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
     /// The mail server: `smtps://HOST` (TLS), `smtp://HOST?tls=required` (STARTTLS) or `smtp://HOST:PORT` (no
-    /// encryption). Empty: send no e-mail. All nodes must have the same settings in this section.
+    /// encryption). Empty: send no email. All nodes must have the same settings in this section.
     pub smtp_url: String,
     /// User name for the mail server, if it requires one. The connection must then be encrypted.
     pub smtp_username: String,
     /// File that contains that user's password.
     pub smtp_password_file: PathBuf,
-    /// The sender of e-mails, such as `"Waggle <waggle@example.org>"`. Required with `smtp_url`.
+    /// The sender of emails, such as `"Waggle <waggle@example.org>"`. Required with `smtp_url`.
     pub from: String,
     /// A message is mailed once it has been unread for this long, in ms, together with any later ones.
     pub mail_delay_ms: u64,

@@ -106,9 +106,19 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
     },
     Scenario {
+        name: "notifications",
+        about: "mentions are mailed once while owners crash and pause, the store restarts and the mail server refuses",
+        run: |world, settings| Box::pin(failover::notifications::run(world, settings)),
+    },
+    Scenario {
         name: "edge-cache",
         about: "queries at any node follow writes across failovers; a workspace becomes dormant and wakes",
         run: |world, settings| Box::pin(failover::edge_cache::run(world, settings)),
+    },
+    Scenario {
+        name: "files",
+        about: "uploads, scans and deletions of identical files while nodes crash and the scanner fails",
+        run: |world, settings| Box::pin(failover::files::run(world, settings)),
     },
     Scenario {
         name: "cassandra",
@@ -124,6 +134,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "cell-traffic",
         about: "three cells: the bridge under faults, gray cells, and the automatic drain",
         run: |world, settings| Box::pin(failover::cell_traffic::run(world, settings)),
+    },
+    Scenario {
+        name: "regions",
+        about: "three regions 30 to 200 ms apart: delivery times, the bridge's breaker, drains, and a lost region",
+        run: |world, settings| Box::pin(failover::regions::run(world, settings)),
     },
     Scenario {
         name: "gateway-drain",

@@ -1,7 +1,7 @@
 //! Accounts, the web client's routes and TLS, tested on real processes with the requests that a browser sends.
 
 mod assets;
-mod browser;
+pub(crate) mod browser;
 mod cluster;
 mod consent;
 mod first_screen;

@@ -2,6 +2,7 @@
 
 mod accounts;
 mod archive;
+mod capacity;
 mod cassandra;
 mod conformance;
 mod core;
@@ -14,6 +15,7 @@ mod mock_server;
 mod monitoring;
 mod names;
 mod native;
+mod notifications;
 mod outbound;
 mod parsers;
 mod production;

@@ -18,6 +18,7 @@ mod operators;
 mod order;
 mod preferred_gateway;
 mod presence;
+mod regions;
 mod scheduled;
 mod spread;
 mod store_outage;

@@ -3,7 +3,7 @@
 use futures::future::BoxFuture;
 use proto::v1::PushDevice;
 
-/// A plain-text e-mail to one user. The name and the subject contain no control characters.
+/// A plain-text email to one user. The name and the subject contain no control characters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mail {
     /// The recipient's name.
@@ -14,7 +14,7 @@ pub struct Mail {
     pub subject: String,
     /// The body.
     pub text: String,
-    /// The URL at which a POST request ends the user's e-mails (RFC 8058).
+    /// The URL at which a POST request ends the user's emails (RFC 8058).
     pub unsubscribe_url: String,
     /// Letters and digits for the `Message-ID`. They are the same if the same messages are sent again.
     pub id: String,
@@ -34,7 +34,7 @@ pub enum SendError {
     Unreachable(String),
 }
 
-/// Sends e-mail.
+/// Sends email.
 pub trait Mailer: Send + Sync + 'static {
     /// Makes one attempt.
     fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>>;

@@ -1,0 +1,118 @@
+import type { Page } from "@playwright/test";
+import type { Untyped } from "../testing/server";
+import { button, expect, message, team, test } from "./fixtures";
+
+async function openSettings(page: Page): Promise<void> {
+  await button(page, /^Account/).click();
+  await page.getByRole("menuitem", { name: "Profile and settings" }).click();
+  await button(page, "Notifications").click();
+}
+
+/** Records the page's notifications, and stands in for the browser's push service, which is on the internet. */
+function standIn(): void {
+  const shown: string[] = [];
+  class Recorded {
+    static permission = "granted";
+    static requestPermission = async () => "granted";
+    constructor(_title: string, { body = "" }: NotificationOptions) {
+      shown.push(body);
+    }
+  }
+  const encode = (bytes: ArrayBuffer) => btoa(String.fromCharCode(...new Uint8Array(bytes)));
+  const urlSafe = (text: string) => text.replaceAll("+", "-").replaceAll("/", "_");
+  let subscription: unknown = null;
+  const subscribe = async () => {
+    const pair = await crypto.subtle.generateKey({ name: "ECDH", namedCurve: "P-256" }, true, ["deriveBits"]);
+    const p256dh = urlSafe(encode(await crypto.subtle.exportKey("raw", pair.publicKey)));
+    const json = { endpoint: `https://${location.host}/push`, keys: { p256dh, auth: encode(new ArrayBuffer(16)) } };
+    subscription = { ...json, toJSON: () => json, unsubscribe: async () => true };
+    return subscription;
+  };
+  Object.assign(PushManager.prototype, { subscribe, getSubscription: async () => subscription });
+  Object.assign(window, { Notification: Recorded, shown });
+}
+
+test("notification settings are stored, shared and obeyed", async ({ server, visit }) => {
+  const { ada, bob, name, channel, path } = await team(server);
+  const other = await server.channel(`${name}-other`, ada, bob);
+  const parent = await server.post(bob, other, "A thread");
+  const page = await visit(path, { as: ada, timezoneId: "Asia/Tokyo" });
+  await page.addInitScript(standIn);
+  const stored = async () => (await server.api(ada, "users.prefs.get")).prefs;
+  const dnd = () => server.api(ada, "dnd.info");
+  const shown = () => page.evaluate(() => (window as Untyped).shown);
+
+  await page.goto(`/client/${other}/thread/${parent.replace(".", "")}`);
+  await button(page, "Follow").click();
+  await expect(button(page, "Unfollow")).toBeVisible();
+  await page.goto(path);
+  await openSettings(page);
+  await expect(page.getByLabel("Send me emails")).toBeDisabled();
+  await page.getByLabel("Keywords", { exact: true }).fill("green tea, <b>c++");
+  await page.getByLabel("Pause every day").check();
+  await page.getByLabel("Until").fill("07:30");
+  await page.getByLabel("Until").press("Enter");
+  await expect
+    .poll(stored)
+    .toMatchObject({ highlight_words: "green tea, <b>c++", dnd_end_hour: "07:30", dnd_tz_offset: 9 * 3600 });
+  expect((await dnd()).next_dnd_end_ts % 86_400).toBe(22.5 * 3600);
+  await page.screenshot({ path: "build/browser/notification-settings.png" });
+  // A change on another device appears at once.
+  await server.api(ada, "users.prefs.set", { prefs: { dnd_enabled: false } });
+  await expect(page.getByLabel("Pause every day")).not.toBeChecked();
+
+  await button(page, "30 minutes").click();
+  await expect(page.getByText("Paused until")).toBeVisible();
+  expect((await dnd()).snooze_enabled).toBe(true);
+  await server.post(bob, other, "green tea while paused");
+  await server.post(bob, channel, "first marker");
+  await expect(message(page, "first marker")).toBeAttached();
+  await button(page, "Resume").click();
+  await expect(button(page, "30 minutes")).toBeVisible();
+  await server.post(bob, other, "green teapot");
+  await server.post(bob, other, "a reply", { thread_ts: parent });
+  await expect.poll(shown).toEqual(["a reply"]);
+  const third = await server.channel(`${name}-third`, ada, bob);
+  await server.post(bob, third, "Green Tea is ready");
+  await expect.poll(shown).toEqual(["a reply", "Green Tea is ready"]);
+
+  await page.keyboard.press("Escape");
+  await page.getByRole("heading", { level: 1 }).getByRole("button").click();
+  await button(page, "Notifications").click();
+  await page.getByLabel("All new messages").check();
+  await page.getByLabel("Mute this conversation").check();
+  await expect.poll(stored).toMatchObject({ muted_channels: channel });
+  const { channels, global } = JSON.parse((await stored()).all_notifications_prefs);
+  expect([channels[channel].mobile, global.global_keywords]).toEqual(["everything", "green tea, <b>c++"]);
+});
+
+test("the service worker shows a push message", async ({ server, visit }) => {
+  const { ada, path } = await team(server);
+  const page = await visit(path, { as: ada, permissions: ["notifications"] });
+  const inspector = await page.context().newCDPSession(page);
+  let registrationId = "";
+  inspector.on("ServiceWorker.workerRegistrationUpdated", ({ registrations }) => {
+    registrationId = registrations[0]?.registrationId ?? registrationId;
+  });
+  await inspector.send("ServiceWorker.enable");
+  await page.evaluate(standIn);
+  const devices = async () => {
+    const response = await page.request.post("/web/notifications/info", { data: {}, headers: { origin: server.url } });
+    return (await response.json()).devices;
+  };
+  await openSettings(page);
+  await button(page, "Turn on push on this device").click();
+  await expect.poll(devices).toBe(1);
+
+  await expect.poll(() => registrationId).not.toBe("");
+  const data = JSON.stringify({ title: "Bob in #tea", body: "<b>hello</b>", path, tag: "C1/1", more: 2 });
+  await inspector.send("ServiceWorker.deliverPushMessage", { origin: server.url, registrationId, data });
+  const displayed = () =>
+    page.evaluate(async () => {
+      const notifications = await (await navigator.serviceWorker.ready).getNotifications();
+      return notifications.map(({ title, body, data }) => [title, body, data.path]);
+    });
+  await expect.poll(displayed).toEqual([["Bob in #tea", "<b>hello</b>\nand 2 earlier messages", path]]);
+  await button(page, "Turn off push on this device").click();
+  await expect.poll(devices).toBe(0);
+});
