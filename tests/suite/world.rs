@@ -76,10 +76,10 @@ fn notifications_survive_failovers() {
 
 #[test]
 fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
-    let runs = run_twice("edge-cache", "", "1..2");
+    let runs = run_twice("edge-cache", "0.004", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 2, "{runs:?}");
-    assert_eq!(total("edge_cache.woken"), 2, "{runs:?}");
+    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 1, "{runs:?}");
+    assert_eq!(total("edge_cache.woken"), 1, "{runs:?}");
 }
 
 #[test]

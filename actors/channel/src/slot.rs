@@ -121,7 +121,7 @@ impl RunningChannel {
 struct ChannelEntry {
     subscribers: Arc<Subscribers>,
     tail: Option<u64>,
-    hot: Option<RunningChannel>,
+    hot: Option<Box<RunningChannel>>,
     panics: u32,
     /// The slot's generation when this entry was created or last invalidated. A tail whose read began earlier is
     /// discarded.
@@ -273,12 +273,12 @@ impl SlotState {
                     let limit = if cluster::planted!(GateWithoutBound) { usize::MAX } else { limit };
                     let limiter =
                         MailboxLimiter::with_high_water(limit, self.args.router.high_water().channel.clone());
-                    entry.hot = Some(RunningChannel { actor, limiter, sent: 0 });
+                    entry.hot = Some(Box::new(RunningChannel { actor, limiter, sent: 0 }));
                 }
                 Err(error) => tracing::error!(channel = ?log, %error, "failed to start the channel actor"),
             }
         }
-        entry.hot.as_mut()
+        entry.hot.as_deref_mut()
     }
 
     fn forward_command(&mut self, log: LogId, command: Command, reply: ReplyTo) {

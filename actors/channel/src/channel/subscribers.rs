@@ -23,7 +23,7 @@ use std::sync::{
 use tokio::sync::mpsc;
 
 /// The tails that have advanced since the last beacon, by log.
-type PendingTails = Arc<Mutex<BTreeMap<LogId, u64>>>;
+type PendingTails = Mutex<BTreeMap<LogId, u64>>;
 
 /// Maximum number of logs in one beacon. The rest wait for the next one.
 const BEACON_LOGS_MAX: usize = 4096;
@@ -31,21 +31,27 @@ const BEACON_LOGS_MAX: usize = 4096;
 /// A bounded sender to one gateway node's relay. If events are dropped, the next beacon reveals the gap.
 #[derive(Clone, Debug)]
 pub struct GatewaySink {
+    gateway: Arc<Gateway>,
+    /// In a subscription to a user's log: the state of the user's connections to the gateway.
+    activity: UserActivity,
+}
+
+/// The part of a sink that all of a gateway's subscriptions share, which keeps an idle channel small.
+#[derive(Debug)]
+struct Gateway {
     name: Arc<str>,
     target: SinkTarget,
     pending_tails: PendingTails,
     /// Set when the gateway has disconnected or reconnected. Pending subscriptions that use this sink are then
     /// rejected.
-    is_closed: Arc<AtomicBool>,
+    is_closed: AtomicBool,
     /// Present if the gateway is in another cell.
-    bridge: Option<Arc<BridgeState>>,
+    bridge: Option<BridgeState>,
     /// Counts the event copies that are put on the link to the gateway.
     copies: metrics::Counter,
-    /// In a subscription to a user's log: the state of the user's connections to the gateway.
-    activity: UserActivity,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 enum SinkTarget {
     /// The relay is on this node.
     Local(mpsc::Sender<RelayMessage>),
@@ -69,40 +75,40 @@ impl EncodedBatch<'_> {
 impl GatewaySink {
     /// Creates a sink into the local relay's mailbox.
     pub fn new(name: &str, relay: mpsc::Sender<RelayMessage>) -> Self {
-        Self::with_target(name.into(), SinkTarget::Local(relay))
+        Self::with_target(name.into(), SinkTarget::Local(relay), None, metrics::Counter::noop())
     }
     /// Creates a sink to another node's relay.
     pub fn remote(peer: Peer) -> Self {
-        let (bridge, copies) = (peer.other_cell().map(BridgeState::new).map(Arc::new), peer.event_copies());
-        Self { bridge, copies, ..Self::with_target(peer.node().as_str().into(), SinkTarget::Remote(peer)) }
+        let (bridge, copies) = (peer.other_cell().map(BridgeState::new), peer.event_copies());
+        Self::with_target(peer.node().as_str().into(), SinkTarget::Remote(peer), bridge, copies)
     }
-    fn with_target(name: Arc<str>, target: SinkTarget) -> Self {
+    fn with_target(
+        name: Arc<str>,
+        target: SinkTarget,
+        bridge: Option<BridgeState>,
+        copies: metrics::Counter,
+    ) -> Self {
         let (pending_tails, is_closed, activity) = Default::default();
         Self {
-            name,
-            target,
-            pending_tails,
-            is_closed,
-            bridge: None,
-            copies: metrics::Counter::noop(),
+            gateway: Arc::new(Gateway { name, target, pending_tails, is_closed, bridge, copies }),
             activity,
         }
     }
     /// Returns the gateway's name.
     pub fn name(&self) -> &Arc<str> {
-        &self.name
+        &self.gateway.name
     }
     /// Closes the sink to new subscriptions. The caller must then remove the existing ones.
     pub fn close(&self) {
-        self.is_closed.store(true, Relaxed);
+        self.gateway.is_closed.store(true, Relaxed);
     }
     /// Returns whether the sink is closed. A subscription that waits for a claim to be confirmed can outlive its
     /// gateway.
     pub fn is_closed(&self) -> bool {
-        self.is_closed.load(Relaxed)
+        self.gateway.is_closed.load(Relaxed)
     }
     fn lock_pending_tails(&self) -> std::sync::MutexGuard<'_, BTreeMap<LogId, u64>> {
-        self.pending_tails.lock().unwrap_or_else(PoisonError::into_inner)
+        self.gateway.pending_tails.lock().unwrap_or_else(PoisonError::into_inner)
     }
     /// Records a tail for the next beacon. Keeps the maximum, because a previous owner's report may arrive late.
     fn record_tail(&self, log: LogId, tail: u64) {
@@ -112,12 +118,12 @@ impl GatewaySink {
         if !cluster::planted!(BeaconBeforeAppend) {
             self.record_tail(log.clone(), tail);
         }
-        let fits = match &self.target {
+        let fits = match &self.gateway.target {
             SinkTarget::Local(relay) => relay.try_send(RelayMessage::Deliver(batch.events.clone())).is_ok(),
             SinkTarget::Remote(peer) => peer.deliver(batch.bytes()),
         };
         match fits {
-            true => self.copies.increment(batch.events.len() as u64),
+            true => self.gateway.copies.increment(batch.events.len() as u64),
             false => metrics::counter!("waggle_relay_overflow_total").increment(1),
         }
     }
@@ -137,7 +143,7 @@ impl GatewaySink {
     }
     /// Sends these tails to the relay. If its queue is full, they go with the next beacon.
     pub fn send_tails(&self, tails: BTreeMap<LogId, u64>) {
-        let unsent = match &self.target {
+        let unsent = match &self.gateway.target {
             SinkTarget::Local(relay) => match relay.try_send(RelayMessage::Beacon(tails)) {
                 Err(mpsc::error::TrySendError::Full(RelayMessage::Beacon(tails))) => tails,
                 _ => return,
@@ -155,7 +161,7 @@ impl GatewaySink {
     /// Sends the presence of this log's user. Returns false if it could not be queued.
     pub fn presence(&self, log: &LogId, presence: Presence) -> bool {
         let log = log.clone();
-        match &self.target {
+        match &self.gateway.target {
             SinkTarget::Local(relay) => relay.try_send(RelayMessage::Presence(log, presence)).is_ok(),
             SinkTarget::Remote(peer) => peer.notify(&PeerNotice::Presence(log, presence)),
         }
@@ -163,7 +169,7 @@ impl GatewaySink {
     /// Sends a typing indicator. It is transient, so it is dropped if the queue is full.
     fn typing(&self, log: &LogId, user: &UserId) {
         let (log, user) = (log.clone(), user.clone());
-        match &self.target {
+        match &self.gateway.target {
             SinkTarget::Local(relay) => drop(relay.try_send(RelayMessage::Typing(log, user))),
             SinkTarget::Remote(peer) => drop(peer.notify(&PeerNotice::Typed(log, user))),
         }
@@ -183,7 +189,7 @@ impl Subscribers {
         let mut sinks = self.sinks();
         let sink = sink.inheriting_activity(&sinks);
         if !cluster::planted!(TwoCopies) {
-            sinks.retain(|known| known.name != sink.name);
+            sinks.retain(|known| known.gateway.name != sink.gateway.name);
         }
         // Most channels have one gateway, and spare capacity would double the size of an idle channel.
         sinks.reserve_exact(1);
@@ -191,7 +197,7 @@ impl Subscribers {
     }
     /// Removes a gateway whose last subscriber has left.
     pub fn remove(&self, name: &str) {
-        self.sinks().retain(|known| &*known.name != name);
+        self.sinks().retain(|known| &*known.gateway.name != name);
     }
     /// Returns whether no gateway is subscribed.
     pub fn is_empty(&self) -> bool {

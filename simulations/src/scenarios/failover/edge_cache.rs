@@ -34,12 +34,12 @@ const CHECK: &str = "edge-cache";
 /// Default duration of the faults, in virtual hours.
 const HOURS: f64 = 0.01;
 /// The product's five minutes and one minute, scaled down alike.
-const DORMANT_AFTER: Duration = Duration::from_secs(20);
-const CHANNEL_IDLE: Duration = Duration::from_secs(4);
+const DORMANT_AFTER: Duration = Duration::from_secs(10);
+const CHANNEL_IDLE: Duration = Duration::from_secs(2);
 /// Time by which a sweep or a timer may be late.
 const SLACK: Duration = Duration::from_secs(1);
 /// Time in which a cluster settles after the last fault.
-const SETTLED_WITHIN: Duration = Duration::from_secs(30);
+const SETTLED_WITHIN: Duration = Duration::from_secs(15);
 /// Maximum delay between a user's writes, and maximum duration of a fault.
 const WRITE_GAP_MS_MAX: u64 = 600;
 const FAULT_MS_MAX: u64 = 5000;

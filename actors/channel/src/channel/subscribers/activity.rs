@@ -24,7 +24,7 @@ impl GatewaySink {
     /// Keeps the activity of the subscription that this sink replaces, unless it has its own.
     pub(super) fn inheriting_activity(mut self, subscribed: &[Self]) -> Self {
         if self.activity == UserActivity::Unknown
-            && let Some(earlier) = subscribed.iter().find(|known| known.name == self.name)
+            && let Some(earlier) = subscribed.iter().find(|known| known.gateway.name == self.gateway.name)
         {
             self.activity = earlier.activity;
         }
@@ -34,7 +34,7 @@ impl GatewaySink {
     /// Makes this node's relay unsubscribe from the log unless a session needs it. Call it after subscribing without
     /// the relay, because the last session may have ended meanwhile.
     pub async fn release_if_unused(&self, log: LogId) {
-        if let SinkTarget::Local(relay) = &self.target {
+        if let SinkTarget::Local(relay) = &self.gateway.target {
             // The relay stops only when its node does.
             let _ = relay.send(RelayMessage::Renewed(log, NO_GENERATION, None)).await;
         }

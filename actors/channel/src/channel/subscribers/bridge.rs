@@ -49,13 +49,15 @@ struct Listener<'a> {
 
 impl GatewaySink {
     fn listener(&self) -> Option<Listener<'_>> {
-        let (SinkTarget::Remote(peer), Some(state)) = (&self.target, &self.bridge) else { return None };
+        let (SinkTarget::Remote(peer), Some(state)) = (&self.gateway.target, &self.gateway.bridge) else {
+            return None;
+        };
         Some(Listener { sink: self, peer, state })
     }
 
     /// Moves the tails of bridged events into the next beacon. Returns whether there were any.
     fn release_held_tails(&self) -> bool {
-        let Some(state) = &self.bridge else { return false };
+        let Some(state) = &self.gateway.bridge else { return false };
         let held = std::mem::take(&mut *state.held_tails());
         let has_any = !held.is_empty();
         held.into_iter().for_each(|(log, tail)| self.record_tail(log, tail));
@@ -79,7 +81,7 @@ impl GatewaySink {
 
     /// Serves the gateway directly for a while, because a bridge could not reach it.
     pub(crate) fn bypass_bridge(&self) {
-        self.bridge.iter().for_each(|state| state.direct_beacons.store(DIRECT_BEACONS, Relaxed));
+        self.gateway.bridge.iter().for_each(|state| state.direct_beacons.store(DIRECT_BEACONS, Relaxed));
         self.announce_bridged_tails();
     }
 }
@@ -116,7 +118,7 @@ fn send_to_cell(mut listeners: Vec<Listener<'_>>, log: &LogId, batch: &EncodedBa
         bridge.peer.forward(others, batch.bytes())
     };
     match listeners.iter().find(accepts) {
-        Some(bridge) => bridge.sink.copies.increment(batch.events.len() as u64),
+        Some(bridge) => bridge.sink.gateway.copies.increment(batch.events.len() as u64),
         None => metrics::counter!("waggle_relay_overflow_total").increment(listeners.len() as u64),
     }
     for listener in listeners.iter().filter(|_| !cluster::planted!(BridgedTailNotAnnounced)) {
