@@ -6,6 +6,7 @@
 //! subscriptions are lost; the node is notified and its relay resubscribes.
 //! Never does: wait for the store or for another actor.
 
+mod departures;
 mod idle_tails;
 mod presence;
 
@@ -120,7 +121,7 @@ impl RunningChannel {
 struct ChannelEntry {
     subscribers: Arc<Subscribers>,
     tail: Option<u64>,
-    hot: Option<RunningChannel>,
+    hot: Option<Box<RunningChannel>>,
     panics: u32,
     /// The slot's generation when this entry was created or last invalidated. A tail whose read began earlier is
     /// discarded.
@@ -144,6 +145,7 @@ pub struct SlotState {
     running: BTreeMap<ActorId, LogId>,
     /// The tails of channels that are not in the table.
     idle_tails: IdleTailCache,
+    departures: departures::Departures,
     /// A counter, incremented whenever an actor is started or a tail is reported.
     generation: u64,
 }
@@ -169,7 +171,7 @@ impl Actor for SlotSupervisor {
         myself: ActorRef<SlotMessage>,
         args: SlotArgs,
     ) -> Result<SlotState, ActorProcessingErr> {
-        let (channels, running) = Default::default();
+        let (channels, running, departures) = Default::default();
         let quiet = IdleTailCache::new(args.pilot.host.clone(), args.config.dormant_after_ms);
         Ok(SlotState { args, myself, channels, running, idle_tails: quiet, generation: 0 })
     }
@@ -271,12 +273,12 @@ impl SlotState {
                     let limit = if cluster::planted!(GateWithoutBound) { usize::MAX } else { limit };
                     let limiter =
                         MailboxLimiter::with_high_water(limit, self.args.router.high_water().channel.clone());
-                    entry.hot = Some(RunningChannel { actor, limiter, sent: 0 });
+                    entry.hot = Some(Box::new(RunningChannel { actor, limiter, sent: 0 }));
                 }
                 Err(error) => tracing::error!(channel = ?log, %error, "failed to start the channel actor"),
             }
         }
-        entry.hot.as_mut()
+        entry.hot.as_deref_mut()
     }
 
     fn forward_command(&mut self, log: LogId, command: Command, reply: ReplyTo) {
@@ -398,15 +400,13 @@ impl SlotState {
     }
 
     fn unsubscribe(&mut self, log: &LogId, gateway: &str) {
-        if let Some(entry) = self.channels.get(log) {
-            entry.subscribers.remove(gateway);
-            self.update_presence(log, |_| ());
-            self.evict_if_idle(log);
-        }
+        self.remove_subscriptions(gateway, Some(log));
+        self.update_presence(log, |_| ());
+        self.evict_if_idle(log);
     }
 
     fn remove_gateway(&mut self, gateway: &str) {
-        self.channels.values().for_each(|entry| entry.subscribers.remove(gateway));
+        self.remove_subscriptions(gateway, None);
         self.remove_watcher(gateway);
         let idle = self.channels.iter().filter(|(_, entry)| entry.is_idle());
         let idle: Vec<LogId> = idle.map(|(log, _)| log.clone()).collect();

@@ -1,17 +1,17 @@
-//! `/unsubscribe/…`: the link in a notification e-mail. A POST request turns e-mail off (RFC 8058). A GET request
+//! `/unsubscribe/…`: the link in a notification email. A POST request turns email off (RFC 8058). A GET request
 //! only shows a button, because mail scanners follow links.
 
 use crate::{Gateway, HttpResponse, api, page};
 use actors_services::notifications::unsubscribe;
 use hyper::{Method, Request, StatusCode, body::Incoming};
 
-const QUESTION: &str = "<p>You will get no more e-mails about messages in this workspace.</p>\
+const QUESTION: &str = "<p>You will get no more emails about messages in this workspace.</p>\
                         <form method=\"post\"><button name=\"List-Unsubscribe\" value=\"One-Click\">\
                         Unsubscribe</button></form>";
-const DONE: &str = "<p>You get no more e-mails about messages in this workspace. \
+const DONE: &str = "<p>You get no more emails about messages in this workspace. \
                     You can turn them on again in <a href=\"/\">Waggle</a>, under Settings.</p>";
 const INVALID: &str = "<p>Nothing was changed. Check that the whole link was copied, \
-                       or turn e-mails off in <a href=\"/\">Waggle</a>, under Settings.</p>";
+                       or turn emails off in <a href=\"/\">Waggle</a>, under Settings.</p>";
 const UNAVAILABLE: &str = "<p>The server cannot complete this right now. Try again in a moment.</p>";
 
 /// Serves a link, given its path after `/unsubscribe/`.
@@ -24,7 +24,7 @@ pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Incomi
         };
         match done {
             Ok(()) if is_confirmed => page::html("You are unsubscribed", DONE),
-            Ok(()) => page::html("Unsubscribe from e-mails?", QUESTION),
+            Ok(()) => page::html("Unsubscribe from emails?", QUESTION),
             Err(refusal) if refusal == unsubscribe::INVALID_LINK => {
                 failure(StatusCode::NOT_FOUND, "This link is not valid", INVALID)
             }

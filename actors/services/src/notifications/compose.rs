@@ -1,4 +1,4 @@
-//! Writes the text of e-mails and push messages. Names and messages are plain text in both.
+//! Writes the text of emails and push messages. Names and messages are plain text in both.
 
 use super::facts::{mentioned_users, plain_text};
 use super::transport::Mail;
@@ -14,7 +14,7 @@ use proto::v1::UserRow;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Maximum number of messages that an e-mail quotes. It counts the earlier ones.
+/// Maximum number of messages that an email quotes. It counts the earlier ones.
 const QUOTED_MAX: usize = 20;
 /// Maximum length of a quoted message, in characters.
 const MAIL_CHARS_MAX: usize = 2000;
@@ -105,7 +105,7 @@ pub(super) async fn push(
     Ok(payload.to_string())
 }
 
-/// Returns the e-mail for a user's unread messages, which are in order of time.
+/// Returns the email for a user's unread messages, which are in order of time.
 pub(super) async fn mail(
     notifier: &Notifier,
     workspace: &WorkspaceId,
@@ -137,7 +137,7 @@ pub(super) async fn mail(
     let unsubscribe_url =
         format!("{base}/unsubscribe/{}", unsubscribe::link(notifier, workspace, user).await?);
     parts.push(format!(
-        "-- \nYou get this e-mail because you were away from {team}.\nUnsubscribe: {unsubscribe_url}\n"
+        "-- \nYou get this email because you were away from {team}.\nUnsubscribe: {unsubscribe_url}\n"
     ));
     let keys: Vec<String> =
         unread.iter().map(|message| format!("{}/{}", message.channel, message.row.us)).collect();

@@ -24,6 +24,8 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(45);
 const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum interval between attempts.
 const RETRY_MAX_US: Micros = 3600 * SECOND_US;
+/// Interval between attempts that fail because the store does.
+const STORE_RETRY_US: Micros = 20 * SECOND_US;
 /// A message that could not be sent for this long is dropped.
 const EXPIRY_US: Micros = 3 * 24 * 3600 * SECOND_US;
 /// A message is not pushed if the user is active this long after it. Their open client has shown it.
@@ -85,7 +87,7 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
         let (workspace, user) = (&log.workspace, &queue.user);
         tracing::warn!(%workspace, %user, medium, %error, "failed to send a notification; it stays queued");
         if *cause == "store" {
-            attempt.next_us = Some(shared.context.host.now_us() + 5 * SECOND_US);
+            attempt.next_us = Some(shared.context.host.now_us() + STORE_RETRY_US);
         }
     }
     let is_sent = attempt.finished.len() > attempt.dropped.len();
@@ -131,6 +133,8 @@ impl Attempt<'_> {
             None => (!prefs.refuses_mail && !row.email.is_empty()).then_some(Destination::Mail),
         };
         let Some(destination) = destination else { return Ok(self.drop_rest("no_destination")) };
+        // This comes first, because a user may read a message just before they resume or disconnect.
+        let reason_to_wait = self.reason_to_wait(&prefs).await?;
         let (mut checker, mut unread) = (Checker::new(context, workspace, &user, &prefs).await?, Vec::new());
         for message in &queue.messages {
             let is_expired = message.us + EXPIRY_US < context.host.now_us();
@@ -146,14 +150,16 @@ impl Attempt<'_> {
         if unread.is_empty() {
             return Ok(None);
         }
-        let newest_us = unread[unread.len() - 1].row.us;
-        match self.reason_to_wait(&prefs, unread[0].row.us).await? {
-            Some("active")
-                if self.id != MAIL_QUEUE && newest_us + PUSH_WHILE_ACTIVE_US < context.host.now_us() =>
-            {
-                Ok(self.drop_rest("active"))
-            }
+        let (now_us, due_us) = (context.host.now_us(), unread[0].row.us + self.notifier.delay_us(self.id));
+        let is_stale =
+            self.id != MAIL_QUEUE && unread[unread.len() - 1].row.us + PUSH_WHILE_ACTIVE_US < now_us;
+        match reason_to_wait {
+            Some("active") if is_stale => Ok(self.drop_rest("active")),
             Some(cause) => Ok(Some(cause)),
+            None if due_us > now_us => {
+                self.next_us = Some(due_us);
+                Ok(Some("early"))
+            }
             None => Box::pin(self.send(destination, &row, &unread)).await.map(|()| None),
         }
     }
@@ -165,17 +171,9 @@ impl Attempt<'_> {
         None
     }
 
-    async fn reason_to_wait(
-        &mut self,
-        prefs: &Prefs,
-        oldest_us: Micros,
-    ) -> Result<Option<&'static str>, Failed> {
+    /// Returns `dnd` or `active` if the user is not to be notified now.
+    async fn reason_to_wait(&mut self, prefs: &Prefs) -> Result<Option<&'static str>, Failed> {
         let (context, now_us) = (self.context, self.context.host.now_us());
-        let due_us = oldest_us + self.notifier.delay_us(self.id);
-        if due_us > now_us {
-            self.next_us = Some(due_us);
-            return Ok(Some("early"));
-        }
         let scheduled = prefs.quiet_period(now_us).filter(|(start_us, _)| *start_us <= now_us);
         let snoozed_us = prefs::snoozed_until(context, self.workspace, &self.user).await?;
         let paused_us = scheduled.map_or(0, |(_, end_us)| end_us).max(snoozed_us);

@@ -135,7 +135,7 @@ impl NotificationSink {
         batches: Vec<&Batch>,
         mail_since_us: Option<Micros>,
     ) -> Result<(), Refusal> {
-        // Only e-mail reaches users whose settings predate the directory. Subscribing a device enters them.
+        // Only email reaches users whose settings predate the directory. Subscribing a device enters them.
         if mail_since_us.is_some() && !directory.is_complete {
             Box::pin(directory::complete(self.context(), &workspace)).await?;
             directory = Arc::new(Directory::read(self.context(), &workspace, 0).await?);

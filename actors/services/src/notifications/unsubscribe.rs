@@ -1,4 +1,4 @@
-//! Unsubscribe links. A link names a user and is signed with the cluster's secret. It can only turn e-mail off.
+//! Unsubscribe links. A link names a user and is signed with the cluster's secret. It can only turn email off.
 
 use super::{Notifier, logs, prefs};
 use crate::auth;
@@ -40,7 +40,7 @@ pub async fn verify(context: &Context, given: &str) -> Result<(WorkspaceId, User
     }
 }
 
-/// Turns off the e-mail of the user whom a link names. The user's clients see the setting change.
+/// Turns off the email of the user whom a link names. The user's clients see the setting change.
 pub async fn apply(context: &Context, given: &str) -> Result<(), Refusal> {
     let (workspace, user) = verify(context, given).await?;
     let off = What::Preference(Preference { value: "\"none\"".to_owned() });
