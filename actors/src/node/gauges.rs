@@ -9,6 +9,7 @@ impl Node {
     /// Starts the counters of rare events at 0. Prometheus sees no increase in the first sample of a series.
     pub fn register_counters(&self) {
         metrics::counter!("waggle_api_failures_total").increment(0);
+        metrics::counter!("waggle_admission_breaker_trips_total").increment(0);
         metrics::counter!("waggle_events_total").increment(0);
         metrics::counter!("waggle_session_commands_total", "outcome" => "failed").increment(0);
         metrics::counter!("waggle_disconnects_total", "cause" => "unplanned").increment(0);

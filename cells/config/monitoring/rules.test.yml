@@ -273,6 +273,40 @@ tests:
               runbook_url: docs/alerts.md#wagglediskfull
       - { eval_time: 3m, alertname: WaggleDiskFull, exp_alerts: [] }
 
+  - name: Shedding presence and typing is tolerated.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_node_info{instance="b:1", node="b", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_overload_level{instance="a:1"}', values: 3x100 }
+      - { series: 'waggle_overload_level{instance="b:1"}', values: 2x100 }
+    alert_rule_test:
+      - { eval_time: 30s, alertname: WaggleOverloaded, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: WaggleOverloaded
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a is overloaded, and sheds unread updates or sends.
+              runbook_url: docs/alerts.md#waggleoverloaded
+
+  - name: The breaker opens and closes between two scrapes.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_admission_breaker_trips_total{instance="a:1"}', values: 0x4 1x40 }
+      - { series: 'waggle_admission_breaker_open{instance="a:1"}', values: 0x45 }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: WaggleConnectionStorm, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: WaggleConnectionStorm
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a refused new connections during a storm.
+              runbook_url: docs/alerts.md#waggleconnectionstorm
+      - { eval_time: 7m, alertname: WaggleConnectionStorm, exp_alerts: [] }
+
   - name: A restart is tolerated.
     interval: 15s
     input_series:

@@ -187,6 +187,25 @@ groups:
           summary: "The disk of {{ $labels.node }} is full, so posts are refused."
           runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglediskfull"
 
+      - alert: WaggleOverloaded
+        expr: |
+          (waggle_overload_level >= 3)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.node }} is overloaded, and sheds unread updates or sends."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleoverloaded"
+
+      - alert: WaggleConnectionStorm
+        expr: |
+          (increase(waggle_admission_breaker_trips_total[5m]) > 0 or waggle_admission_breaker_open == 1)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} refused new connections during a storm."
+          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleconnectionstorm"
+
       - alert: WaggleNodeDown
         expr: up{job="waggle"} == 0
         for: 2m
