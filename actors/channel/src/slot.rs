@@ -173,7 +173,7 @@ impl Actor for SlotSupervisor {
     ) -> Result<SlotState, ActorProcessingErr> {
         let (channels, running, departures) = Default::default();
         let quiet = IdleTailCache::new(args.pilot.host.clone(), args.config.dormant_after_ms);
-        Ok(SlotState { args, myself, channels, running, idle_tails: quiet, generation: 0 })
+        Ok(SlotState { args, myself, channels, running, departures, idle_tails: quiet, generation: 0 })
     }
 
     async fn handle(
