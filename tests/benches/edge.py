@@ -185,7 +185,13 @@ def create_small(node: Node, count: int) -> list[str]:
     return [answer["token"] for answer in node.ask_all([("token.create", where) for where in places])]
 
 
-def dormant_rss_kib(node: Node) -> int:
+def heap_kib(node: Node) -> int:
+    """Returns the node's resident memory without the pages of its program file."""
+    lines = Path(f"/proc/{node.pid}/status").read_text().splitlines()
+    return next(int(line.split()[1]) for line in lines if line.startswith("RssAnon"))
+
+
+def dormant_heap_kib(node: Node) -> int:
     """Waits until every workspace is dormant, and returns the node's memory."""
     time.sleep(DORMANT_AFTER_S + 1)
     deadline = time.monotonic() + 60
@@ -194,12 +200,12 @@ def dormant_rss_kib(node: Node) -> int:
         time.sleep(0.5)
     # The allocator returns pages after a delay.
     time.sleep(2)
-    return machine.rss_kib(node.pid)
+    return heap_kib(node)
 
 
 def dormancy(node: Node, tokens: list[str]) -> dict[str, float]:
     timed_start(node.port, tokens[0])
-    base, connections = dormant_rss_kib(node), []
+    base, connections = dormant_heap_kib(node), []
     for first in range(0, len(tokens), 200):
         batch = [Connection(node.port, token) for token in tokens[first : first + 200]]
         for connection in batch:
@@ -207,10 +213,10 @@ def dormancy(node: Node, tokens: list[str]) -> dict[str, float]:
         for connection in batch:
             connection.finish_start()
         connections += batch
-    awake = machine.rss_kib(node.pid)
+    awake = heap_kib(node)
     for connection in connections:
         connection.close()
-    dormant, wakes = dormant_rss_kib(node), []
+    dormant, wakes = dormant_heap_kib(node), []
     for token in random.Random(3).sample(tokens, min(WAKES, len(tokens))):
         wakes.append(timed_start(node.port, token)[0])
         time.sleep(0.2)
