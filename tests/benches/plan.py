@@ -56,8 +56,8 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float) -> d
     """Measures the idle cluster, and then the cluster under the load."""
     processes, readers = Processes(cluster), ACTIVE_CHANNELS * MEMBERS
     members = [list(range(channel, readers, ACTIVE_CHANNELS)) for channel in range(ACTIVE_CHANNELS)]
-    idle_users = list(range(readers, readers + IDLE_USERS))
-    town = Town(cluster, readers + IDLE_USERS, members + [idle_users] * QUIET_CHANNELS)
+    idle_users = list(range(readers, readers + max(1, IDLE_USERS * connections // CONNECTIONS)))
+    town = Town(cluster, readers + len(idle_users), members + [idle_users] * QUIET_CHANNELS)
     first, second = home_ports(cluster)
     meter = Meter(processes)
     time.sleep(IDLE_SECONDS)

@@ -1,7 +1,5 @@
 """The row of regions: two regions of two nodes each, with a delaying proxy on the links between them."""
 
-import time
-
 from machine import Watch, deliveries, last_pushes, post, settle
 from node import PLAIN, Cluster, Town, write_lines
 from rows import Samples
@@ -25,7 +23,10 @@ def remote_delivery(repeats: int, scale: float) -> Samples:
             Watch(ports["node-3"], half, town.hellos(users=range(half)), core=None) as one,
             Watch(ports["node-4"], half, town.hellos(users=range(half, users)), core=None) as two,
         ):
-            time.sleep(1)
+            # Load the channels first, so that no sample includes that.
+            settle(
+                [one, two], MEMBERS * post(ports["node-3"], CHANNELS, senders, channels, 1, 0, CHANNELS, None)["acked"]
+            )
 
             def measure(sender: str, name: str) -> dict[str, float]:
                 one.reset()
