@@ -1,9 +1,10 @@
 """The overload row: a quiet workspace beside a noisy one (R9), threefold overload (R18) and a reconnect storm (P9)."""
 
+import contextlib
 import json
-import os
 import sys
 import time
+from pathlib import Path
 from typing import Any
 
 import machine
@@ -35,7 +36,7 @@ class Posters:
 
 def crowd(*words: object) -> Process:
     """Starts a crowd of clients on the clients' core, and waits until it is ready."""
-    script = os.path.join(machine.HERE, "overload_clients.py")
+    script = str(Path(machine.HERE, "overload_clients.py"))
     process = Process([sys.executable, script, *map(str, words)], 1, "crowd")
     process.line()
     return process
@@ -88,18 +89,20 @@ def reconnect_storm(scale: float) -> dict[str, float]:
     with Node(0, PLAIN) as node:
         stormy = Town(node, users, [list(range(first, users, 10)) for first in range(10)], name="stormy")
         calm = Posters(node, "calm", 1, 1)
-        command = [os.path.join(machine.OUT, "load"), "post", node.port, 1, calm.hellos, calm.channels, 32, 200, 10**6]
+        command = [Path(machine.OUT, "load"), "post", node.port, 1, calm.hellos, calm.channels, 32, 200, 10**6]
         tokens = write_lines("tokens.txt", stormy.tokens)
         listeners = calm.town.hellos()
-        with crowd("storm", node.port, tokens, 10 * users) as clients, Watch(node.port, 20, listeners) as watch:
-            with Process(list(map(str, command)), 1, "post") as publisher:
-                publisher.line()
-                time.sleep(0.5)
-                watch.reset()
-                time.sleep(QUIET_S)
-                alone = watch.seen()["p99_ms"]
-                watch.reset()
-                storm, seen = json.loads(clients.ask("\n")), watch.seen()
+        with contextlib.ExitStack() as stack:
+            clients = stack.enter_context(crowd("storm", node.port, tokens, 10 * users))
+            watch = stack.enter_context(Watch(node.port, 20, listeners))
+            publisher = stack.enter_context(Process(list(map(str, command)), 1, "post"))
+            publisher.line()
+            time.sleep(0.5)
+            watch.reset()
+            time.sleep(QUIET_S)
+            alone = watch.seen()["p99_ms"]
+            watch.reset()
+            storm, seen = json.loads(clients.ask("\n")), watch.seen()
         return {
             "reconnected": storm["clients"],
             "reconnect_s": storm["ms"] / 1000,
