@@ -67,8 +67,9 @@ def threefold(scale: float) -> dict[str, float]:
     with Node(0, PLAIN) as node:
         posters = Posters(node, "busy", 100, max(100, int(1000 * scale)))
         posters.post(1, 0, posters.connections)
-        best = posters.post(1, 0, 30_000 * scale)
-        peak = best["acked"] / best["span_s"]
+        # More posts in flight make larger batches, so the peak is the best of two depths.
+        runs = [posters.post(window, 0, 20_000 * scale) for window in (1, 4)]
+        peak = max(run["acked"] / run["span_s"] for run in runs)
         sent = posters.post(32, 3 * peak, 3 * peak * OVERLOAD_S)
         ended, (level,) = time.monotonic(), counted(node.port, "waggle_overload_level")
         while counted(node.port, "waggle_overload_level") != [0] and time.monotonic() < ended + RECOVERY_MAX_S:

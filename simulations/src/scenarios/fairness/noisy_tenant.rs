@@ -22,7 +22,7 @@ const PHASE: Duration = Duration::from_secs(6);
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let config = Config { workspace_messages_per_s: LIMIT_PER_S, ..Config::default() };
     let node = SharedNode::start(&world, config.clone()).await;
-    let (quiet, noisy) = (node.tenant(0, 1).await, node.tenant(1, 20).await);
+    let (quiet, noisy) = (node.tenant(0, 20).await, node.tenant(1, 20).await);
     world.sleep(PAUSE).await;
     let alone = node.offer(&quiet, post, QUIET_PER_S, PHASE);
     world.sleep(PHASE + PAUSE).await;
