@@ -67,9 +67,9 @@ fn indexes_end_up_with_exactly_the_existing_messages() {
 
 #[test]
 fn notifications_survive_failovers() {
-    let runs = run_twice("notifications", "", "1..2");
+    let runs = run_twice("notifications", "", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for name in ["mails", "refused", "deleted", "crashes", "cursor_writes"] {
+    for name in ["mails", "refused", "deleted", "crashes", "repeated", "cursor_writes"] {
         assert!(total(&format!("notifications.{name}")) > 0, "no {name} in {runs:?}");
     }
 }

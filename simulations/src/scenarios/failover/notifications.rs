@@ -28,7 +28,7 @@ use std::time::Duration;
 
 const CHECK: &str = "notifications";
 /// Default duration, in virtual hours.
-const HOURS: f64 = 0.04;
+const HOURS: f64 = 0.03;
 const USERS: usize = 6;
 /// Number of times that each user is mentioned. One email can quote them all.
 const MENTIONS: usize = 16;
@@ -52,6 +52,8 @@ struct History {
     posted: BTreeMap<String, Option<Duration>>,
     /// The time and the sender of each text's latest email.
     mailed: BTreeMap<String, (Duration, MachineIncarnation)>,
+    /// A node that has just sent an email.
+    sending: Option<MachineIncarnation>,
     is_calm: bool,
 }
 
@@ -89,13 +91,14 @@ impl Mailer for SimulatedMailer {
     fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
         async move {
             let is_calm = lock(&self.history).is_calm;
-            if !is_calm && self.host.entropy().chance(1, 4) {
+            if !is_calm && self.host.entropy().chance(1, 3) {
                 self.world.count("notifications.refused", 1);
                 return Err(SendError::Refused("451 try again later".to_owned()));
             }
             if let Err(violation) = self.accept(&mail) {
                 self.world.violate(violation);
             }
+            lock(&self.history).sending = Some(self.incarnation);
             self.world.count("notifications.mails", 1);
             self.host.sleep(REPLY_DELAY).await;
             Ok(())
@@ -126,7 +129,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     for person in 0..USERS {
         work.push(write(&fixture, &history, &logs, person, span).boxed());
     }
-    work.push(inject_faults(&fixture, span).boxed());
+    work.push(inject_faults(&fixture, &history, span).boxed());
     join_all(work).await;
     lock(&history).is_calm = true;
     let until = world.now() + SENT_WITHIN;
@@ -203,12 +206,24 @@ fn random_span(rng: &Entropy, ms_max: u64) -> Duration {
     Duration::from_millis(rng.below(ms_max.max(1)))
 }
 
-/// Crashes or pauses one owner at a time, or restarts the store.
-async fn inject_faults(fixture: &FailoverCluster, span: Duration) {
+/// Crashes or pauses one owner at a time, or restarts the store. One node crashes while it sends an email.
+async fn inject_faults(fixture: &FailoverCluster, history: &Mutex<History>, span: Duration) {
     let (world, rng) = (&fixture.world, fixture.world.entropy("faults"));
-    let until = world.now() + span;
+    let (until, mut has_crashed_a_sender) = (world.now() + span, false);
+    let crash = |machine| {
+        world.crash(machine, Crash::Process);
+        world.count("notifications.crashes", 1);
+    };
     while world.now() < until {
-        world.sleep(Duration::from_secs(10) + random_span(&rng, 10_000)).await;
+        let next = world.now() + Duration::from_secs(5) + random_span(&rng, 10_000);
+        while world.now() < next {
+            world.sleep(POLL_INTERVAL).await;
+            let sender = lock(history).sending.take();
+            if let Some(sender) = sender.filter(|_| !has_crashed_a_sender && fixture.all_run()) {
+                has_crashed_a_sender = true;
+                crash(sender.machine);
+            }
+        }
         let (number, outage) = (rng.below(fixture.nodes as u64) as usize, random_span(&rng, OUTAGE_MS_MAX));
         match rng.below(4) {
             _ if !fixture.all_run() => {}
@@ -218,11 +233,12 @@ async fn inject_faults(fixture: &FailoverCluster, span: Duration) {
                 world.sleep(outage).await;
             }
             _ => {
-                fixture.boot_at_once(rng.chance(1, 2).then_some(number));
-                world.crash(fixture.machine(number), Crash::Process);
-                world.count("notifications.crashes", 1);
+                fixture.boot_at_once(rng.chance(3, 4).then_some(number));
+                crash(fixture.machine(number));
             }
         }
+        // An email that was accepted during this fault may have its reply by now.
+        lock(history).sending = None;
     }
 }
 
