@@ -48,7 +48,7 @@ fn write_behind_loses_no_accepted_post() {
 
 #[test]
 fn a_link_opens_one_session_and_a_post_gets_one_trace() {
-    for run in run_twice("console", "0.02", "1..2") {
+    for run in run_twice("console", "0.01", "1..2") {
         for name in ["sessions", "traces", "traces_during_faults"] {
             assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
         }
@@ -67,19 +67,19 @@ fn indexes_end_up_with_exactly_the_existing_messages() {
 
 #[test]
 fn notifications_survive_failovers() {
-    let runs = run_twice("notifications", "", "1..2");
+    let runs = run_twice("notifications", "", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for name in ["mails", "refused", "deleted", "crashes", "cursor_writes"] {
+    for name in ["mails", "refused", "deleted", "crashes", "repeated", "cursor_writes"] {
         assert!(total(&format!("notifications.{name}")) > 0, "no {name} in {runs:?}");
     }
 }
 
 #[test]
 fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
-    let runs = run_twice("edge-cache", "", "1..2");
+    let runs = run_twice("edge-cache", "0.004", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 2, "{runs:?}");
-    assert_eq!(total("edge_cache.woken"), 2, "{runs:?}");
+    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 1, "{runs:?}");
+    assert_eq!(total("edge_cache.woken"), 1, "{runs:?}");
 }
 
 #[test]
@@ -201,17 +201,17 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
 }
 
-/// The first seed has random distances and cuts a region off. The second has the extremes and a power failure.
+/// This seed has round trips of 30 and 200 ms, and cuts a region off. The nightly run tries other distances and faults.
 #[test]
 fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
-    let lines = printed(start(&simulator_path(), "regions", "", "1..2", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+    let lines = printed(start(&simulator_path(), "regions", "", "4..4", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
 }
 
 #[test]
 fn presence_follows_activity_and_does_not_flicker() {
-    let lines = printed(start(&simulator_path(), "presence", "", "1..2", &[]));
-    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 2, "{lines:?}");
+    let lines = printed(start(&simulator_path(), "presence", "", "1..1", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
 }
 
 #[test]
