@@ -1,5 +1,6 @@
 //! Admission on a real node: half-open handshakes, the subscription budget and the storm breaker.
 
+use super::wait_for_zero;
 use crate::native::fixture::{NodeFixture, TestUser};
 use crate::native::raw::{HandshakeResult, JSON, RawSocket, Received};
 use anyhow::{Context, Result, bail};
@@ -18,7 +19,7 @@ const REQUEST_END: &str = "connection: upgrade\r\nsec-websocket-version: 13\r\n\
                            sec-websocket-protocol: waggle.v1.json\r\n\
                            sec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
 /// A budget of one connection in ten seconds, and less under load.
-const TINY_BUDGET: (&str, &str) = ("WAGGLE_ACTORS__SUBSCRIPTIONS_PER_S", "2");
+pub(super) const TINY_BUDGET: (&str, &str) = ("WAGGLE_ACTORS__SUBSCRIPTIONS_PER_S", "2");
 
 /// Opens a connection that stops within its request or, for every fifth, before its `hello`.
 async fn half_open(address: &str, number: usize) -> Result<TcpStream> {
@@ -59,17 +60,13 @@ async fn delivery_and_heartbeats_continue_beside_5000_half_open_handshakes() -> 
     assert_eq!(writer.stats().welcomes, 1);
     RawSocket::welcomed(&fixture.url(), &bob.token, json!([])).await.context("a new client gets in")?;
     drop(held);
-    step("the ratio to fall", async {
-        while Box::pin(fixture.metric("waggle_handshakes_pending_ratio")).await? > 0.0 {}
-        anyhow::Ok(())
-    })
-    .await?
+    wait_for_zero(&fixture, "waggle_handshakes_pending_ratio").await
 }
 
 /// Connects until the budget refuses a client, and returns that client's close frame.
-async fn exceed_budget(fixture: &NodeFixture, user: &TestUser) -> Result<Close> {
+pub(super) async fn exceed_budget(url: &str, user: &TestUser) -> Result<Close> {
     for _ in 0..5 {
-        let mut socket = RawSocket::json(&fixture.url(), &user.token).await?;
+        let mut socket = RawSocket::json(url, &user.token).await?;
         socket.send_json(&json!({ "id": "1", "hello": {} })).await?;
         let Received::Frame(frame) = socket.receive().await? else { bail!("no answer to hello") };
         if let Some(refused) = frame.get("refused") {
@@ -91,7 +88,7 @@ async fn a_client_over_budget_learns_when_and_where_and_a_storm_opens_the_breake
     let ann = fixture.person("ann").await?;
     let channel = fixture.channel("tea", &[&ann]).await?;
     let connected = fixture.client(&ann).await?;
-    let close = exceed_budget(&fixture, &ann).await?;
+    let close = exceed_budget(&fixture.url(), &ann).await?;
     assert_eq!((close.code, close.address), (CloseCode::TooManyConnections, Some(fixture.url())));
     assert!(close.delay_ms >= Some(1000));
 
@@ -101,11 +98,7 @@ async fn a_client_over_budget_learns_when_and_where_and_a_storm_opens_the_breake
     assert!(attempts.iter().any(|attempt| matches!(attempt, HandshakeResult::Refused(503, Some(_)))));
     assert!(fixture.metric("waggle_admission_breaker_trips_total").await? >= 1.0);
     step("a post", connected.post(&channel, "unaffected", &KeyGenerator::default().make())).await??;
-    step("the breaker to close", async {
-        while Box::pin(fixture.metric("waggle_admission_breaker_open")).await? > 0.0 {}
-        anyhow::Ok(())
-    })
-    .await??;
+    wait_for_zero(&fixture, "waggle_admission_breaker_open").await?;
     RawSocket::json(&url, &ann.token).await.map(drop)
 }
 

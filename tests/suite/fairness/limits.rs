@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tests::client::KeyGenerator;
 use tests::harness::step;
 
-async fn limit(fixture: &NodeFixture, options: &str) -> Result<Value> {
+pub(super) async fn limit(fixture: &NodeFixture, options: &str) -> Result<Value> {
     let line = format!("workspace limit --json --workspace {WORKSPACE} {options}");
     Ok(serde_json::from_str(&fixture.node.admin(&line.split_whitespace().collect::<Vec<_>>()).await?)?)
 }
@@ -51,12 +51,16 @@ async fn each_override_limits_a_lone_workspace_and_the_defaults_do_not() -> Resu
 
     limit(&fixture, "--messages 1").await?;
     let fixture = fixture.restart().await?;
-    // The first commands pass while the node reads the limits.
-    step("the limit after a restart", async {
-        while Box::pin(refusals(&fixture, &ann, &channel)).await? == 0 {}
+    wait_for_refusals(&fixture, &ann, &channel).await
+}
+
+/// Posts until a limit applies. The first commands pass while the channel's owner reads the limits.
+pub(super) async fn wait_for_refusals(fixture: &NodeFixture, user: &TestUser, channel: &str) -> Result<()> {
+    let posting = async {
+        while Box::pin(refusals(fixture, user, channel)).await? == 0 {}
         anyhow::Ok(())
-    })
-    .await?
+    };
+    step("the limit to apply", posting).await?
 }
 
 #[tokio::test]
