@@ -6,14 +6,16 @@ test("a page without input shows its user as away, until they return", async ({ 
   const { ada, bob, path } = await team(server);
   const page = await visit(path, { as: ada });
   const presence = async () => (await server.api(bob, "users.getPresence", { user: ada.id })).presence;
+  await page.clock.install();
+  await page.reload();
   await expect(composer(page)).toBeVisible();
   await expect.poll(presence).toBe("active");
 
-  await page.clock.setSystemTime(Date.now() + 11 * 60_000);
-  await expect.poll(presence, { timeout: 30_000 }).toBe("away");
+  await page.clock.fastForward("11:00");
+  await expect.poll(presence).toBe("away");
   expect(await server.api(ada, "users.getPresence")).toMatchObject({ online: true, auto_away: true });
 
-  await page.clock.setSystemTime(Date.now() + 12 * 60_000);
+  await page.clock.fastForward("00:05");
   await page.keyboard.press("Shift");
   await expect.poll(presence).toBe("active");
 });
