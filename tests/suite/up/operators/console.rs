@@ -166,3 +166,27 @@ async fn one_link_opens_one_session_that_every_node_accepts_even_while_the_store
     assert_eq!(entries, ["ada console.sign_in done", "ada console.sign_out done"]);
     Ok(())
 }
+
+#[tokio::test]
+async fn a_node_that_accepts_no_clients_serves_the_console_and_plans_a_drain() -> Result<()> {
+    let cluster = Node::serve(ServeOptions { launch: LaunchMode::Up(1), ..serve_options(&[]) }).await?;
+    let (folder, seed) = (cluster.data.path().join("credentials"), field_of(&cluster, "store", "address")?);
+    let folder = folder.display().to_string();
+    cluster
+        .admin(&["cluster", "cert", "inner", "--role", "channels", "--credentials", folder.as_str()])
+        .await?;
+    let settings = [
+        ("WAGGLE_NODE__NAME", "inner"),
+        ("WAGGLE_NODE__ROLES", "channels"),
+        ("WAGGLE_CLUSTER__CREDENTIALS", folder.as_str()),
+        ("WAGGLE_CLUSTER__SEEDS", seed.as_str()),
+        ("WAGGLE_CLUSTER__STORE", "store"),
+    ];
+    let inner = Node::serve(serve_options(&settings)).await?;
+    assert_eq!(inner.get("console/").await?.status, 200);
+    let cookie = cookie_of(&use_link(&inner.base_url, &link_key(&cluster, "ada").await?).await?)?;
+    let args = json!({ "target": "inner", "dry_run": true });
+    let plan = operate(&inner.base_url, &cookie, "cluster.drain", args).await?.json()?;
+    assert_eq!(plan["result"]["order"]["target"], "inner", "{plan}");
+    Ok(())
+}
