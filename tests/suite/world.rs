@@ -84,7 +84,7 @@ fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory
 
 #[test]
 fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
-    let runs = run_twice("files", "0.02", "1..2");
+    let runs = run_twice("files", "0.008", "1..2");
     for name in
         ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"]
     {

@@ -110,6 +110,7 @@ async fn respond(
     describe(headers, file);
     allow_caching(headers, route);
     if let Some(seconds) = file.cache_seconds() {
+        headers.remove(header::CACHE_CONTROL);
         set(headers, header::CACHE_CONTROL, format!("public, max-age={seconds}, immutable"));
     }
     answer

@@ -159,7 +159,7 @@ async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()>
     let scanner = format!("files.scanner={}/clamd.sock", text(folder.root()));
     let node = Node::serve(options(&data, &[&scanner])).await?;
     let installation = Installation::new(&node).await?;
-    let bomb = zip(&[("zeros", &vec![0; 20 << 20])])?;
+    let bomb = zip(&[("zeros", &[vec![0; 20 << 20], eicar()].concat())])?;
     let mut files = Vec::new();
     for (name, content) in [("a.bin", bytes(1000)), ("large.bin", bytes(3 << 20)), ("bomb.zip", bomb)] {
         files.push(installation.upload(&node, name, content).await?["url_private"].take());

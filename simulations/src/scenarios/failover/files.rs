@@ -40,7 +40,7 @@ const CONTENTS: [&str; 3] = ["malware", "minutes", "menu"];
 const LIMITS: FileLimits = FileLimits { size_max: 100, upload_ms: 15_000 };
 const SCAN_TIMEOUT: Duration = Duration::from_secs(2);
 /// The time within which all nodes are back, and all jobs and sweeps have run.
-const SETTLED_WITHIN: Duration = Duration::from_secs(70);
+const SETTLED_WITHIN: Duration = Duration::from_secs(50);
 
 #[derive(Default)]
 struct State {

@@ -8,7 +8,6 @@ use crate::files::shares::Share;
 use crate::files::{BlobNames, FileStore, access, content, sweep, text, thumbs};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_model::markup;
 use actors_slack::failure::Failure;
 use actors_store::LogId;
 use proto::id::{self, ConversationId, FileId, UserId, WorkspaceId};
@@ -151,7 +150,9 @@ impl Job {
             FileScan::Infected => "the virus scanner found malware in it",
             _ => "it is too large or too deeply nested for the virus scanner",
         };
-        let name = markup::escaped(&file.name).replace('`', "'");
+        // A name that looks like a mention or a link must stay text.
+        let name =
+            file.name.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('`', "'");
         let text = format!("Your file `{name}` was quarantined, because {why}. Nobody can download it.");
         let content = Content { text, ..Content::default() };
         let post =
