@@ -25,8 +25,7 @@ const READS_MAX: usize = 8;
 /// Maximum offset of a time zone from UTC, in seconds.
 const OFFSET_S_MAX: i32 = 24 * 3600;
 /// The fields returned for a matching message and for its conversation.
-const MESSAGE_FIELDS: [&str; 9] =
-    ["type", "ts", "thread_ts", "user", "team", "text", "blocks", "attachments", "files"];
+const MESSAGE_FIELDS: [&str; 8] = ["type", "ts", "user", "team", "text", "blocks", "attachments", "files"];
 const CHANNEL_FIELDS: [&str; 14] = [
     "id",
     "name",

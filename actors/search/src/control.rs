@@ -36,7 +36,7 @@ impl Control {
         control
     }
 
-    /// Runs `status`, `pause`, `resume` or `reindex`, and returns each node's status. A node that failed has an `error`.
+    /// Runs `status`, `pause`, `resume` or `reindex`, and returns each node's status, which may have an `error`.
     pub async fn run(&self, command: &str) -> Vec<Value> {
         if command != "reindex" {
             return self.on_all_nodes(command).await;

@@ -264,11 +264,16 @@ impl Index for OpenSearchIndex {
                 Order::Oldest => json!([{ "us": "asc" }]),
             };
             let (query, fields) = (query(&workspace, &condition), ["channel", "us", "thread_us"]);
-            let body = json!({ "query": query, "sort": sort, "size": limit, "track_total_hits": true, "_source": fields });
-            let found = self.call(&format!("_search?routing={workspace}"), body.to_string()).await?["hits"].take();
+            let body = json!({
+                "query": query, "sort": sort, "size": limit, "track_total_hits": true, "_source": fields,
+            });
+            let found =
+                self.call(&format!("_search?routing={workspace}"), body.to_string()).await?["hits"].take();
             let hits = found["hits"].as_array().and_then(|hits| hits.iter().map(read_hit).collect());
             let found = found["total"]["value"].as_u64().zip(hits);
-            found.map(|(total, hits)| Hits { total: total as usize, hits }).ok_or_else(|| self.error("invalid hits"))
+            found
+                .map(|(total, hits)| Hits { total: total as usize, hits })
+                .ok_or_else(|| self.error("invalid hits"))
         }
         .boxed()
     }

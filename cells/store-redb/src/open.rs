@@ -60,7 +60,7 @@ impl RedbStore {
     }
 
     /// Opens the store in a file, or creates the file with mode 0600. The file stays locked while it is open, so a
-    /// second process fails immediately. Until the store is closed, a file with the added extension `wal` belongs to it.
+    /// second process fails immediately. Its write-ahead log is a file with the added extension `wal`.
     pub fn open_file(host: Host, path: &Path, config: StorageConfig) -> Result<Self, OpenError> {
         let opened = open_with_wal_file(path, config.wal_bytes).and_then(|(disk, wal)| {
             Self::start(host, disk, Some(wal.clone()), config).inspect_err(|_| wal.release())
