@@ -43,6 +43,8 @@ pub(crate) fn start(node: &Node, config: &Config, directory: &Path, is_gateway: 
     let index: Option<Arc<dyn Index>> = if !config.url.is_empty() {
         let index = OpenSearchIndex::new(&config.url, &config.index, credentials(config)?);
         Some(Arc::new(index.map_err(|error| error.to_string())?))
+    } else if let Some(index) = node.home_index() {
+        Some(index)
     } else if is_gateway {
         Some(Arc::new(EmbeddedIndex::new(node.context.host.clone(), directory.join(FOLDER))))
     } else {

@@ -43,7 +43,8 @@ impl Control {
         }
         // No node may write while the index is cleared, or a cursor could end up ahead of its documents.
         let mut steps = vec![self.on_all_nodes("pause").await];
-        steps.push(match self.search.indexing().is_some_and(|indexing| indexing.index.is_shared()) {
+        let is_shared = |indexing: &Indexing| indexing.index.is_shared() && !indexing.index.is_forwarded();
+        steps.push(match self.search.indexing().is_some_and(is_shared) {
             true => vec![self.step("clear").await],
             false => self.on_all_nodes("clear").await,
         });

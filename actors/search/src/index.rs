@@ -84,6 +84,10 @@ pub struct Hits {
 pub trait Index: Send + Sync + 'static {
     /// Returns whether all nodes use the same index. Otherwise each node has its own copy.
     fn is_shared(&self) -> bool;
+    /// Returns whether this index only passes searches on to another node's.
+    fn is_forwarded(&self) -> bool {
+        false
+    }
     /// Returns the seq up to which each log is indexed, in the order given.
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>>;
     /// Applies changes, and then moves each log's cursor from the first seq to the second. A cursor that is elsewhere

@@ -3,6 +3,7 @@
 use super::Node;
 use actors_admin::AdminError;
 use actors_search::control::Control;
+use actors_search::home_index::HomeIndex;
 use actors_search::index::Index;
 use actors_search::service::Search;
 use serde_json::{Value, json};
@@ -14,8 +15,17 @@ impl Node {
     pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
         let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));
         rpc.iter().for_each(|rpc| router.changes().share(rpc));
+        if let (Some(rpc), Some(index)) = (&rpc, index.as_ref().filter(|index| !index.is_shared())) {
+            HomeIndex::serve(rpc, index.clone());
+        }
         let search = index.map(|index| Search::start(&self.context, index)).unwrap_or_default();
         router.extensions().insert(Control::start(self.me.id.clone(), search, rpc));
+    }
+
+    /// Returns the index that a gateway in a remote region uses in place of its own. `None` in the home region.
+    pub fn home_index(&self) -> Option<Arc<dyn Index>> {
+        let access = self.cluster.as_ref().filter(|_| self.regions().is_remote(&self.me.id))?;
+        Some(Arc::new(HomeIndex::new(self.me.id.clone(), access.rpc.clone())))
     }
 
     /// Handles `search.status`, `search.pause`, `search.resume` and `search.reindex`.

@@ -59,6 +59,28 @@ async fn refused(cells: &CellsFixture, words: &[&str], message: &str) -> Result<
     Ok(())
 }
 
+/// Searches at a remote gateway, until the result comes from an index. That gateway must have none of its own.
+async fn search_remotely(cells: &CellsFixture, user: &TestUser) -> Result<()> {
+    let (gateway, query) =
+        (cells.members_of(REMOTE_CELL).remove(0), json!({ "query": "17 -18 after:2020-01-01" }));
+    loop {
+        let url = format!("{}api/", gateway.base_url);
+        let answer = http::api(&url, "search.messages", &user.token, &query).await?;
+        ensure!(
+            answer["messages"]["total"] == 1 && answer["messages"]["matches"][0]["text"] == "17",
+            "{answer}"
+        );
+        let metrics =
+            http::send("GET", &format!("{}metrics", gateway.base_url), &[], Vec::new()).await?.text();
+        if metrics.lines().any(|line| line.starts_with("waggle_searches_total") && line.contains("\"index\""))
+        {
+            let has_index = |name: &str| cells.fixture.node.data.path().join(name).join("search").exists();
+            ensure!(has_index("node-1") && !has_index(&gateway.name), "only home gateways keep an index");
+            return Ok(());
+        }
+    }
+}
+
 #[tokio::test]
 async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<()> {
     let (mut cells, _) = start().await?;
@@ -90,6 +112,8 @@ async fn a_message_crosses_once_and_a_lost_region_disturbs_nothing() -> Result<(
     ensure!(began.elapsed() >= ROUND_TRIP * POSTS as u32, "the posts did not pass the delaying proxy");
     let copies = increase(&before, counts(&all, COPIES, "").await?);
     assert_eq!(copies[&(HOME_CELL.to_owned(), REMOTE_CELL.to_owned())], POSTS, "{copies:?}");
+
+    Box::pin(step("a remote search to use the home region's index", search_remotely(&cells, &ann))).await??;
 
     cells.kill(REMOTE_CELL).await?;
     cells.until_status("the remote region to be down", |status| status["regions"][1]["up"] == 0).await?;
