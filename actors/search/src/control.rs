@@ -36,14 +36,15 @@ impl Control {
         control
     }
 
-    /// Runs `status`, `pause`, `resume` or `reindex`, and returns each node's status. A node that failed has an `error`.
+    /// Runs `status`, `pause`, `resume` or `reindex`, and returns each node's status, which may have an `error`.
     pub async fn run(&self, command: &str) -> Vec<Value> {
         if command != "reindex" {
             return self.on_all_nodes(command).await;
         }
         // No node may write while the index is cleared, or a cursor could end up ahead of its documents.
         let mut steps = vec![self.on_all_nodes("pause").await];
-        steps.push(match self.search.indexing().is_some_and(|indexing| indexing.index.is_shared()) {
+        let is_shared = |indexing: &Indexing| indexing.index.is_shared() && !indexing.index.is_forwarded();
+        steps.push(match self.search.indexing().is_some_and(is_shared) {
             true => vec![self.step("clear").await],
             false => self.on_all_nodes("clear").await,
         });
