@@ -178,7 +178,8 @@ impl RunningNode {
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
             let own = database::engine(database, store.clone(), handles.is_some());
-            let (started, seeded) = start_and_bootstrap(&host, &config, &me, own, handles.as_ref()).await?;
+            let (started, seeded) =
+                Box::pin(start_and_bootstrap(&host, &config, &me, own, handles.as_ref())).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));

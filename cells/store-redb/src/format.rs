@@ -86,10 +86,6 @@ pub fn set(transaction: &WriteTransaction, format: u32) -> Result<(), EngineErro
     Ok(())
 }
 
-fn overlay(disk: &Disk) -> Result<Overlay, OpenError> {
-    Overlay::new(disk.clone()).map_err(OpenError::Io)
-}
-
 fn open_on(backend: impl StorageBackend, cache_bytes: usize, verify: bool) -> Result<Database, OpenError> {
     let mut builder = redb::Builder::new();
     builder.set_cache_size(cache_bytes).set_check_integrity_on_open(verify);

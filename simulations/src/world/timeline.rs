@@ -107,14 +107,12 @@ impl Timeline {
             "pause" => self.set_state(machine, at, "paused"),
             "crash" if id == Crash::Power as u64 => self.set_state(machine, at, "without power"),
             "crash" => self.set_state(machine, at, "down"),
-            "cut" => {
-                if self.open_cut(machine, id).is_none() {
-                    push(
-                        &mut self.cuts,
-                        &mut self.omitted,
-                        Cut { from: machine.0, to: id, start: at, end: None },
-                    );
-                }
+            "cut" if self.open_cut(machine, id).is_none() => {
+                push(
+                    &mut self.cuts,
+                    &mut self.omitted,
+                    Cut { from: machine.0, to: id, start: at, end: None },
+                );
             }
             "heal" => self.open_cut(machine, id).into_iter().for_each(|cut| cut.end = Some(at)),
             _ => {}
