@@ -67,9 +67,9 @@ fn indexes_end_up_with_exactly_the_existing_messages() {
 
 #[test]
 fn notifications_survive_failovers() {
-    let runs = run_twice("notifications", "", "1..2");
+    let runs = run_twice("notifications", "", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for name in ["mails", "refused", "deleted", "crashes", "cursor_writes"] {
+    for name in ["mails", "refused", "deleted", "crashes", "repeated", "cursor_writes"] {
         assert!(total(&format!("notifications.{name}")) > 0, "no {name} in {runs:?}");
     }
 }
@@ -84,7 +84,7 @@ fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory
 
 #[test]
 fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
-    let runs = run_twice("files", "0.02", "1..2");
+    let runs = run_twice("files", "0.008", "1..2");
     for name in
         ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"]
     {
