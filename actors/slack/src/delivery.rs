@@ -1,6 +1,7 @@
 //! An event in delivery to a channel's subscribers. It is shared by all of them and encoded once per wire form.
 
 use actors_model::command::EventContext;
+use actors_model::login::Login;
 use actors_store::LogId;
 use actors_store::row_keys::kind_of;
 use bytes::Bytes;
@@ -40,6 +41,22 @@ impl Delivery {
             aside: event_context,
             frames: Default::default(),
         })
+    }
+    /// Returns the event as this login may see it, if that differs. E-mail addresses need their own scope.
+    pub fn for_login(&self, login: &Login) -> Option<Self> {
+        if !matches!(self.event.body, Some(Body::UserAdded(_) | Body::UserChanged(_))) {
+            return if login.is_guest { self.for_guest() } else { None };
+        }
+        if login.scopes.has("users:read.email") {
+            return None;
+        }
+        let mut event = self.event.clone();
+        match &mut event.body {
+            Some(Body::UserAdded(added)) => added.email.clear(),
+            Some(Body::UserChanged(changed)) => changed.email.clear(),
+            _ => {}
+        }
+        Some(Self { log: self.log.clone(), event, aside: self.aside.clone(), frames: Default::default() })
     }
     /// Returns the event's complete WebSocket frames in a wire form. They are encoded on first use and then shared.
     pub fn frames(&self, form: WireForm) -> &[Bytes] {

@@ -1,6 +1,6 @@
 //! Lazy start, pushed profiles and dormancy, as clients of a real node see them.
 
-use super::fixture::{NodeFixture, TestUser};
+use super::fixture::{NodeFixture, TestUser, WORKSPACE};
 use super::raw::{RawSocket, Received};
 use anyhow::{Context, Result, bail};
 use proto::v1::DirectoryQuery;
@@ -155,5 +155,33 @@ async fn a_dormant_workspace_leaves_memory_fires_its_timers_and_wakes() -> Resul
     assert_eq!(fixture.metric("waggle_edge_cache_loads_total").await?, loads + 1.0);
     assert!(fixture.metric("waggle_edge_cache_lookups_total").await? >= 2.0);
     assert!((0.0..1.0).contains(&fixture.metric("edge_cache_hit_rate").await?), "waking was a miss");
+    Ok(())
+}
+
+#[tokio::test]
+async fn the_workspace_log_shows_addresses_only_with_their_scope() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let ann = fixture.person("ann").await?;
+    let log = format!(
+        "ws:{}",
+        fixture.node.ok("auth.test", &ann.token, json!({})).await?["team_id"].as_str().context("a team")?
+    );
+    for (name, scopes, is_shown) in
+        [("bob", "rtm:stream", false), ("cy", "rtm:stream,users:read.email", true)]
+    {
+        let create = ["token", "create", "--workspace", WORKSPACE, "--user", &ann.id, "--scopes", scopes];
+        let token = fixture.node.admin(&create).await?;
+        let (mut socket, _) = RawSocket::welcomed(&fixture.url(), &token, json!([])).await?;
+        let address = format!("{name}@example.com");
+        fixture.node.admin(&["user", "create", "--workspace", WORKSPACE, name, "--email", &address]).await?;
+        let mut live = String::new();
+        while !live.contains("userAdded") {
+            live = socket.until("deliver").await?.to_string();
+        }
+        socket.send_json(&json!({ "id": "2", "range": { "channel": log, "limit": 100 } })).await?;
+        for shown in [live, socket.until("page").await?.to_string()] {
+            assert!(shown.contains(name) && shown.contains(&address) == is_shown, "{shown}");
+        }
+    }
     Ok(())
 }

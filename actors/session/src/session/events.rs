@@ -66,8 +66,8 @@ impl Session {
         let of_conversation = delivery.log.channel.conversation().is_some();
         if native || (of_conversation && !self.is_echo(delivery)) {
             self.pings.sent();
-            let for_guest = if self.login.is_guest { delivery.for_guest() } else { None };
-            self.out.extend(for_guest.as_ref().unwrap_or(delivery).frames(self.form).iter().cloned());
+            let restricted = delivery.for_login(&self.login);
+            self.out.extend(restricted.as_ref().unwrap_or(delivery).frames(self.form).iter().cloned());
         }
         if let Some(profiles) = &mut self.profiles {
             profiles.note(&delivery.event);

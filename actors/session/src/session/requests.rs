@@ -245,7 +245,7 @@ impl Session {
                 Err(refusal) => native::refuse(re, &refusal, form),
                 Ok(replay) => {
                     let stale_since_us = replay.stale_since.unwrap_or_default();
-                    let events = page_of(&replay, login.is_guest);
+                    let events = page_of(&replay, |delivery| delivery.for_login(&login));
                     let (channel, tail) = (log.channel.to_string(), replay.tail);
                     native::server_frame(re, Say::Page(Page { channel, events, tail, stale_since_us }), form)
                 }
@@ -404,7 +404,7 @@ impl Session {
 }
 
 /// Returns as many events as fit in one page. The first event is included regardless of its size.
-fn page_of(replay: &Replay, for_guest: bool) -> Vec<Event> {
+fn page_of(replay: &Replay, restrict: impl Fn(&Delivery) -> Option<Delivery>) -> Vec<Event> {
     let mut bytes = 0;
     let fits = |delivery: &&Arc<Delivery>| {
         let first = bytes == 0;
@@ -412,7 +412,7 @@ fn page_of(replay: &Replay, for_guest: bool) -> Vec<Event> {
         first || bytes <= PAGE_BYTES_MAX
     };
     let shown = |delivery: &Arc<Delivery>| {
-        let other = if for_guest { delivery.for_guest() } else { None };
+        let other = restrict(delivery);
         other.as_ref().unwrap_or(delivery).event.clone()
     };
     replay.events.iter().take_while(fits).map(shown).collect()
@@ -434,7 +434,7 @@ mod tests {
         let of = |keys: &[usize]| {
             let events =
                 keys.iter().map(|key| Delivery::new(log.clone(), event(*key), EventContext::default()));
-            page_of(&Replay { events: events.map(Arc::new).collect(), ..Replay::default() }, false).len()
+            page_of(&Replay { events: events.map(Arc::new).collect(), ..Replay::default() }, |_| None).len()
         };
         let header = event(PAGE_BYTES_MAX / 2).encoded_len() - PAGE_BYTES_MAX / 2;
         let half = PAGE_BYTES_MAX / 2 - header;
