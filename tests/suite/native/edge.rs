@@ -169,7 +169,7 @@ async fn the_workspace_log_shows_addresses_only_with_their_scope() -> Result<()>
     for (name, scopes, is_shown) in
         [("bob", "rtm:stream", false), ("cy", "rtm:stream,users:read.email", true)]
     {
-        let create = ["token", "create", "--workspace", WORKSPACE, "--user", &ann.id, "--scopes", scopes];
+        let create = ["token", "create", "--workspace", WORKSPACE, "--user", &ann.id, "--scope", scopes];
         let token = fixture.node.admin(&create).await?;
         let (mut socket, _) = RawSocket::welcomed(&fixture.url(), &token, json!([])).await?;
         let address = format!("{name}@example.com");
