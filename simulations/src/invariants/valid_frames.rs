@@ -4,7 +4,7 @@ use super::Invariant;
 use crate::world::report::Violation;
 use proto::{
     frame::{self, WireForm},
-    v1::{ServerFrame, server_frame::Frame},
+    v1::ServerFrame,
 };
 use serde_json::Value;
 
@@ -19,8 +19,7 @@ pub fn native(who: &str, payload: &[u8], form: WireForm) -> Result<ServerFrame, 
     let frame = frame::decode_server(payload, form);
     let frame =
         frame.map_err(|error| INVARIANT.violation(format!("{who} received an invalid frame: {error}")))?;
-    let empty = matches!(&frame.frame, Some(Frame::Beacon(beacon)) if beacon.tails.is_empty());
-    INVARIANT.check(!empty, || format!("{who} received a tail announcement without any tails"))?;
+    INVARIANT.check(frame.frame.is_some(), || format!("{who} received a frame without content"))?;
     Ok(frame)
 }
 

@@ -11,7 +11,7 @@ use crate::oracle::history::AckPosition;
 use prost::Message;
 use proto::{
     frame::WireForm,
-    v1::{Beacon, Event, ServerFrame, server_frame::Frame},
+    v1::{Event, ServerFrame},
 };
 use std::time::Duration;
 
@@ -62,9 +62,9 @@ pub const CASES: &[Case] = &[
     case(&valid_frames::INVARIANT, "a frame cannot be decoded", |_| {
         valid_frames::native("U1", b"\xff\xff", WireForm::Proto).map(drop)
     }),
-    case(&valid_frames::INVARIANT, "a tail announcement is empty", |_| {
-        let beacon = ServerFrame { re: 0, frame: Some(Frame::Beacon(Beacon::default())) };
-        valid_frames::native("U1", &beacon.encode_to_vec(), WireForm::Proto).map(drop)
+    case(&valid_frames::INVARIANT, "a frame has no content", |_| {
+        let empty = ServerFrame { re: 7, frame: None };
+        valid_frames::native("U1", &empty.encode_to_vec(), WireForm::Proto).map(drop)
     }),
     case(&valid_frames::INVARIANT, "an RTM frame is not valid JSON", |_| {
         valid_frames::rtm("U1", "{").map(drop)
