@@ -220,6 +220,14 @@ impl v1::ServerFrame {
         let events = match &mut self.frame {
             Some(Frame::Deliver(deliver)) => &mut deliver.events,
             Some(Frame::Page(page)) => &mut page.events,
+            Some(Frame::Results(results)) => return results.channels.iter_mut().for_each(forget_in_channel),
+            Some(Frame::FirstScreen(screen)) => {
+                return screen
+                    .conversations
+                    .iter_mut()
+                    .flat_map(|own| &mut own.channel)
+                    .for_each(forget_in_channel);
+            }
             _ => return,
         };
         for body in events.iter_mut().filter_map(|event| event.body.as_mut()) {
@@ -229,21 +237,44 @@ impl v1::ServerFrame {
                 Body::ConversationJoined(e) => e.kind = e.kind() as i32,
                 Body::ConversationRenamed(e) => e.kind = e.kind() as i32,
                 Body::TokenIssued(e) => e.kind = e.kind() as i32,
-                Body::Posted(e) => e.kind = e.kind() as i32,
+                Body::Posted(e) => {
+                    e.kind = e.kind() as i32;
+                    forget_in_content(&mut e.content);
+                }
+                Body::Edited(e) => forget_in_content(&mut e.content),
+                Body::Whispered(e) => forget_in_content(&mut e.content),
+                Body::Settled(e) => forget_in_content(&mut e.content),
                 Body::Asked(e) => e.kind = e.kind() as i32,
                 Body::ItemDropped(e) => e.kind = e.kind() as i32,
-                Body::ItemKept(e) => e.item.iter_mut().for_each(forget_unknown_step),
-                Body::FellDue(e) => e.item.iter_mut().chain(&mut e.left).for_each(forget_unknown_step),
+                Body::ItemKept(e) => e.item.iter_mut().for_each(forget_in_item),
+                Body::FellDue(e) => e.item.iter_mut().chain(&mut e.left).for_each(forget_in_item),
                 _ => {}
             }
         }
     }
 }
 
-fn forget_unknown_step(item: &mut v1::ItemRow) {
-    if let Some(v1::item_row::What::Thread(thread)) = &mut item.what {
-        thread.step = thread.step() as i32;
+fn forget_in_item(item: &mut v1::ItemRow) {
+    use v1::item_row::What;
+    match &mut item.what {
+        Some(What::Thread(thread)) => thread.step = thread.step() as i32,
+        Some(What::Scheduled(scheduled)) => forget_in_content(&mut scheduled.content),
+        Some(What::SharedFile(shared)) => shared.file.iter_mut().for_each(forget_in_file),
+        Some(What::KeptFile(kept)) => kept.file.iter_mut().for_each(forget_in_file),
+        _ => {}
     }
+}
+
+fn forget_in_content(content: &mut Option<v1::Content>) {
+    content.iter_mut().flat_map(|content| &mut content.files).for_each(forget_in_file);
+}
+
+fn forget_in_file(file: &mut v1::File) {
+    file.scan = file.scan() as i32;
+}
+
+fn forget_in_channel(channel: &mut v1::DirectoryChannel) {
+    channel.kind = channel.kind() as i32;
 }
 
 /// Returns the JSON text of any schema message, for logs, tools and golden samples.
