@@ -305,7 +305,13 @@ fn a_search_finds_what_the_caller_may_read_by_pages() {
         assert_eq!(found("tea -green in:#tea from:me", json!({})).await.1, ["black tea"]);
         let second = json!({ "count": 1, "page": 2, "sort_dir": "asc" });
         assert_eq!(found("tea", second).await, (json!(2), vec!["black tea".into()]));
-        assert_eq!(found("tea in:secret", json!({})).await.0, 0);
+        let hidden =
+            fixture.call("search.messages", Some(&ann.token), json!({ "query": "tea in:secret" })).await;
+        let hidden = super::fixture::body(&hidden);
+        assert_eq!(
+            (&hidden["messages"]["total"], &hidden["warning"]),
+            (&json!(0), &json!("query_not_understood"))
+        );
         let ts = fixture.post(&ann, &tea, "which one?").await;
         let reply = json!({ "channel": tea, "text": "R & D: https://tea.example", "thread_ts": ts });
         fixture.ok(&ann, "chat.postMessage", reply).await;
