@@ -51,7 +51,7 @@ for (const [width, device] of Object.entries(DEVICES)) {
       await page.keyboard.type("release");
       await inspect(page, `switcher-${width}`);
       await page.keyboard.press("Enter");
-      await expect(page.getByText("newest first")).toBeVisible();
+      await expect(page.getByRole("status").filter({ hasText: /\d+ message/ })).toBeVisible();
       await inspect(page, `search-${width}`);
       await open("general");
       await inspect(page, `empty-${width}`);
