@@ -15,6 +15,7 @@ import re
 import sys
 import time
 from pathlib import Path
+from socket import create_connection
 from typing import Any
 
 UPGRADE = (
@@ -61,7 +62,6 @@ async def receive(socket: Socket) -> bytes:
 
 async def handshake(socket: Socket, hello: dict[str, Any]) -> dict[str, Any]:
     reader, writer = socket
-    writer.write(UPGRADE)
     head = await reader.readuntil(b"\r\n\r\n")
     if b" 101 " not in head:
         named = re.search(rb"retry-after: (\d+)", head)
@@ -75,7 +75,10 @@ async def handshake(socket: Socket, hello: dict[str, Any]) -> dict[str, Any]:
 async def connect(port: int, hello: dict[str, Any]) -> tuple[Socket, dict[str, Any]]:
     """Connects until the client is welcomed."""
     while True:
-        socket = await asyncio.open_connection("127.0.0.1", port)
+        # The request follows at once, as in a real client. In the event loop, it would wait for thousands of others.
+        opened = create_connection(("127.0.0.1", port))
+        opened.sendall(UPGRADE)
+        socket = await asyncio.open_connection(sock=opened)
         try:
             return socket, await handshake(socket, hello)
         except (RetryError, OSError, asyncio.IncompleteReadError) as error:

@@ -21,10 +21,14 @@ use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use turns::HandshakeTurns;
 
 /// Maximum number of handshake steps that are queued ahead of a shard's other work.
 const TURNS_PER_SHARD: usize = 16;
+/// Maximum number of clients that subscribe at once while the CPU is busy. Their work on the channels' runtime is
+/// queued ahead of the posts of connected clients.
+const SUBSCRIBING_MAX: usize = 16;
 
 struct State {
     budget: Budget,
@@ -39,6 +43,7 @@ pub struct Admission {
     overload: Overload,
     turns: Vec<HandshakeTurns>,
     before_request: OnceLock<Box<dyn Fn() -> usize + Send + Sync>>,
+    subscribing: Arc<Semaphore>,
     state: Mutex<State>,
 }
 
@@ -54,6 +59,7 @@ impl Admission {
             overload: context.router.overload().clone(),
             turns: (0..shards).map(|_| HandshakeTurns::new(TURNS_PER_SHARD)).collect(),
             before_request: OnceLock::new(),
+            subscribing: Arc::new(Semaphore::new(SUBSCRIBING_MAX)),
             state: Mutex::new(State { budget: Budget::default(), breaker, cpu: CpuLoad::default() }),
         }
     }
@@ -87,6 +93,14 @@ impl Admission {
             self.host.sleep(wait).await;
         }
         Ok(())
+    }
+
+    /// Waits for a turn to subscribe if the CPU is busy. The wait is limited, in case turns wait for a dead owner.
+    pub(crate) async fn turn_to_subscribe(&self) -> Option<OwnedSemaphorePermit> {
+        if self.current().2 == self.config.subscriptions_per_s {
+            return None;
+        }
+        self.host.timeout(budget::WAIT_MAX, self.subscribing.clone().acquire_owned()).await.ok()?.ok()
     }
 
     fn reserve(&self, workspace: &WorkspaceId) -> Result<Duration, Refusal> {

@@ -24,7 +24,7 @@ macro_rules! unit_costs {
 
 unit_costs! {
     DELIVERY_US = 6.45 "µs", "delivery", "P2";
-    POST_US = 490.0 "µs", "post in a cluster", "P5: 88.5 % at 1,241/s, less idling, 20 deliveries, 1 append";
+    POST_US = 1000.0 "µs", "post in a cluster", "plan: 1,000/s on six nodes that each keep a search index";
     CONNECT_US = 153.0 "µs", "connect", "P1";
     CONNECTION_US_PER_S = 0.5 "µs/s", "idle connection", "P22: 0.15 % less 0.10 %, for 1,000";
     PROCESS_CORES = 0.0247 "cores", "idle process", "idle-cluster: 17.3 % for 7";
@@ -33,6 +33,6 @@ unit_costs! {
     CASSANDRA_APPEND_US = 2281.0 "µs", "Cassandra append", "cassandra: 2 cores at 877/s, on one replica";
     CONNECTION_KIB = 4.96 "KiB", "connection's memory", "P1";
     CHANNEL_MIB = 4.0 "MiB", "active channel's memory", "archive: with a full cache of 1,000 messages";
-    PROCESS_MIB = 55.0 "MiB", "process's memory", "archive: before the import";
+    PROCESS_MIB = 110.0 "MiB", "process's memory", "plan: under load; 85 MiB when idle";
     STORE_CACHE_FACTOR = 1.5 "times", "store cache's memory", "archive: over storage.cache_bytes";
 }

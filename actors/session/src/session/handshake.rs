@@ -67,6 +67,7 @@ async fn admit<S: FrameSocket>(
         },
     };
     wait_for_budget(&permit, socket, (re, form), &login).await?;
+    let _turn = permit.gateway().admission().turn_to_subscribe().await;
     let mut session = Box::new(register_session(permit, form, login, &hello).await?);
     if let Err(refusal) = session.follow_all(&hello).await {
         session.leave_shard().await;
