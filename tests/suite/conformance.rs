@@ -24,7 +24,8 @@ const RUNNER_TIMEOUT_S: &str = "900";
 
 #[test]
 fn the_gateway_passes_autobahn() {
-    let python = std::env::var("WAGGLE_CONFORMANCE_PYTHON").expect("`tests/run session` installs the runner");
+    let python =
+        std::env::var_os("WAGGLE_CONFORMANCE_PYTHON").expect("`tests/run session` installs the runner");
     let has_all = std::env::var_os("WAGGLE_ALL_CONFORMANCE_CASES").is_some();
     let machine = Machine::start(Threads::default()).unwrap();
     let config = match has_all {

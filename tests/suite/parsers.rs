@@ -73,8 +73,8 @@ impl Edit {
 }
 
 fn setting(name: &str, default: u64) -> u64 {
-    std::env::var(name)
-        .map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{name} must be a number")))
+    let text = std::env::var_os(name).map(|text| text.to_string_lossy().into_owned());
+    text.map_or(default, |text| text.parse().unwrap_or_else(|_| panic!("{name} must be a number")))
 }
 
 /// Checks the samples and damaged copies of them. A failure shows the smallest input that was found.
