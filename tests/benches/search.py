@@ -120,7 +120,7 @@ def sample_lag(operator: Operator, lags: list[int], is_done: threading.Event) ->
 def measure_posts(samples: Samples, repeats: int, scale: float, is_indexed: bool) -> None:
     with Node(None, {**PLAIN, "search.enabled": str(is_indexed).lower()}) as node:
         town = Town(node, 32, [range(32)] * CHANNELS)
-        channels, hellos = write_lines("channels.txt", town.channels), town.hellos(manual=True)
+        channels, hellos = write_lines("channels.txt", town.channels * 2), town.hellos(manual=True)
         count, name = int(POSTS_PER_SECOND * LOAD_SECONDS * scale), "indexed" if is_indexed else "plain"
         for _ in range(repeats):
             lags: list[int] = []
