@@ -86,7 +86,7 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float) -> d
 def implied_costs(plan: dict[str, Any], run: dict[str, float]) -> dict[str, float]:
     """Returns the costs of a post and of a channel that would explain the run, given its cost of a process."""
     cost = {entry["name"]: entry["value"] for entry in plan["unit_costs"]}
-    cores = plan["used_cores"] + plan["nodes"] * (run["implied_process_cores"] - cost["idle process"])
+    cores = plan["used_cores"] + plan["nodes"] * (run["implied_process_cores"] - cost["process"])
     mib = plan["used_memory_mib"] + plan["nodes"] * (run["implied_process_mib"] - cost["process's memory"])
     per_post_us = 1e6 * (run["measured_cores"] - cores) / plan["request"]["messages_per_second"]
     per_channel_mib = (run["measured_mib"] - mib) / ACTIVE_CHANNELS

@@ -24,10 +24,10 @@ macro_rules! unit_costs {
 
 unit_costs! {
     DELIVERY_US = 6.45 "µs", "delivery", "P2";
-    POST_US = 1000.0 "µs", "post in a cluster", "plan: 1,000/s on six nodes that each keep a search index";
+    POST_US = 490.0 "µs", "post in a cluster", "P5: 88.5 % at 1,241/s, less idling, 20 deliveries, 1 append";
     CONNECT_US = 153.0 "µs", "connect", "P1";
     CONNECTION_US_PER_S = 0.5 "µs/s", "idle connection", "P22: 0.15 % less 0.10 %, for 1,000";
-    PROCESS_CORES = 0.0247 "cores", "idle process", "idle-cluster: 17.3 % for 7";
+    PROCESS_CORES = 0.115 "cores", "process", "plan: the fixed share at 500/s and 1,000/s; 0.025 when idle";
     EMBEDDED_APPEND_US = 34.0 "µs", "embedded append", "P11";
     EMBEDDED_APPENDS_PER_S = 29466.0 "/s", "embedded store's limit", "P11";
     CASSANDRA_APPEND_US = 2281.0 "µs", "Cassandra append", "cassandra: 2 cores at 877/s, on one replica";
