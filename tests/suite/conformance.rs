@@ -46,7 +46,7 @@ fn the_gateway_passes_autobahn() {
         address.await.unwrap()
     });
     let mut runner = Command::new("timeout");
-    runner.args([RUNNER_TIMEOUT_S, &python, RUNNER, &format!("ws://{address}/rtm/echo")]);
+    runner.args([RUNNER_TIMEOUT_S, &python.to_string_lossy(), RUNNER, &format!("ws://{address}/rtm/echo")]);
     runner.args(COMPRESSION_CASES).args((!has_all).then_some(LARGE_CASES)).stderr(Stdio::inherit());
     let output = runner.output().expect("the runner starts");
     assert!(output.status.success(), "the runner ended with {}", output.status);
