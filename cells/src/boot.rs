@@ -9,6 +9,8 @@ mod journal;
 mod name_check;
 mod peer_tracker;
 mod ready;
+mod remote_region;
+mod scrape;
 pub(crate) mod sign_in;
 
 use crate::http_client::HyperHttpClient;
@@ -92,12 +94,24 @@ pub enum BootError {
     /// The bucket for files cannot be used.
     #[error(transparent)]
     Bucket(#[from] crate::blobs::s3::BucketError),
+    /// A Kafka setting is invalid.
+    #[error("cannot use Kafka: {0}")]
+    Events(String),
+    /// A search setting is invalid.
+    #[error("cannot start search: {0}")]
+    Search(String),
+    /// A notification setting is invalid.
+    #[error("cannot start notifications: {0}")]
+    Notifications(String),
     /// The write-behind journal cannot be read.
     #[error(
         "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
          Repair the disk, or move the file away to start without those posts"
     )]
     Journal(PathBuf, actors_store::StoreError),
+    /// A setting for traces is invalid.
+    #[error("cannot export traces: {0}")]
+    Traces(String),
     /// Another process took over this node's name.
     #[error(
         "another process took over this node's name during startup. This process has accepted no clients, \
@@ -136,9 +150,8 @@ impl RunningNode {
         let blobs = Box::pin(files::open_for_node(&host, &config, directory.path())).await?;
         let (listener, own_url, tls) = listen(&host, &config.gateway).await?;
         resolve_urls(&mut config.actors, &own_url);
-        telemetry.spawn_upkeep(&host);
-        let render = telemetry.clone();
-        let gateway = Gateway::new(host.clone(), config.gateway.clone(), Arc::new(move || render.render()));
+        let scrape = scrape::Scrape::start(&host, &config, telemetry).await?;
+        let gateway = Gateway::new(host.clone(), config.gateway.clone(), scrape.renderer());
         host.spawn_critical("listener", gateway.clone().with_tls(tls).listen(listener));
 
         let database = database::connect(&host, &config).await?;
@@ -148,11 +161,7 @@ impl RunningNode {
             cell: CellId::parse(&config.node.cell)?,
         };
         let roles = Roles::named(config.node.roles.iter().map(String::as_str));
-        let shares_url = config.actors.public_url != own_url;
-        let handles = match config.cluster.is_clustered() {
-            true => Some(cluster_mode::join(&host, &me, roles, &config.cluster, shares_url).await?),
-            false => None,
-        };
+        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, roles, &config, &own_url)).await?;
         let has = |role| config.node.has_role(role);
         let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
@@ -169,18 +178,20 @@ impl RunningNode {
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
             let own = database::engine(database, store.clone(), handles.is_some());
-            let (started, seeded) = start_and_bootstrap(&host, &config, &me, own, handles.as_ref()).await?;
+            let (started, seeded) =
+                Box::pin(start_and_bootstrap(&host, &config, &me, own, handles.as_ref())).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
             let operator = directory.path().join(operator::SOCKET_FILE);
-            serve_operator_socket(&host, &operator, &started, handles.as_ref())?;
+            serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
             host.spawn_critical("name", step_down_on_name_loss(name_lost.clone(), started.clone()));
             node = Some(started);
         } else if let (Some(handles), Some(store)) = (&handles, &store) {
             actors::node::register_node_stats(&handles.rpc, &host, &handles.gossip, Arc::new(store.clone()));
         }
+        scrape.attach(node.as_ref());
         let gateway_id = me.id.to_string();
         metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => gateway_id).increment(0.0);
         match node.clone().filter(|_| has("gateway")) {
@@ -312,6 +323,7 @@ async fn start_and_bootstrap(
     // A node that has lost its name cannot reach any peer, so it would wait forever.
     let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, handles));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
+    node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;
@@ -327,7 +339,12 @@ async fn start_and_bootstrap(
             return Err(BootError::Replaced);
         }
     };
+    crate::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
+    crate::notifications::start(&node, config).map_err(BootError::Notifications)?;
+    crate::events::start(&node, &config.events).map_err(BootError::Events)?;
+    let is_gateway = config.node.has_role("gateway");
+    crate::search::start(&node, &config.search, &config.node.data, is_gateway).map_err(BootError::Search)?;
     Ok((node, seeded))
 }
 
@@ -346,11 +363,13 @@ fn serve_operator_socket(
     host: &Host,
     path: &Path,
     node: &Node,
+    gateway: &Gateway,
     handles: Option<&ClusterMembership>,
 ) -> Result<(), BootError> {
     let socket = operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
     let certificates = handles.map(|handles| handles.certificates.clone());
     let operated = OperatorService { node: node.clone(), certificates };
+    gateway.open_console(operator::console::new(host, &operated));
     host.spawn_critical("operators", operator::serve(socket, host.clone(), operated));
     Ok(())
 }

@@ -8,14 +8,20 @@ pub mod archive;
 mod backup;
 pub mod blobs;
 pub mod boot;
+mod capacity;
 pub mod cli;
 mod compat;
 pub mod config;
+pub mod events;
+mod file_pipeline;
 pub mod http_client;
+pub mod notifications;
 pub mod operator;
+pub mod search;
 mod store_copy;
 pub mod telemetry;
 mod text_file;
+pub mod traces;
 pub mod up;
 
 #[doc(hidden)]

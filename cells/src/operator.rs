@@ -6,6 +6,7 @@
 pub mod caller;
 pub mod certificates;
 pub mod client;
+pub(crate) mod console;
 mod dispatcher;
 mod remote;
 
@@ -203,8 +204,8 @@ async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatch
 }
 
 async fn run(service: &OperatorService, request: &Request) -> Reply {
-    match request.verb.starts_with("archive.") {
-        // Log at debug level, because one import or export sends thousands of these.
+    match ["archive.", "cluster.latency", "cluster.slots"].iter().any(|verb| request.verb.starts_with(verb)) {
+        // Log at debug level, because an import, an export or an open console sends thousands of these.
         true => tracing::debug!(verb = request.verb, "operator"),
         false => tracing::info!(verb = request.verb, "operator"),
     }
@@ -216,12 +217,15 @@ async fn run(service: &OperatorService, request: &Request) -> Reply {
             }
             Reply { ok: true, result: Some(result), error: None, kind: None }
         }
-        Err(error @ (AdminError::UnknownVerb(_) | AdminError::Usage(_))) => {
-            Reply::refused(OperatorErrorKind::Usage, error)
-        }
-        Err(error @ AdminError::Refused(Refusal::Unknown)) => {
-            Reply::refused(OperatorErrorKind::Unknown, error)
-        }
-        Err(error) => Reply::refused(OperatorErrorKind::Refused, error),
+        Err(error) => failure(&error),
     }
+}
+
+fn failure(error: &AdminError) -> Reply {
+    let kind = match error {
+        AdminError::UnknownVerb(_) | AdminError::Usage(_) => OperatorErrorKind::Usage,
+        AdminError::Refused(Refusal::Unknown) => OperatorErrorKind::Unknown,
+        _ => OperatorErrorKind::Refused,
+    };
+    Reply::refused(kind, error)
 }

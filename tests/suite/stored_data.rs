@@ -3,9 +3,14 @@
 mod backups;
 mod cassandra;
 mod copies;
+mod documents;
+mod file_texts;
+mod imported_files;
 mod installation;
 mod retention;
 mod s3;
+mod scans;
+mod shared_content;
 
 use anyhow::{Result, ensure};
 use std::path::Path;
@@ -51,7 +56,7 @@ fn assert_refused<T: std::fmt::Debug>(result: Result<T>, parts: &[&str]) {
 
 /// Polls until the condition holds.
 #[allow(clippy::disallowed_methods)] // tests watch real processes on the real clock
-async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
+pub(crate) async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> Result<bool>) -> Result<()> {
     let poll = async {
         while !Box::pin(holds()).await? {
             tokio::time::sleep(POLL_INTERVAL).await;

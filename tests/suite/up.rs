@@ -5,7 +5,10 @@ mod balancer_rules;
 mod balancers;
 mod cell_traffic;
 mod credential_rotation;
+mod edge_cache;
 mod fan_out;
+mod frozen_gateway;
+mod gateway_drain;
 mod gray_cell;
 mod joining;
 mod link_failure;
@@ -15,6 +18,7 @@ mod operators;
 mod order;
 mod preferred_gateway;
 mod presence;
+mod regions;
 mod scheduled;
 mod spread;
 mod store_outage;
@@ -37,7 +41,7 @@ fn up() -> ServeOptions {
 }
 
 /// Returns the name, pid and direct URL of each process in a cluster.
-fn processes(node: &Node) -> Result<Vec<(String, u32, String)>> {
+pub(crate) fn processes(node: &Node) -> Result<Vec<(String, u32, String)>> {
     let all = node.ready["nodes"].as_array().context("nodes of the ready line")?;
     let of = |one: &Value| {
         let name = one["node"].as_str()?.to_owned();

@@ -1,5 +1,7 @@
 //! Simulator determinism: `waggle-sim` prints the same bytes for a seed in every process.
 
+mod timeline;
+
 use std::{
     collections::BTreeSet,
     fs,
@@ -45,6 +47,53 @@ fn write_behind_loses_no_accepted_post() {
 }
 
 #[test]
+fn a_link_opens_one_session_and_a_post_gets_one_trace() {
+    for run in run_twice("console", "0.01", "1..2") {
+        for name in ["sessions", "traces", "traces_during_faults"] {
+            assert!(run["counts"][format!("console.{name}")].as_u64() > Some(0), "no {name} in {run}");
+        }
+    }
+}
+
+#[test]
+fn indexes_end_up_with_exactly_the_existing_messages() {
+    let runs = run_twice("consumers", "0.02", "1..4");
+    for name in ["crashes", "failed_requests", "records", "reindexed", "searches"] {
+        let is_counted =
+            |run: &serde_json::Value| run["counts"][format!("consumers.{name}")].as_u64() > Some(0);
+        assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
+    }
+}
+
+#[test]
+fn notifications_survive_failovers() {
+    let runs = run_twice("notifications", "", "1..1");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    for name in ["mails", "refused", "deleted", "crashes", "repeated", "cursor_writes"] {
+        assert!(total(&format!("notifications.{name}")) > 0, "no {name} in {runs:?}");
+    }
+}
+
+#[test]
+fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
+    let runs = run_twice("edge-cache", "0.004", "1..1");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert!(total("edge_cache.checked") >= 100 && total("edge_cache.failovers") >= 1, "{runs:?}");
+    assert_eq!(total("edge_cache.woken"), 1, "{runs:?}");
+}
+
+#[test]
+fn crashes_during_scans_serve_no_malware_and_lose_no_content() {
+    let runs = run_twice("files", "0.008", "1..2");
+    for name in
+        ["crashes_during_scans", "downloads", "refused_pending", "quarantined", "deleted", "shared_content"]
+    {
+        let is_counted = |run: &serde_json::Value| run["counts"][format!("files.{name}")].as_u64() > Some(0);
+        assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");
+    }
+}
+
+#[test]
 fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     let runs = run_twice("cassandra", "", "1..2");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
@@ -60,6 +109,12 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
         assert!(total(&format!("cassandra.{name}")) > 0, "no {name} in {runs:?}");
     }
     assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
+}
+
+#[test]
+fn gateway_without_the_channels_role_is_drained_within_the_limits() {
+    let lines = printed(start(&simulator_path(), "gateway-drain", "", "4..4", &[]));
+    assert!(lines[0].contains("\"gateway_drain.checks\":7"), "{lines:?}");
 }
 
 /// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.
@@ -146,6 +201,19 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
 }
 
+/// This seed has round trips of 30 and 200 ms, and cuts a region off. The nightly run tries other distances and faults.
+#[test]
+fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {
+    let lines = printed(start(&simulator_path(), "regions", "", "4..4", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
+}
+
+#[test]
+fn presence_follows_activity_and_does_not_flicker() {
+    let lines = printed(start(&simulator_path(), "presence", "", "1..1", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
+}
+
 #[test]
 fn nodes_that_gossip_on_bad_paths_replay_to_the_byte() {
     for line in run_twice("membership", "0.05", "1..4") {
@@ -159,6 +227,17 @@ fn clients_reconnect_within_the_read_budget() {
     for line in run_twice("reconnect-storm", "", "1..2") {
         assert!(field(&line, "ok").as_bool() == Some(true), "{line}");
         assert_eq!(field(&line, "counts")["storm.clients"], 400, "{line}");
+    }
+}
+
+#[test]
+fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() {
+    for (scenario, count) in
+        [("noisy-tenant", "fairness.noisy_refused"), ("overload", "fairness.recovery_ms")]
+    {
+        for line in run_twice(scenario, "", "1..1") {
+            assert!(field(&line, "counts")[count].as_u64() > Some(0), "{line}");
+        }
     }
 }
 

@@ -31,6 +31,12 @@ pub struct Config {
     pub channel_rows_max: usize,
     /// A channel is unloaded from memory after this time without writes, in ms.
     pub channel_idle_ms: u64,
+    /// A workspace becomes dormant on a node after this time without a connection or request there, in ms. Its
+    /// cached state then leaves memory. 0 disables dormancy.
+    pub dormant_after_ms: u64,
+    /// Maximum size of the edge cache, which holds workspaces' users and channel names, in bytes. The least recently
+    /// used workspaces are evicted. A user takes about 1.3 KiB.
+    pub edge_cache_bytes_max: usize,
     /// Maximum number of connections per node. Also the number of lost connections whose state is cached for
     /// resuming.
     pub sessions_max: usize,
@@ -48,6 +54,9 @@ pub struct Config {
     pub follows_max: usize,
     /// Maximum number of users whose presence one connection may watch.
     pub watches_max: usize,
+    /// A user becomes away after this time without input, in ms, if all of their clients report activity. Values
+    /// below 10000 count as 10000. 0: idle users stay active.
+    pub idle_away_ms: u64,
     /// A new connection must send its first frame within this time, in ms.
     pub hello_timeout_ms: u64,
     /// Interval between pings on an idle connection, in ms. A connection that receives events is pinged at every
@@ -86,6 +95,8 @@ pub struct Config {
     pub text_chars_max: usize,
     /// Maximum size of each of a message's blocks, attachments and metadata, in bytes.
     pub json_bytes_max: usize,
+    /// Maximum number of messages that one search reads from the store while the index is behind, down or off.
+    pub search_scan_max: usize,
     /// Maximum number of edits per message. Each edit adds a row that a deletion must redact.
     pub message_edits_max: usize,
     /// Average number of commands per second that one connection may send.
@@ -99,6 +110,30 @@ pub struct Config {
     /// Maximum number of (app, method) pairs whose calls a node counts. Beyond that, the least recently used
     /// counters may be reset.
     pub api_rates_max: usize,
+    /// Default limit on a workspace's commands per second on one node. The default limits apply only while another
+    /// workspace is waiting, and never to imports. `waggle admin workspace limit` overrides them. 0: no limit.
+    pub workspace_messages_per_s: u64,
+    /// The same for bytes of message content per second.
+    pub workspace_bytes_per_s: u64,
+    /// The same for deliveries per second. A command counts once for each member of its conversation.
+    pub workspace_fan_out_per_s: u64,
+    /// A workspace may use this much time's worth of its limits at once, in ms.
+    pub workspace_burst_ms: u64,
+    /// Above its burst, a workspace's commands are delayed by up to this time, in ms. Further ones are refused.
+    pub workspace_delay_ms: u64,
+    /// While several workspaces write, a node has about this many bytes of appends in the store, and the others
+    /// take turns. An event counts as 2 KiB more than its size. A smaller window shortens a quiet workspace's wait,
+    /// and a larger one allows more throughput. 0: appends do not take turns.
+    pub commit_window_bytes: u64,
+    /// An overloaded node refuses sends once work waits for this long, in ms. It sheds presence from a quarter of
+    /// this time, typing from half, and unread updates from three quarters. 0: nothing is shed.
+    pub overload_delay_ms: u64,
+    /// Number of subscriptions per second that a gateway grants to connecting clients. A client counts as at least
+    /// 20. The budget shrinks above half CPU load, to a quarter at full load. 0: no limit.
+    pub subscriptions_per_s: u64,
+    /// Above this many WebSocket connection attempts in a second, a gateway refuses all of them for a second. A
+    /// client that exceeds the subscription budget counts as ten more. 0: no limit.
+    pub storm_connections_per_s: u64,
     /// Whether a gray cell is drained automatically. At most one cell is, and orders of operators take precedence.
     /// Set it on all nodes.
     pub auto_drain: bool,
@@ -107,6 +142,14 @@ pub struct Config {
     /// An automatic drain ends after the cell has been healthy for this time, in ms. The time doubles with each
     /// relapse within an hour, at most four times.
     pub auto_undrain_after_ms: u64,
+    /// Whether a gateway that loses many clients is drained automatically, until an operator undrains it. At most
+    /// one gateway is, and only if two healthy ones remain. Set it on all nodes.
+    pub gateway_auto_drain: bool,
+    /// That drain follows more than this many unplanned disconnects within a minute.
+    pub gateway_auto_drain_disconnects: u64,
+    /// The number of active channels that this node is sized for. It is not a limit: it is exported as a metric,
+    /// and an alert fires at 80 % of it.
+    pub channels_capacity: u64,
 }
 
 impl Default for Config {
@@ -121,6 +164,8 @@ impl Default for Config {
             channel_recent_max: 1000,
             channel_rows_max: 1000,
             channel_idle_ms: 60_000,
+            dormant_after_ms: 300_000,
+            edge_cache_bytes_max: 512 * 1024 * 1024,
             sessions_max: 100_000,
             session_mailbox_max: 128,
             posts_in_flight_max: 32,
@@ -128,6 +173,7 @@ impl Default for Config {
             write_behind_bytes_max: 64 * 1024 * 1024,
             follows_max: 10_000,
             watches_max: 1000,
+            idle_away_ms: 600_000,
             hello_timeout_ms: 10_000,
             ping_interval_ms: 10_000,
             write_timeout_ms: 30_000,
@@ -144,14 +190,27 @@ impl Default for Config {
             tickets_max: 100_000,
             text_chars_max: 40_000,
             json_bytes_max: 128 * 1024,
+            search_scan_max: 50_000,
             message_edits_max: 1000,
             rate_per_s: 20,
             rate_burst: 60,
             api_rate_factor: 1000,
             api_rates_max: 100_000,
+            workspace_messages_per_s: 1000,
+            workspace_bytes_per_s: 512 * 1024,
+            workspace_fan_out_per_s: 500_000,
+            workspace_burst_ms: 2000,
+            workspace_delay_ms: 1000,
+            commit_window_bytes: 1024 * 1024,
+            overload_delay_ms: 1000,
+            subscriptions_per_s: 160_000,
+            storm_connections_per_s: 6000,
             auto_drain: false,
             auto_drain_after_ms: 10_000,
             auto_undrain_after_ms: 300_000,
+            gateway_auto_drain: false,
+            gateway_auto_drain_disconnects: 10_000,
+            channels_capacity: 100_000,
         }
     }
 }

@@ -2,8 +2,10 @@
 //! requests that are lost.
 
 pub mod activation;
+pub mod catch_up;
 mod deadline;
 mod evidence;
+mod fairness;
 mod forward;
 mod presence;
 mod retry_budget;
@@ -14,6 +16,8 @@ use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
 use crate::channel::subscribers::GatewaySink;
 use crate::config::Config;
+use crate::consumer::changes::ChangeFeed;
+use crate::extensions::Extensions;
 use crate::mailbox_limiter::{MailboxLimiter, QueueHighWater};
 use crate::ownership::ReadMode;
 use crate::peer_client::Peers;
@@ -70,9 +74,12 @@ struct Shared {
     parked: Arc<Semaphore>,
     retry_budget: RetryBudget,
     unreachable: UnreachableOwners,
+    fairness: crate::fairness::Fairness,
     trace_buffer: TraceBuffer,
     heads: Batcher<LogId, Head>,
     timers: Timers,
+    changes: ChangeFeed,
+    extensions: Extensions,
 }
 
 /// Routes requests to channels by slot. Cheap to clone.
@@ -98,7 +105,10 @@ impl Router {
         let (peaks, parked) = (QueueHighWater::default(), Arc::new(Semaphore::new(config.parked_max)));
         let trace_buffer = TraceBuffer::new(config.trace_hops_max);
         Self(Arc::new(Shared {
+            changes: ChangeFeed::new(appender.host.clone()),
+            extensions: Extensions::default(),
             heads: Batcher::new(appender.host.clone(), appender.store.clone(), HEADS),
+            fairness: crate::fairness::Fairness::new(&appender.host, &config),
             appender,
             config,
             root,
@@ -127,9 +137,18 @@ impl Router {
     pub fn timers(&self) -> &Timers {
         &self.0.timers
     }
+    /// Returns the feed that tells log consumers about changes.
+    pub fn changes(&self) -> &ChangeFeed {
+        &self.0.changes
+    }
+    /// Returns the node's services of higher layers.
+    pub fn extensions(&self) -> &Extensions {
+        &self.0.extensions
+    }
     /// Records the trace spans of a command that was received here at `asked_us` and is now acknowledged.
     pub fn record_request_spans(&self, log: &LogId, done: &CommandResult, received_us: Micros) {
         if done.seq > 0 {
+            self.0.trace_buffer.sample(log, done, received_us, self.host());
             let span = |stage, at_us| TraceSpan { us: done.us, seq: done.seq, hop: stage, at_us, count: 0 };
             self.0.trace_buffer.record(
                 log,
@@ -228,6 +247,7 @@ impl Router {
 
     /// Sends a command to its channel's owner. The result goes to `reply`. If the command is lost, `reply` is dropped.
     pub fn submit(&self, log: &LogId, command: Command, reply: ReplyTo) {
+        let Some(reply) = self.unless_shed(log, &command, reply) else { return };
         if command.attempt == 0 {
             self.0.retry_budget.deposit();
         }
@@ -240,8 +260,7 @@ impl Router {
         }
     }
 
-    /// Sends a command to a channel on this node.
-    pub fn submit_local(&self, log: &LogId, mut command: Command, reply: ReplyTo) {
+    fn send_command(&self, log: &LogId, mut command: Command, reply: ReplyTo) {
         if cluster::planted!(FreshKeyOnResend) && command.attempt > 0 {
             command = self.keyed(Command { key: String::new(), ..command });
         }

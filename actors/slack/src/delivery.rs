@@ -1,6 +1,7 @@
 //! An event in delivery to a channel's subscribers. It is shared by all of them and encoded once per wire form.
 
 use actors_model::command::EventContext;
+use actors_model::login::Login;
 use actors_store::LogId;
 use actors_store::row_keys::kind_of;
 use bytes::Bytes;
@@ -41,6 +42,22 @@ impl Delivery {
             frames: Default::default(),
         })
     }
+    /// Returns the event as this login may see it, if that differs. E-mail addresses need their own scope.
+    pub fn for_login(&self, login: &Login) -> Option<Self> {
+        if !matches!(self.event.body, Some(Body::UserAdded(_) | Body::UserChanged(_))) {
+            return if login.is_guest { self.for_guest() } else { None };
+        }
+        if login.scopes.has("users:read.email") {
+            return None;
+        }
+        let mut event = self.event.clone();
+        match &mut event.body {
+            Some(Body::UserAdded(added)) => added.email.clear(),
+            Some(Body::UserChanged(changed)) => changed.email.clear(),
+            _ => {}
+        }
+        Some(Self { log: self.log.clone(), event, aside: self.aside.clone(), frames: Default::default() })
+    }
     /// Returns the event's complete WebSocket frames in a wire form. They are encoded on first use and then shared.
     pub fn frames(&self, form: WireForm) -> &[Bytes] {
         let slot = match form {
@@ -59,6 +76,18 @@ fn redact_credential(event: &mut Event) {
             *kept = v1::ItemKept::default();
         }
         Some(Body::ItemDropped(dropped)) if dropped.kind() == ItemKind::Credential => dropped.id.clear(),
+        Some(Body::ItemKept(kept)) => redact_file(kept),
+        _ => {}
+    }
+}
+
+/// Removes what the file pipeline knows about other users' files.
+fn redact_file(kept: &mut v1::ItemKept) {
+    match kept.item.as_mut().and_then(|item| item.what.as_mut()) {
+        Some(v1::item_row::What::FileRecord(_)) => *kept = v1::ItemKept::default(),
+        Some(v1::item_row::What::KeptFile(v1::KeptFile { file: Some(file), .. })) => {
+            file.stored_under.clear()
+        }
         _ => {}
     }
 }

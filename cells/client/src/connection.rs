@@ -2,10 +2,10 @@
 
 use super::state::Effect;
 use super::transport::{self, Stream};
-use super::{ClientError, Shared, backoff};
+use super::{ClientError, Shared, activity, backoff, watchdog};
 use futures::stream::{SplitSink, SplitStream};
 use futures::{SinkExt, StreamExt};
-use proto::close::Close;
+use proto::close::{Close, CloseCode};
 use proto::frame::{self, SERVER_FRAME_BYTES_MAX, WireForm};
 use proto::v1::client_frame::Frame as Command;
 use proto::v1::server_frame::Frame as Answer;
@@ -29,6 +29,8 @@ const PING_INTERVAL_DEFAULT_MS: u32 = 10_000;
 const READ_BYTES: usize = 4096;
 /// A connection attempt, with its TLS and WebSocket handshakes, fails after this long.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// The longest `Retry-After` that is honoured, in seconds.
+const RETRY_AFTER_MAX_S: u32 = 60;
 
 type Socket = WebSocketStream<Box<dyn Stream>>;
 
@@ -44,15 +46,28 @@ struct ConnectionEnd {
 pub(super) async fn run(shared: Arc<Shared>) {
     let (mut attempt, jitter_seed) = (0, RandomState::new().hash_one(0));
     while shared.state().ended.is_none() {
-        let opened = tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(open(&shared))).await;
-        let (ending, failure) = match opened.unwrap_or_else(|elapsed| Err(failed(elapsed))) {
-            Ok(socket) => (run_connection(&shared, socket).await, "the server sent no welcome".to_owned()),
+        let Some(outcome) = watchdog::unless_frozen(&shared, Box::pin(connect_and_run(&shared))).await else {
+            // The watchdog's time limits already space these attempts, so there is no backoff.
+            offline(&shared);
+            shared.state().redirect = None;
+            attempt = 0;
+            continue;
+        };
+        let mut named = 0;
+        let (ending, failure) = match outcome {
+            Ok(ending) => (ending, "the server sent no welcome".to_owned()),
             Err(OpenError::Refused(status)) => return end(&shared, ClientError::Handshake(status)),
             Err(OpenError::Failed(why)) => (ConnectionEnd::default(), why),
+            Err(OpenError::RetryAfter(seconds, why)) => {
+                named = seconds.min(RETRY_AFTER_MAX_S) * 1000;
+                (ConnectionEnd::default(), why)
+            }
         };
         offline(&shared);
         attempt = if ending.welcomed { 1 } else { attempt + 1 };
-        let mut named = 0;
+        // A gateway that is over its budget has not failed, and has said when and where to try again.
+        let is_deferred =
+            ending.close.as_ref().is_some_and(|close| close.code == CloseCode::TooManyConnections);
         if let Some(close) = ending.close {
             match close.reconnect_after_ms() {
                 Some(delay) => named = delay,
@@ -60,7 +75,7 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
             redirect(&shared, &close.address.unwrap_or_default());
         }
-        if !ending.welcomed {
+        if !ending.welcomed && !is_deferred {
             let mut state = shared.state();
             state.last_failure = Some(failure);
             // The gateway that the server named may be gone. The program's own URL may lead to another one.
@@ -70,6 +85,14 @@ pub(super) async fn run(shared: Arc<Shared>) {
         let delay = backoff::delay(shared.options.backoff_base_ms, attempt, u64::from(named), jitter_seed);
         tokio::time::sleep(delay).await;
     }
+}
+
+/// Opens one connection and runs it until it ends.
+#[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
+async fn connect_and_run(shared: &Arc<Shared>) -> Result<ConnectionEnd, OpenError> {
+    let socket = tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(open(shared))).await.map_err(failed)??;
+    shared.state().watchdog.opened();
+    Ok(run_connection(shared, socket).await)
 }
 
 /// Ends the client and fails all waiting callers with the reason.
@@ -104,6 +127,8 @@ fn offline(shared: &Shared) {
 enum OpenError {
     /// The server is unreachable or temporarily unavailable.
     Failed(String),
+    /// Like `Failed`, with the seconds of a `Retry-After` header.
+    RetryAfter(u32, String),
     /// An HTTP status that a retry would not change.
     Refused(u16),
 }
@@ -132,8 +157,16 @@ async fn open(shared: &Shared) -> Result<Socket, OpenError> {
         Err(Error::Http(response)) if matches!(response.status().as_u16(), 400..=428) => {
             Err(OpenError::Refused(response.status().as_u16()))
         }
-        Err(error) => Err(failed(error)),
+        Err(error) => Err(match retry_after_s(&error) {
+            Some(seconds) => OpenError::RetryAfter(seconds, error.to_string()),
+            None => failed(error),
+        }),
     }
+}
+
+fn retry_after_s(error: &Error) -> Option<u32> {
+    let Error::Http(response) = error else { return None };
+    response.headers().get("retry-after")?.to_str().ok()?.parse().ok()
 }
 
 fn request(shared: &Shared) -> Option<Request> {
@@ -152,11 +185,15 @@ fn request(shared: &Shared) -> Option<Request> {
 /// Runs one connection, from the hello until it closes.
 async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionEnd {
     let options = &shared.options;
+    let activity = shared.state().activity.report();
+    let wants_profiles = shared.state().users.is_some();
     let hello = v1::Hello {
+        activity,
         token: if options.token_in_hello { options.token.clone() } else { String::new() },
         cursors: shared.state().receiver.cursors(),
         client: options.name.clone(),
         manual: options.manual,
+        profiles: wants_profiles,
     };
     let hello = ClientFrame { id: 0, frame: Some(Command::Hello(hello)) };
     if socket.send(message(&hello, options.form)).await.is_err() {
@@ -167,6 +204,7 @@ async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionE
     tokio::select! {
         () = read(shared, stream, &mut ending) => {}
         () = write(shared, sink) => {}
+        () = activity::heartbeat(shared) => {}
         () = shared.cut.notified() => {}
     }
     ending

@@ -5,6 +5,8 @@ mod archive;
 mod audit;
 mod backup;
 mod cluster;
+mod console;
+mod limit;
 mod list;
 mod store;
 mod store_copy;
@@ -41,6 +43,9 @@ enum AdminCommand {
     Workspace(Workspace),
     /// List the changes that operators have made, newest first.
     Audit(audit::Audit),
+    /// Sign operators in to the console in the browser.
+    #[command(subcommand)]
+    Console(console::Console),
     /// Manage users and bots.
     #[command(subcommand)]
     User(User),
@@ -59,6 +64,9 @@ enum AdminCommand {
     /// Manage a workspace's custom emoji.
     #[command(subcommand)]
     Emoji(Emoji),
+    /// Watch and control search indexing on all nodes.
+    #[command(subcommand)]
+    Search(Search),
     /// Inspect the stored data, and maintain the database.
     #[command(subcommand)]
     Store(StoreCommand),
@@ -90,6 +98,7 @@ enum Workspace {
     },
     /// List all workspaces.
     List,
+    Limit(limit::Limit),
     /// Show or change how long messages and files are kept. Older ones are deleted permanently.
     Retention {
         /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
@@ -254,6 +263,18 @@ enum Emoji {
     },
 }
 
+#[derive(Debug, Subcommand)]
+enum Search {
+    /// Show how far each node's indexing has got.
+    Status,
+    /// Stop indexing until `resume`, or until a node restarts. Searches read newer messages from the store.
+    Pause,
+    /// Continue indexing.
+    Resume,
+    /// Empty the index and rebuild it in the background. Searches may be partial until then.
+    Reindex,
+}
+
 impl Admin {
     pub(super) fn run(mut self) -> ExitCode {
         if let Err(code) = self.remote.apply(&mut self.node) {
@@ -342,6 +363,7 @@ impl Workspace {
                 ("workspace.create", json!({ "name": name, "spread": spread, "block": block }))
             }
             Self::List => ("workspace.list", json!({})),
+            Self::Limit(limit) => limit.request(),
             Self::Retention { period, workspace } => {
                 let verb = if period.is_some() { "retention.set" } else { "retention.show" };
                 (verb, json!({ "workspace": workspace, "period": period }))
@@ -359,6 +381,10 @@ impl AdminCommand {
     fn request(self) -> Result<Request, SpecialCommand> {
         let (verb, mut args) = match self {
             Self::Workspace(workspace) => workspace.request(),
+            Self::Search(Search::Status) => ("search.status", json!({})),
+            Self::Search(Search::Pause) => ("search.pause", json!({})),
+            Self::Search(Search::Resume) => ("search.resume", json!({})),
+            Self::Search(Search::Reindex) => ("search.reindex", json!({})),
             Self::User(User::Create { name, workspace, bot, guest, email }) => (
                 "user.create",
                 json!({ "name": name, "workspace": workspace, "bot": bot, "guest": guest, "email": email }),
@@ -396,6 +422,7 @@ impl AdminCommand {
                 ("token.list", json!({ "workspace": filter.workspace, "user": user }))
             }
             Self::Audit(audit) => return Err(SpecialCommand::Audit(audit)),
+            Self::Console(console) => console.request(),
             Self::App(app) => app.request(),
             Self::Webhook(Webhook::Create { workspace, channel, user }) => {
                 ("webhook.create", json!({ "workspace": workspace, "channel": channel, "user": user }))

@@ -22,7 +22,7 @@ use crate::world::machine::Crash;
 use crate::world::panics::{ENGINE_MAY_PANIC, PLANNED_PANICS};
 use crate::world::report::{PLANNED, Violation};
 use actors_channel::channel::FOLLOW_UP;
-use cells_store_redb::{RedbStore, StorageConfig};
+use cells_store_redb::StorageConfig;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use std::{
     sync::{Arc, PoisonError, atomic::Ordering::Relaxed},
@@ -272,6 +272,8 @@ async fn disconnect_all_clients(harness: &Harness) -> Result<(), Violation> {
 
 /// Cuts the power to all machines at once and reboots them.
 async fn power_cycle_all(harness: &Harness) -> Result<(), Violation> {
+    let _span =
+        harness.world.draw_fault("final power cut", || "all machines, to check their disks".to_owned());
     let up: Vec<_> = harness.sites.iter().flat_map(|site| site.up()).collect();
     up.into_iter().for_each(|machine| harness.world.crash(machine, Crash::Power));
     harness.world.sleep(Duration::from_secs(1)).await;
@@ -288,6 +290,7 @@ async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Result<(), Violation> 
         let Fault::BitRot { site, flips } = fault.what else { continue };
         harness.world.count_of("fault", fault.what.name());
         harness.world.count(ENGINE_MAY_PANIC, 1);
+        let _span = harness.world.draw_fault(fault.what.name(), || format!("{:?}", fault.what));
         let site = &harness.sites[site];
         let rng = harness.world.entropy(&format!("rot/{}", site.number));
         site.up().into_iter().for_each(|machine| harness.world.crash(machine, Crash::Power));
@@ -296,7 +299,7 @@ async fn check_bit_rot(harness: &Harness, logs: &Logs) -> Result<(), Violation> 
         (0..flips).for_each(|_| disk.flip(rng.below(bytes.max(1)) as usize));
         let host = harness.world.boot(site.disk_machine());
         let config = StorageConfig { cache_bytes: 1 << 20, ..StorageConfig::default() };
-        let Ok(store) = RedbStore::open(host, disk, config) else {
+        let Ok(store) = crate::world::partitions::open_store(host, disk, config) else {
             harness.world.count("rot.refused", 1);
             continue;
         };

@@ -285,7 +285,10 @@ fn me_message_has_its_subtype() {
 fn a_search_finds_what_the_caller_may_read_by_pages() {
     SlackFixture::run(async |fixture| {
         let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
-        let (tea, secret) = (fixture.channel(&ann, "tea").await, fixture.channel(&bob, "secret").await);
+        let tea = fixture.channel(&ann, "tea").await;
+        let created =
+            fixture.ok(&bob, "conversations.create", json!({ "name": "secret", "is_private": true })).await;
+        let secret = created["channel"]["id"].as_str().unwrap().to_owned();
         for text in ["green tea", "black tea", "coffee"] {
             fixture.post(&ann, &tea, text).await;
         }
@@ -302,7 +305,13 @@ fn a_search_finds_what_the_caller_may_read_by_pages() {
         assert_eq!(found("tea -green in:#tea from:me", json!({})).await.1, ["black tea"]);
         let second = json!({ "count": 1, "page": 2, "sort_dir": "asc" });
         assert_eq!(found("tea", second).await, (json!(2), vec!["black tea".into()]));
-        assert_eq!(found("tea in:secret", json!({})).await.0, 0);
+        let hidden =
+            fixture.call("search.messages", Some(&ann.token), json!({ "query": "tea in:secret" })).await;
+        let hidden = super::fixture::body(&hidden);
+        assert_eq!(
+            (&hidden["messages"]["total"], &hidden["warning"]),
+            (&json!(0), &json!("query_not_understood"))
+        );
         let ts = fixture.post(&ann, &tea, "which one?").await;
         let reply = json!({ "channel": tea, "text": "R & D: https://tea.example", "thread_ts": ts });
         fixture.ok(&ann, "chat.postMessage", reply).await;

@@ -7,6 +7,7 @@ use serde_json::Value;
 const READ_ONLY: &[&str] = &[
     "app.list",
     "archive.check_conversation",
+    "archive.check_files",
     "archive.check_messages",
     "archive.check_reactions",
     "archive.check_users",
@@ -16,17 +17,24 @@ const READ_ONLY: &[&str] = &[
     "archive.members",
     "audit.list",
     "channel.list",
+    "channel.show",
     "cluster.health",
+    "cluster.latency",
     "cluster.moves",
     "cluster.placement",
     "cluster.ring",
+    "cluster.slots",
     "cluster.status",
     "cluster.trace",
+    "limits.show",
     "retention.show",
+    "search.status",
     "store.stat",
     "token.list",
     "user.list",
+    "user.show",
     "workspace.list",
+    "workspace.show",
     "write_behind.show",
 ];
 
@@ -34,17 +42,28 @@ const READ_ONLY: &[&str] = &[
 const HAS_DRY_RUN: &[&str] = &["cluster.drain", "cluster.rebalance", "cluster.undrain", "store.migrate"];
 
 /// Verbs that one command sends many times.
-const BATCHED: &[&str] =
-    &["archive.conversation", "archive.messages", "archive.reactions", "archive.settle", "archive.users"];
+const BATCHED: &[&str] = &[
+    "archive.conversation",
+    "archive.file_content",
+    "archive.files",
+    "archive.messages",
+    "archive.reactions",
+    "archive.settle",
+    "archive.users",
+];
 
 /// Arguments whose text is never a secret.
 const PLAIN_ARGUMENTS: &[&str] = &[
     "alias_for",
+    "bytes",
     "cell",
     "channel",
     "client_id",
+    "fan_out",
     "kind",
     "member",
+    "messages",
+    "message",
     "name",
     "node",
     "period",

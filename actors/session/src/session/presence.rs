@@ -1,16 +1,32 @@
 //! A session's presence subscriptions, and the presence updates that it sends to its client.
 
 use super::Session;
+use crate::activity::ConnectionActivity;
+use crate::gateway::SessionPermit;
 use crate::watches::SessionWatches;
+use actors_channel::overload::Shed;
+use actors_model::login::Login;
+use actors_services::context::Context;
 use actors_slack::native;
 use proto::frame::{self, WireForm};
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::server_frame::Frame as Say;
-use proto::v1::{Here, Presence};
+use proto::v1::{Activity, Hello, Here, Presence};
 use std::collections::BTreeSet;
 
+/// Adds a new connection to its user's activity.
+pub(super) fn track_activity(permit: &SessionPermit, login: &Login, hello: &Hello) -> ConnectionActivity {
+    let log = Context::user(&login.workspace, &login.user);
+    permit.watches().activity().connect(log, hello.activity, permit.context().config.idle_away_ms)
+}
+
 impl Session {
+    /// Handles the client's activity heartbeat.
+    pub(super) fn report_activity(&mut self, report: Activity) {
+        self.activity.report(report, self.permit.context().config.idle_away_ms);
+    }
+
     /// Replaces the set of watched users. Invalid user ids are ignored.
     pub(super) fn watch(&mut self, users: &[String]) -> Result<(), Refusal> {
         let users = self.parse_user_ids(users)?;
@@ -41,6 +57,10 @@ impl Session {
     /// Sends the presence changes since the last call.
     pub(super) fn send_presence(&mut self) {
         let Some(watching) = &self.watching else { return };
+        if watching.has_updates() && self.context().router.overload().sheds(Shed::Presence) {
+            // The updates stay pending, the newest per user, until a tick finds the node recovered.
+            return;
+        }
         let (mut active, mut away) = (Vec::new(), Vec::new());
         for (user, presence) in watching.take_updates() {
             if presence == Presence::Active { &mut active } else { &mut away }.push(user.to_string());

@@ -6,6 +6,7 @@ use super::mailbox::MailboxPermit;
 use super::write_behind::BEHIND_JOURNAL;
 use super::{ECHOES_MAX, Incoming, PendingCommand, Session, TYPING_INTERVAL, ToSession, degraded_read};
 use actors_channel::channel::replay::Replay;
+use actors_channel::overload::Shed;
 use actors_model::command::{Command, CommandResult, Operation, Reply};
 use actors_model::markup;
 use actors_services::context::Context;
@@ -174,8 +175,11 @@ impl Session {
             Frame::Unfollow(unfollow) => self.unsubscribe(&unfollow.channels),
             Frame::Range(range) => self.range(re, &range.channel, range.after, range.limit),
             Frame::Mark(mark) => self.mark(re, &mark.channel, mark.key, mark.target_us),
+            Frame::Start(start) => self.lazy_start(re, start.after),
+            Frame::Query(query) => self.query_directory(re, query),
             Frame::Open(open) => self.open_direct(re, &open.users),
             Frame::Follow(follow) => self.queue_follow_request(re, follow.cursors),
+            Frame::Activity(report) => self.report_activity(report),
             Frame::Watch(watch) => {
                 if let Err(refusal) = self.watch(&watch.users) {
                     self.refuse(re, &refusal);
@@ -202,7 +206,9 @@ impl Session {
         let Ok(channel) = ChannelId::parse(channel) else { return };
         let now = self.context().host.monotonic();
         let lately = |(last, at): &(ChannelId, Duration)| *last == channel && now - *at < TYPING_INTERVAL;
-        if self.last_typing.as_ref().is_some_and(lately) {
+        if self.last_typing.as_ref().is_some_and(lately)
+            || self.context().router.overload().sheds(Shed::Typing)
+        {
             return;
         }
         if self.cursors.follows(&channel) && channel.conversation().is_some() {
@@ -213,7 +219,7 @@ impl Session {
     }
 
     /// Runs a slow request in its own task, with a mailbox permit reserved for the response.
-    fn spawn_request<F>(&mut self, re: u64, label: &'static str, work: F)
+    pub(super) fn spawn_request<F>(&mut self, re: u64, label: &'static str, work: F)
     where
         F: Future<Output = Bytes> + Send + 'static,
     {
@@ -239,7 +245,7 @@ impl Session {
                 Err(refusal) => native::refuse(re, &refusal, form),
                 Ok(replay) => {
                     let stale_since_us = replay.stale_since.unwrap_or_default();
-                    let events = page_of(&replay, login.is_guest);
+                    let events = page_of(&replay, |delivery| delivery.for_login(&login));
                     let (channel, tail) = (log.channel.to_string(), replay.tail);
                     native::server_frame(re, Say::Page(Page { channel, events, tail, stale_since_us }), form)
                 }
@@ -398,7 +404,7 @@ impl Session {
 }
 
 /// Returns as many events as fit in one page. The first event is included regardless of its size.
-fn page_of(replay: &Replay, for_guest: bool) -> Vec<Event> {
+fn page_of(replay: &Replay, restrict: impl Fn(&Delivery) -> Option<Delivery>) -> Vec<Event> {
     let mut bytes = 0;
     let fits = |delivery: &&Arc<Delivery>| {
         let first = bytes == 0;
@@ -406,7 +412,7 @@ fn page_of(replay: &Replay, for_guest: bool) -> Vec<Event> {
         first || bytes <= PAGE_BYTES_MAX
     };
     let shown = |delivery: &Arc<Delivery>| {
-        let other = if for_guest { delivery.for_guest() } else { None };
+        let other = restrict(delivery);
         other.as_ref().unwrap_or(delivery).event.clone()
     };
     replay.events.iter().take_while(fits).map(shown).collect()
@@ -428,7 +434,7 @@ mod tests {
         let of = |keys: &[usize]| {
             let events =
                 keys.iter().map(|key| Delivery::new(log.clone(), event(*key), EventContext::default()));
-            page_of(&Replay { events: events.map(Arc::new).collect(), ..Replay::default() }, false).len()
+            page_of(&Replay { events: events.map(Arc::new).collect(), ..Replay::default() }, |_| None).len()
         };
         let header = event(PAGE_BYTES_MAX / 2).encoded_len() - PAGE_BYTES_MAX / 2;
         let half = PAGE_BYTES_MAX / 2 - header;

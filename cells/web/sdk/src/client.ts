@@ -1,12 +1,15 @@
 // The connection: handshake, keep-alive, go-away and reconnection.
 
+import { Activity } from "./activity.js";
 import { Backoff, type BackoffOptions } from "./backoff.js";
-import type { Ack, Commands, LogEvent, ServerFrame, Welcome } from "./frames.js";
+import type { Ack, Commands, FirstScreen, LogEvent, Query, Results, ServerFrame, User, Welcome } from "./frames.js";
 import { newKey } from "./keys.js";
 import { Outbox } from "./outbox.js";
+import { Reads } from "./reads.js";
 import { RefusedError } from "./refused.js";
 import { readClose, type Socket, type SocketConstructor } from "./socket.js";
 import { Streams } from "./streams.js";
+import { Watchdog } from "./watchdog.js";
 
 const WELCOME_TIMEOUT_MS = 15_000;
 /** The time for opening a socket to a go-away's address, which this client may be unable to reach. */
@@ -23,6 +26,8 @@ export interface ClientOptions {
   cursors?: Record<string, number>;
   /** The program's name, for the server's log. */
   name?: string;
+  /** Asks for `profiles` events ahead of messages whose author or mentioned users are new to the connection. */
+  profiles?: boolean;
   backoff?: BackoffOptions;
   /** The default is the global `WebSocket`. Node.js 20 has none; pass the one from the `ws` package. */
   WebSocket?: SocketConstructor;
@@ -38,6 +43,8 @@ export interface ClientEvents {
   reset(channel: string): void;
   state(state: ConnectionState, reason?: string): void;
   typing(channel: string, user: string): void;
+  /** The users that the next events show. Needs the option `profiles`. */
+  profiles(users: User[]): void;
   presence(active: string[], away: string[]): void;
 }
 
@@ -52,10 +59,22 @@ export class Client {
     reset: new Set(),
     state: new Set(),
     typing: new Set(),
+    profiles: new Set(),
     presence: new Set(),
   };
   private readonly replies = new Map<string, (reply: ServerFrame) => void>();
   private readonly outbox = new Outbox();
+  private readonly reads = new Reads();
+  private readonly userActivity = new Activity();
+  private readonly watchdog = new Watchdog({
+    isWaiting: () => !this.outbox.isEmpty(),
+    probe: () => this.request({ ping: {} }, () => {}),
+    // The watchdog's time limits already space the attempts, so there is no backoff.
+    leave: () => {
+      this.socket?.terminate?.();
+      this.retry(0);
+    },
+  });
   private readonly streams: Streams;
   private readonly backoff: Backoff;
   private socket?: Socket;
@@ -100,12 +119,32 @@ export class Client {
     { key = newKey(), onAccepted }: { key?: string; onAccepted?: () => void } = {},
   ): Promise<Ack> {
     if (this.state === "closed") return Promise.reject(new RefusedError({ code: "closed" }));
-    return this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, onAccepted);
+    const answer = this.outbox.add({ [name]: name === "open" ? command : { ...command, key } }, onAccepted);
+    this.watchdog.watch();
+    return answer;
+  }
+
+  /** Reads the user's conversations with their unread counts. Waits while offline. Rejects with a `RefusedError`. */
+  firstScreen(): Promise<FirstScreen> {
+    return this.reads.firstScreen();
+  }
+
+  /** Finds users and channels by prefix, id or name. Waits while offline. Rejects with a `RefusedError`. */
+  query(query: Query): Promise<Results> {
+    return this.reads.query(query);
   }
 
   /** Tells a conversation that the user is typing. Does nothing while offline. */
   typing(channel: string): void {
     if (this.state === "online") this.write({ typing: { channel } });
+  }
+
+  /**
+   * Reports that the user's last input was `idleMs` ago. Call it on each input, which is cheap. From the first call on,
+   * the user becomes away when they are idle.
+   */
+  activity(idleMs = 0): void {
+    this.userActivity.input(idleMs);
   }
 
   /** Replaces the users whose presence is reported, on this and later connections. The first 1000 count. */
@@ -134,6 +173,7 @@ export class Client {
     if (this.state === "closed") return;
     this.disconnect();
     this.outbox.close();
+    this.reads.close();
     this.setState("closed", reason);
   }
 
@@ -175,6 +215,7 @@ export class Client {
     const attempt = ++this.attempt;
     const { url, token: source, WebSocket: Constructor = globalThis.WebSocket } = this.options;
     this.isRedirected = Boolean(address);
+    this.watchdog.enter("opening");
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
     try {
       const token = typeof source === "string" ? source : await source(this.mustRenew);
@@ -194,18 +235,24 @@ export class Client {
   }
 
   private hello(token: string): void {
+    this.watchdog.enter("greeting");
+    const activity = this.userActivity.report();
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
     const cursors = Object.entries(this.cursors()).map(([channel, seq]) => ({ channel, seq }));
     // A close frame follows a refusal, and says what to do.
-    this.request({ hello: { token, cursors, client: this.options.name } }, ({ welcome }) => {
+    const { name: client, profiles } = this.options;
+    this.request({ hello: { token, cursors, activity, client, profiles } }, ({ welcome }) => {
       if (!welcome) return;
       this.welcome = welcome;
       this.isRedirected = false;
       this.mustRenew = false;
       this.backoff.reset();
       this.keepAlive(welcome.limits.pingIntervalMs);
+      this.watchdog.enter("online");
+      this.userActivity.connected((frame) => this.write(frame));
       if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
       this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
+      this.reads.connected((frame, onReply) => this.request(frame, onReply));
       this.streams.follow(welcome.following ?? []);
       if (this.socket) this.setState("online");
     });
@@ -229,6 +276,7 @@ export class Client {
       return;
     }
     this.silentIntervals = 0;
+    this.watchdog.heard(Boolean(frame.ack ?? frame.accepted ?? frame.refused));
     const { re, deliver, beacon, skipTo, typed, here, goAway } = frame;
     if (re) {
       const onReply = this.replies.get(re);
@@ -237,6 +285,7 @@ export class Client {
     } else if (deliver) this.streams.deliver(deliver.channel, deliver.events ?? []);
     else if (beacon) this.streams.beacon(beacon.tails ?? []);
     else if (skipTo) this.streams.skipTo(skipTo.channel, Number(skipTo.seq));
+    else if (frame.profiles) this.emit("profiles", frame.profiles.users ?? []);
     else if (typed) this.emit("typing", typed.channel, typed.user);
     else if (here) this.emit("presence", here.active ?? [], here.away ?? []);
     else if (goAway) {
@@ -247,13 +296,14 @@ export class Client {
   }
 
   private closed(code: number, reason: string): void {
-    const { name, isFatal, isHandover, delayMs, address } = readClose(code, reason);
+    const { name, isFatal, isHandover, isOverBudget, delayMs, address } = readClose(code, reason);
     const canRenew = typeof this.options.token !== "string" && !this.mustRenew;
     if ((code === 4004 || code === 4005) && canRenew) {
       this.mustRenew = true;
       this.retry(0);
     } else if (isFatal) this.close(name);
     else if (isHandover && this.state === "online") this.retry(delayMs, address ?? this.goAway?.address);
+    else if (isOverBudget) this.retry(Math.max(delayMs, this.backoff.next()), address);
     else this.failed(delayMs, address);
   }
 
@@ -277,5 +327,8 @@ export class Client {
     this.socket = undefined;
     this.replies.clear();
     this.outbox.disconnected();
+    this.reads.disconnected();
+    this.userActivity.disconnected();
+    this.watchdog.enter("offline");
   }
 }
