@@ -20,7 +20,7 @@ struct Entry {
     since: Duration,
     /// The time of the log's last event. Logs that were written to recently come first.
     last_us: Micros,
-    /// The time of the first change since the log was taken for reading, if any.
+    /// The time of the first change after [`Backlog::begin`] returned the log, if any.
     changed_again: Option<Duration>,
 }
 
@@ -61,7 +61,7 @@ impl Backlog {
         }
     }
 
-    /// Records that somebody is waiting for a workspace's results. Workspaces with more requests come first.
+    /// Counts a request for a workspace's results. Workspaces with more requests are read first.
     pub fn note_demand(&self, workspace: &WorkspaceId) {
         let mut state = self.lock();
         if state.demand.len() == DEMAND_WINDOW {
