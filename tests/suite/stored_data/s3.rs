@@ -112,7 +112,7 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
     drop(stream);
     until("the parts of the abandoned upload are discarded", || Ok(parts() == 0)).await?;
     assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 200);
-    assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 404, "a URL works once");
+    assert_eq!(http::send("POST", &url, &[], bytes(11)).await?.status, 404, "a URL takes one file");
     let file = installation.upload(&node, "kept.bin", bytes(1000)).await?;
     node.stop().await?;
 

@@ -144,8 +144,7 @@ impl FileUpload {
         let names = BlobNames::new(&workspace, &id);
         let metadata = store.read_record(&names.request_record()).await?.ok_or(FileUploadError::Unknown)?;
         let is_it = auth::hash(secret).as_bytes().ct_eq(metadata.secret_hash.as_bytes());
-        let is_used = store.read_record(&names.arrival_record()).await?.is_some();
-        if !bool::from(is_it) || is_used || !store.is_upload_open(&id, context.host.now_us()) {
+        if !bool::from(is_it) || !store.is_upload_open(&id, context.host.now_us()) {
             return Err(FileUploadError::Unknown);
         }
         Self::begin(context, store, (id, names), metadata.file.unwrap_or_default()).await
@@ -216,7 +215,7 @@ impl FileUpload {
         Ok(self.writing.write(bytes).await?)
     }
     /// Finishes the upload and returns the file's id and size. If several attempts use one URL, the first to finish
-    /// wins.
+    /// wins. A later attempt with the same content also succeeds, because clients retry when a response is lost.
     pub async fn finish(self) -> Result<(FileId, u64), FileUploadError> {
         let Self { context, store, id, names, mut file, bytes, writing, head, lines, digest } = self;
         if !store.is_upload_open(&id, context.host.now_us()) {
@@ -234,7 +233,9 @@ impl FileUpload {
         let upload = Upload { file: Some(file), secret_hash: String::new(), bytes: bytes.clone() };
         if !store.write_record(&names.arrival_record(), &upload).await? {
             store.blobs.remove(&bytes).await?;
-            return Err(FileUploadError::Unknown);
+            let first = store.read_record(&names.arrival_record()).await?.and_then(|first| first.file);
+            let is_same = first.zip(upload.file).is_some_and(|(first, own)| first.sha256 == own.sha256);
+            return if is_same { Ok((id, size)) } else { Err(FileUploadError::Unknown) };
         }
         metrics::counter!("waggle_file_bytes_total", "way" => "in").increment(size);
         Ok((id, size))
