@@ -368,7 +368,8 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
                 context.router.trace_buffer().clone(),
                 &sender,
             )
-            .with_overload(context.router.overload().clone());
+            .with_overload(context.router.overload().clone())
+            .with_coalescing(Duration::from_millis(config.coalesce_ms_max));
             host.spawn_on(number, "shard", host.critical("shard", shard.run(mailbox, ping)));
             sender
         })
@@ -380,7 +381,7 @@ fn start_relay(context: &Context, name: &str) -> (Shards, RelayHandle) {
     let (beat, sink) = (host.clone(), handle.sink.clone());
     host.spawn_critical("tail beacons", async move {
         loop {
-            beat.sleep(every).await;
+            beat.tick(every).await;
             sink.beacon();
         }
     });

@@ -21,7 +21,7 @@ use tracing_subscriber::{
 
 /// How often summary samples are aggregated, even if `/metrics` is never read. Aggregation blocks its thread, and five
 /// busy seconds of samples take 3 to 15 ms.
-const UPKEEP_INTERVAL: Duration = Duration::from_millis(250);
+const UPKEEP_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum time that an exiting process waits for its log to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -97,7 +97,7 @@ impl Telemetry {
         let (handles, clock) = (self.metrics.clone(), host.clone());
         host.spawn("metrics upkeep", async move {
             loop {
-                clock.sleep(UPKEEP_INTERVAL).await;
+                clock.tick(UPKEEP_INTERVAL).await;
                 handles.iter().for_each(PrometheusHandle::run_upkeep);
             }
         });

@@ -253,8 +253,9 @@ impl Charm {
         self.host
             .spawn_critical("layout", self.layout.clone().run(self.me.clone(), self.stored_members.clone()));
         loop {
-            let due = self.host.monotonic() + TICK;
-            let asked = match select(pin!(self.drain_requests.recv()), pin!(self.host.sleep(TICK))).await {
+            let wait = self.host.until_tick(TICK);
+            let due = self.host.monotonic() + wait;
+            let asked = match select(pin!(self.drain_requests.recv()), pin!(self.host.sleep(wait))).await {
                 Either::Left((asked, _)) => asked,
                 Either::Right(_) => None,
             };

@@ -46,6 +46,16 @@ pub trait Machine: Send + Sync + 'static {
     fn shards(&self) -> usize;
     /// Runs a closure where blocking is allowed; completes when it is done.
     fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()>;
+    /// Like [`Self::blocking`], for a writer that runs one closure after another. A machine may keep a thread for it,
+    /// whose caches stay warm and which never waits behind reads.
+    fn blocking_write(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        self.blocking(work)
+    }
+    /// Returns how long periodic work waits for its next turn: at most `period`. A machine may align the turns of all
+    /// such work, so that its threads wake once for all of it.
+    fn until_tick(&self, period: Duration) -> Duration {
+        period
+    }
     /// Reports that a critical task has panicked. Does nothing where a panic ends the run anyway.
     fn fail(&self, _label: &'static str) {}
     /// Marks a point at which the simulator may stop, delay or crash the node. Does nothing in production.
@@ -84,6 +94,14 @@ impl Host {
     /// Completes after `delay`.
     pub fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
         self.machine.sleep(delay)
+    }
+    /// See [`Machine::until_tick`].
+    pub fn until_tick(&self, period: Duration) -> Duration {
+        self.machine.until_tick(period)
+    }
+    /// Completes at the next turn of work with this period.
+    pub fn tick(&self, period: Duration) -> BoxFuture<'static, ()> {
+        self.sleep(self.until_tick(period))
     }
     /// Runs `work` for at most `limit`.
     pub async fn timeout<F: Future>(&self, limit: Duration, work: F) -> Result<F::Output, TimedOut> {
@@ -137,6 +155,15 @@ impl Host {
     pub async fn blocking<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (answer, result) = tokio::sync::oneshot::channel();
         self.machine.blocking(Box::new(move || drop(answer.send(work())))).await;
+        result.await.ok()
+    }
+    /// Like [`Self::blocking`], through [`Machine::blocking_write`].
+    pub async fn blocking_write<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let (answer, result) = tokio::sync::oneshot::channel();
+        self.machine.blocking_write(Box::new(move || drop(answer.send(work())))).await;
         result.await.ok()
     }
     /// Returns this host's random stream. Each consumer should fork it with its own label.

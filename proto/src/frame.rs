@@ -107,10 +107,11 @@ pub fn close(close: &Close) -> Bytes {
 
 /// Encodes a server message as one frame. The result is empty for RTM, which has no session messages.
 pub fn encode_server(message: &v1::ServerFrame, form: WireForm) -> Bytes {
-    let mut buffer = vec![0; HEADER_BYTES_MAX];
+    let payload_bytes = if form == WireForm::Proto { message.encoded_len() } else { 0 };
+    let mut buffer = Vec::with_capacity(HEADER_BYTES_MAX + payload_bytes);
+    buffer.resize(HEADER_BYTES_MAX, 0);
     match form {
         WireForm::Proto => {
-            buffer.reserve(message.encoded_len());
             message.encode_raw(&mut buffer);
             finish(BINARY, buffer)
         }

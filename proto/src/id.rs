@@ -6,7 +6,7 @@
 //! shorter ids, down to the letter and one character, because imported and manually created ids can be that short.
 
 use crate::ts::Micros;
-use std::{fmt, str::FromStr};
+use std::{borrow::Cow, fmt, str::FromStr};
 
 /// Maximum length of an id from outside, in bytes.
 pub const ID_BYTES_MAX: usize = 64;
@@ -61,7 +61,7 @@ macro_rules! id_type {
     ($(#[$doc:meta])* $name:ident, $letters:literal, $expected:literal) => {
         $(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(std::sync::Arc<str>);
+        pub struct $name(ecow::EcoString);
 
         impl $name {
             /// Parses an id. The error names the expected kind.
@@ -201,6 +201,14 @@ impl ChannelId {
             _ => ConversationId::parse(text).map(Self::Conversation),
         }
     }
+    /// Returns the id as text. Unlike `to_string`, it does not allocate for a conversation.
+    pub fn text(&self) -> Cow<'_, str> {
+        match self {
+            Self::Conversation(id) => id.as_str().into(),
+            Self::Workspace(id) => ["ws:", id.as_str()].concat().into(),
+            Self::User(id) => ["user:", id.as_str()].concat().into(),
+        }
+    }
     /// Returns the conversation id, if this channel is a conversation.
     pub fn conversation(&self) -> Option<&ConversationId> {
         match self {
@@ -213,7 +221,7 @@ impl ChannelId {
 impl fmt::Display for ChannelId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Conversation(id) => write!(f, "{id}"),
+            Self::Conversation(id) => f.write_str(id.as_str()),
             Self::Workspace(id) => write!(f, "ws:{id}"),
             Self::User(id) => write!(f, "user:{id}"),
         }

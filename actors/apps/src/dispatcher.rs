@@ -141,7 +141,7 @@ impl AppDispatcher {
 
     /// Runs until there have been no connections for a while, the log moves or the app's access is revoked.
     pub(super) async fn run(mut self, mut mailbox: mpsc::Receiver<ToAppDispatcher>) {
-        let mut tick = self.context.host.sleep(TICK);
+        let mut tick = self.context.host.tick(TICK);
         while !self.should_stop() {
             let is_leaving = self.stop_deadline.is_some();
             if !is_leaving {
@@ -165,7 +165,7 @@ impl AppDispatcher {
                 },
                 heard = next_output => self.handle_session_output(heard).await,
                 () = &mut tick => {
-                    tick = self.context.host.sleep(TICK);
+                    tick = self.context.host.tick(TICK);
                     self.tick();
                     self.read_interactions_ahead().await;
                 }

@@ -81,6 +81,9 @@ pub struct Config {
     pub retention_interval_ms: u64,
     /// Interval at which owners announce the tails of changed channels to subscribed gateways, in ms.
     pub beacon_interval_ms: u64,
+    /// Maximum time for which a busy gateway holds back the events of small channels, to write several at once, in ms.
+    /// It applies from 16,000 deliveries per second and shard. 0: never.
+    pub coalesce_ms_max: u64,
     /// Maximum number of messages waiting in a node's relay.
     pub relay_mailbox_max: usize,
     /// Number of trace spans that a node retains for `waggle cluster trace`. A message has about six spans of 48
@@ -184,6 +187,7 @@ impl Default for Config {
             retention_hours: 0,
             retention_interval_ms: 600_000,
             beacon_interval_ms: 1000,
+            coalesce_ms_max: 20,
             relay_mailbox_max: 8192,
             trace_hops_max: 262_144,
             ticket_ms: 30_000,

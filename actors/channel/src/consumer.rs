@@ -16,7 +16,9 @@ pub use backlog::Backlog;
 use futures::future::BoxFuture;
 use futures::{StreamExt, stream};
 use prost::Message;
+use proto::id::WorkspaceId;
 use proto::v1::Event;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -87,6 +89,10 @@ impl Batch {
 
 /// The destination of a consumer's events. It stores the cursors, so that they cannot get ahead of its work.
 pub trait Sink: Send + Sync + 'static {
+    /// Returns the workspaces whose events so far are of no use to the sink. Their logs are not read.
+    fn ignored(&self, _workspaces: BTreeSet<WorkspaceId>) -> SinkFuture<'_, BTreeSet<WorkspaceId>> {
+        Box::pin(std::future::ready(Ok(BTreeSet::new())))
+    }
     /// Returns the seq up to which each log has been processed, in the order given. It is 0 for an unknown log.
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>>;
     /// Processes batches of different logs, and then moves their cursors to at least [`Batch::end`].
@@ -232,11 +238,11 @@ impl Consumer {
             let result = Box::pin(self.run_round()).await;
             self.0.error.send_replace(result.clone().err());
             match result {
-                Ok(has_more) => {
+                Ok(wait) => {
                     failures = 0;
-                    if !has_more {
+                    if !wait.is_zero() {
                         self.publish_gauges();
-                        host.sleep(ROUND_INTERVAL).await;
+                        host.sleep(wait).await;
                     }
                 }
                 Err(error) => self.wait_after_failure(&error, &mut failures).await,
@@ -267,18 +273,20 @@ impl Consumer {
         Ok(())
     }
 
-    /// Delivers the most urgent logs' next events. Returns whether older work is waiting.
-    async fn run_round(&self) -> Result<bool, ConsumerError> {
+    /// Delivers the most urgent logs' next events. Returns the time until the next round.
+    async fn run_round(&self) -> Result<Duration, ConsumerError> {
         let Shared { backlog, store, sink, purpose, .. } = &*self.0;
         let _round = self.0.round.lock().await;
         if self.0.is_paused.load(Ordering::Acquire) {
-            return Ok(false);
+            return Ok(ROUND_INTERVAL);
         }
         let has_broker = self.0.has_broker.load(Ordering::Acquire);
-        let (logs, foreign): (Vec<_>, Vec<_>) =
-            backlog.begin(ROUND_LOGS_MAX).into_iter().partition(|log| has_broker || self.follows(log));
-        let mut has_more = logs.len() + foreign.len() == ROUND_LOGS_MAX;
-        foreign.iter().for_each(|log| backlog.finish(log, false));
+        let logs = backlog.begin(ROUND_LOGS_MAX);
+        let (is_full, mut has_more) = (logs.len() == ROUND_LOGS_MAX, false);
+        let ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
+        let is_needed = |log: &LogId| (has_broker || self.follows(log)) && !ignored.contains(&log.workspace);
+        let (logs, skipped): (Vec<_>, Vec<_>) = logs.into_iter().partition(is_needed);
+        skipped.iter().for_each(|log| backlog.finish(log, false));
         let (cursors, pages) = (sink.cursors(logs.clone()).await?, (ROUND_PAGES / logs.len().max(1)).max(1));
         let read = |(log, after): (LogId, u64)| async move {
             (Batch::read(&**store, log.clone(), after, pages).await, log)
@@ -308,7 +316,11 @@ impl Consumer {
             batches.iter().map(|batch| (batch.log.clone(), batch.end() < batch.tail)).collect();
         self.deliver(batches, "store").await?;
         ends.iter().for_each(|(log, is_unfinished)| backlog.finish(log, *is_unfinished));
-        Ok(has_more || ends.iter().any(|(_, is_unfinished)| *is_unfinished))
+        if has_more || ends.iter().any(|(_, is_unfinished)| *is_unfinished) {
+            return Ok(Duration::ZERO);
+        }
+        // After a full round, logs may be left that have waited for part of the interval.
+        Ok(ROUND_INTERVAL.saturating_sub(if is_full { backlog.size_and_lag().1 } else { Duration::ZERO }))
     }
 
     fn publish_gauges(&self) {

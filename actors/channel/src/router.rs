@@ -163,7 +163,7 @@ impl Router {
             Spread::Blocks(power) => (1 << power, None),
             Spread::Block(block) => (1, Some(block.into())),
         };
-        slot_of(log.workspace.as_str().as_bytes(), log.channel.to_string().as_bytes(), span, block)
+        slot_of(log.workspace.as_str().as_bytes(), log.channel.text().as_bytes(), span, block)
     }
 
     /// Returns whether this node owns the slot, according to its routing table.

@@ -94,7 +94,7 @@ struct Shared {
 
 fn log_hash(log: &LogId) -> u64 {
     let workspace = xxhash_rust::xxh3::xxh3_64(log.workspace.as_str().as_bytes());
-    xxhash_rust::xxh3::xxh3_64_with_seed(log.channel.to_string().as_bytes(), workspace)
+    xxhash_rust::xxh3::xxh3_64_with_seed(log.channel.text().as_bytes(), workspace)
 }
 
 impl TraceBuffer {

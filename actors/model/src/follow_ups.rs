@@ -206,7 +206,11 @@ fn mentions(
     is_member: impl Fn(&UserId) -> bool,
 ) -> Vec<(LogId, Command)> {
     let text = posted.content.as_ref().map_or("", |content| content.text.as_str());
-    let users = mentioned(text).into_iter().filter(|user| *user != event.sender);
+    let users = mentioned(text);
+    if users.is_empty() {
+        return Vec::new();
+    }
+    let users = users.into_iter().filter(|user| *user != event.sender);
     let members = users.filter_map(|user| UserId::parse(user).ok()).filter(|user| is_member(user));
     // A user's state does not show whether a mention was already recorded, so deduplication relies on the key.
     let key = timestamped_key(&format!("mention:{channel}:{}", event.seq), event);

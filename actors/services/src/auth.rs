@@ -117,9 +117,23 @@ fn identity(hash: String, row: TokenRow, found: Option<UserRow>) -> Result<Ident
 /// A recent login is served from the resume cache, and a new one is added to it. A cached login may be stale, so the
 /// session revalidates it after subscribing to the user's log and before admitting the client.
 pub async fn login_by_token(context: &Context, token: &str) -> Result<Login, Refusal> {
+    Ok(login_with_source(context, token).await?.0)
+}
+
+/// Where a login was found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoginSource {
+    /// In the store, just now. The state in the resume cache is therefore recent.
+    Store,
+    /// Anywhere else.
+    Earlier,
+}
+
+/// Like [`login_by_token`], and also returns where the login was found.
+pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login, LoginSource), Refusal> {
     let hash = hash_of(context, token)?;
     if let Some(cached) = context.returns.find(&hash) {
-        return Ok(cached.login.clone());
+        return Ok((cached.login.clone(), LoginSource::Earlier));
     }
     let LoginSnapshot { token, user, own, stays } =
         context.arrivals.look_up(hash.clone()).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
@@ -136,7 +150,7 @@ pub async fn login_by_token(context: &Context, token: &str) -> Result<Login, Ref
         let positions = stays.rows.into_iter().map(position).collect();
         context.returns.insert(ResumeState { login: login.clone(), own, places: positions });
     }
-    Ok(login)
+    Ok((login, LoginSource::Store))
 }
 
 /// Checks that a login's token has not been revoked. A session that only now subscribes to the user's log would miss an
@@ -185,7 +199,10 @@ pub fn secret<const BYTES: usize>(context: &Context) -> String {
 
 /// Encodes bytes as lower-case hexadecimal.
 pub fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
+    let mut text = String::with_capacity(2 * bytes.len());
+    text.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
+    text
 }
 
 #[cfg(test)]

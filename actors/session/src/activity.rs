@@ -35,7 +35,7 @@ struct UserConnections {
     sent: UserActivity,
     is_sending: bool,
     /// The time of the pending check for idleness. Dropping the sender cancels the check.
-    timer: Option<(Duration, oneshot::Sender<()>)>,
+    timer: Option<Box<(Duration, oneshot::Sender<()>)>>,
 }
 
 impl UserConnections {
@@ -145,9 +145,9 @@ impl ActivityTracker {
         }
         let now = self.now();
         // A timer that is due earlier stays, so a heartbeat usually starts no task.
-        let needs_timer = |at: &Duration| *at > now && user.timer.as_ref().is_none_or(|(due, _)| at < due);
+        let needs_timer = |at: &Duration| *at > now && user.timer.as_ref().is_none_or(|timer| *at < timer.0);
         if let Some(at) = user.idle_at().filter(needs_timer) {
-            user.timer = Some((at, self.check_at(log.clone(), at)));
+            user.timer = Some(Box::new((at, self.check_at(log.clone(), at))));
         }
         let activity = user.activity(now);
         if user.sent != activity && !user.is_sending {
@@ -162,7 +162,7 @@ impl ActivityTracker {
         self.0.router.host().spawn("idle check", async move {
             let wait = at.saturating_sub(tracker.now());
             if tracker.0.router.host().timeout(wait, cancelled).await.is_err() {
-                tracker.update(&log, |user| drop(user.timer.take_if(|(due, _)| *due == at)));
+                tracker.update(&log, |user| drop(user.timer.take_if(|timer| timer.0 == at)));
             }
         });
         timer

@@ -21,9 +21,11 @@ use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use order::{OrderOutcome, ReorderBuffer};
 use proto::id::{ChannelId, UserId};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use thin_vec::ThinVec;
 use tokio::sync::mpsc;
 
 /// Delay before a failed read or subscription is retried.
@@ -47,10 +49,10 @@ pub struct RelayHandle {
 struct Upstream {
     /// A counter value that distinguishes this subscription from earlier ones to the same log.
     generation: u64,
-    shards: Vec<usize>,
+    shards: SmallVec<[usize; 2]>,
     order: ReorderBuffer,
     ready: bool,
-    waiting: Vec<FollowReply>,
+    waiting: ThinVec<FollowReply>,
 }
 
 /// The relay's state.

@@ -48,12 +48,12 @@ use proto::id::{ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
 use smallvec::SmallVec;
 pub use socket::{FrameSocket, Incoming, SocketError};
-use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Context as Turn, Poll};
 use std::time::Duration;
+use thin_vec::ThinVec;
 
 /// Maximum number of events per catch-up read.
 const READ_EVENTS: usize = 200;
@@ -121,16 +121,16 @@ struct Session {
     mailbox: Mailbox,
     out: SmallVec<[Bytes; 2]>,
     /// Events in `out` that this session writes last among its shard's sessions. Their write is recorded for tracing.
-    traced_writes: Vec<(u32, Arc<Delivery>)>,
-    own_log_events: Vec<Arc<Delivery>>,
-    joins: Vec<(ChannelId, u64)>,
-    leaves: Vec<ChannelId>,
+    traced_writes: ThinVec<(u32, Arc<Delivery>)>,
+    own_log_events: ThinVec<Arc<Delivery>>,
+    joins: ThinVec<(ChannelId, u64)>,
+    leaves: ThinVec<ChannelId>,
     /// Conversations from which the client has just unsubscribed. The member rows determine which membership this
     /// applies to.
-    client_unsubscribed: Vec<ConversationId>,
+    client_unsubscribed: ThinVec<ConversationId>,
     /// Joins, as in `joins`, of conversations in which an earlier membership is still being replayed.
-    rejoins: Vec<(ChannelId, u64)>,
-    unverified_memberships: Vec<ChannelId>,
+    rejoins: ThinVec<(ChannelId, u64)>,
+    unverified_memberships: ThinVec<ChannelId>,
     /// Whether the session is subscribed to all of the user's conversations: the client has not unsubscribed from any,
     /// and none is damaged.
     is_fully_subscribed: bool,
@@ -139,8 +139,8 @@ struct Session {
     /// Whether the login must be confirmed by the store before the session continues. Set when the user's log revokes
     /// all tokens, or when such an event may have been missed.
     needs_login_confirmation: bool,
-    follow_requests: Vec<(u64, Vec<proto::v1::Cursor>)>,
-    echoes: VecDeque<String>,
+    follow_requests: ThinVec<(u64, Vec<proto::v1::Cursor>)>,
+    echoes: ThinVec<String>,
     /// The state of profile pushes. `None` unless the client asked for them.
     profiles: Option<Box<edge::ProfilePush>>,
     /// The conversation and time of the last typing notification sent for the user.
@@ -219,39 +219,52 @@ impl Session {
             if reading.is_none() {
                 reading = self.next_read();
             }
-            let event = {
+            {
                 let mut next = pin!(socket.next());
-                poll_fn(|cx| {
-                    self.poll_next_event(cx, &mut reading, next.as_mut(), &mut mail, &mut mail_first)
-                })
-                .await
-            };
-            let lagged = match event {
-                LoopEvent::Incoming(None | Some(Err(SocketError::Io(_)))) => return EndReason::Disconnected,
-                LoopEvent::Incoming(Some(Err(error))) => return EndReason::Close(close_code_for(&error)),
-                LoopEvent::Incoming(Some(Ok(incoming))) => {
-                    self.handle_incoming(incoming);
-                    // Drain the mailbox after every frame, so that a client that sends continuously still receives
-                    // events.
-                    self.mailbox.try_take(&mut mail)
+                let step = poll_fn(|cx| {
+                    let event =
+                        self.poll_next_event(cx, &mut reading, next.as_mut(), &mut mail, &mut mail_first);
+                    event.map(|event| self.handle_event(event, &mut reading, &mut mail))
+                });
+                if let Err(ending) = step.await {
+                    return ending;
                 }
-                LoopEvent::Mail(lagged) => lagged,
-                LoopEvent::Read(read) => {
-                    reading = None;
-                    self.handle_replay(read);
-                    false
-                }
-            };
-            if lagged {
-                self.lagged();
             }
-            let count = mail.len();
-            mail.drain(..).for_each(|message| self.handle_message(message));
-            shrink_after_burst(&mut mail, count);
             if self.has_deferred() {
                 Box::pin(self.run_deferred_showing_life(socket)).await;
             }
         }
+    }
+
+    /// Handles a loop event. As part of the loop, its state would add to the size of every session's task.
+    fn handle_event(
+        &mut self,
+        event: LoopEvent,
+        reading: &mut Option<CatchUpFuture>,
+        mail: &mut Mail,
+    ) -> Result<(), EndReason> {
+        let lagged = match event {
+            LoopEvent::Incoming(None | Some(Err(SocketError::Io(_)))) => return Err(EndReason::Disconnected),
+            LoopEvent::Incoming(Some(Err(error))) => return Err(EndReason::Close(close_code_for(&error))),
+            LoopEvent::Incoming(Some(Ok(incoming))) => {
+                self.handle_incoming(incoming);
+                // Drain the mailbox after every frame, so that a client that sends continuously still receives events.
+                self.mailbox.try_take(mail)
+            }
+            LoopEvent::Mail(lagged) => lagged,
+            LoopEvent::Read(read) => {
+                *reading = None;
+                self.handle_replay(read);
+                false
+            }
+        };
+        if lagged {
+            self.lagged();
+        }
+        let count = mail.len();
+        mail.drain(..).for_each(|message| self.handle_message(message));
+        shrink_after_burst(mail, count);
+        Ok(())
     }
 
     /// Polls for the next loop event.
@@ -289,20 +302,21 @@ impl Session {
         if self.out.is_empty() {
             return Ok(());
         }
-        let limit = Duration::from_millis(self.context().config.write_timeout_ms);
         let result = {
             let mut send = pin!(socket.send(&self.out));
-            match futures::poll!(send.as_mut()) {
-                Poll::Ready(result) => Ok(result),
-                Poll::Pending => self.context().host.timeout(limit, send).await,
+            if let Poll::Ready(result) = poll_fn(|cx| Poll::Ready(send.as_mut().poll(cx))).await {
+                Ok(result.is_ok())
+            } else {
+                let limit = Duration::from_millis(self.context().config.write_timeout_ms);
+                Box::pin(self.context().host.timeout(limit, send)).await.map(|result| result.is_ok())
             }
         };
         let count = self.out.len();
         self.out.clear();
         shrink_after_burst(&mut self.out, count);
         match result {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) => Err(EndReason::Disconnected),
+            Ok(true) => Ok(()),
+            Ok(false) => Err(EndReason::Disconnected),
             Err(_) => Err(EndReason::Close(CloseCode::SlowConsumer)),
         }
     }

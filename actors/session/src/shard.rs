@@ -6,6 +6,7 @@
 //! cursors.
 //! Never does: wait for a session.
 
+pub mod coalesce;
 pub mod fan_out;
 mod injected_bugs;
 
@@ -20,6 +21,7 @@ use proto::id::UserId;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
+use thin_vec::ThinVec;
 use tokio::sync::{mpsc, oneshot};
 
 /// Capacity of a shard's mailbox.
@@ -31,8 +33,7 @@ const TICK_GROUPS: u32 = 10;
 /// elsewhere without a gap.
 const GOODBYE_LEAD_DIVISOR: u32 = 10;
 
-/// The tails of subscribed logs. `None` means that the log is temporarily unavailable. All sessions share the ids'
-/// memory.
+/// The tails of subscribed logs. `None` means that the log is temporarily unavailable.
 pub type Tails = Vec<(LogId, Option<u64>)>;
 
 /// A message to a shard.
@@ -88,12 +89,17 @@ struct LogSubscription {
     subscribers: Vec<u32>,
     tail: u64,
     state: SubscriptionState,
-    waiting: Vec<oneshot::Sender<Option<u64>>>,
+    waiting: ThinVec<oneshot::Sender<Option<u64>>>,
 }
 
 impl LogSubscription {
     fn subscribing() -> Self {
-        Self { subscribers: Vec::new(), tail: 0, state: SubscriptionState::Subscribing, waiting: Vec::new() }
+        Self {
+            subscribers: Vec::new(),
+            tail: 0,
+            state: SubscriptionState::Subscribing,
+            waiting: ThinVec::new(),
+        }
     }
 }
 
@@ -111,6 +117,7 @@ pub struct Shard {
     /// The reason for the current drain, if there is one.
     drain_reason: Option<&'static str>,
     fan_outs: fan_out::FanOuts,
+    coalescer: coalesce::Coalescer,
 }
 
 impl Shard {
@@ -134,6 +141,7 @@ impl Shard {
             tick: 0,
             drain_reason: None,
             fan_outs: fan_out::FanOuts::new(),
+            coalescer: coalesce::Coalescer::default(),
         }
     }
 
@@ -152,6 +160,7 @@ impl Shard {
                     due = self.host.monotonic() + ping_interval / TICK_GROUPS;
                     self.tick_group();
                 }
+                () = self.coalescer.wake_when_due() => {}
                 message = mailbox.recv() => match message {
                     Some(message) => self.handle(message),
                     None => return,
@@ -216,12 +225,17 @@ impl Shard {
             entry.tail = entry.tail.max(last.event.seq);
         }
         // Sessions run in the order in which they were woken, so the last one's write completes the fan-out.
-        if let Some((latest, others)) = entry.subscribers.split_last() {
-            let others = others.iter().filter_map(|number| self.sessions.get(number));
-            others.for_each(|session| session.send_events(events));
-            self.sessions.get(latest).into_iter().for_each(|session| session.send_events_traced(events));
-        }
         let sessions = entry.subscribers.len();
+        let is_busy = !self.coalescer.count(sessions * events.len(), self.host.monotonic()).is_zero();
+        for (position, number) in entry.subscribers.iter().enumerate() {
+            let Some(session) = self.sessions.get(number) else { continue };
+            let is_last = position + 1 == sessions;
+            if !is_busy {
+                session.send_batch(events, is_last);
+            } else if session.send_batch_quietly(events, is_last) {
+                self.coalescer.wake_later(session.clone(), &self.host);
+            }
+        }
         self.record_fan_out(events, sessions);
     }
 
@@ -248,15 +262,10 @@ impl Shard {
         let mut tails = Tails::with_capacity(logs.len());
         let mut pending = Vec::new();
         for log in logs {
-            // Reply with the index's own id, so that sessions share its memory.
-            let log = match self.logs.get_key_value(&log) {
-                Some((shared, _)) => shared.clone(),
-                None => {
-                    self.fan_outs.on_log_added(&log);
-                    self.subscribe_at_relay(log.clone());
-                    log
-                }
-            };
+            if !self.logs.contains_key(&log) {
+                self.fan_outs.on_log_added(&log);
+                self.subscribe_at_relay(log.clone());
+            }
             let entry = self.logs.entry(log.clone()).or_insert_with(LogSubscription::subscribing);
             if !entry.subscribers.contains(&session) {
                 entry.subscribers.push(session);

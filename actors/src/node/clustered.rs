@@ -133,7 +133,7 @@ impl ClusterHandles {
         let (beat, every) = (host.clone(), Duration::from_millis(context.config.beacon_interval_ms));
         host.spawn_critical("tail beacons of peers", async move {
             loop {
-                beat.sleep(every).await;
+                beat.tick(every).await;
                 peers.beacon();
             }
         });
@@ -190,7 +190,7 @@ pub(super) fn spawn_gateway_monitors(gateway: &Gateway, view: CellViewHandle, en
 /// Moves clients to other gateways when their workspace's home changes or this node is drained.
 async fn follow_placement(gateway: Gateway, endpoint: AdvertisedEndpoint) {
     loop {
-        gateway.context().host.sleep(RELOCATION_CHECK_INTERVAL).await;
+        gateway.context().host.tick(RELOCATION_CHECK_INTERVAL).await;
         review_placement(&gateway, &endpoint);
     }
 }
@@ -220,7 +220,7 @@ fn is_cell_isolated(cluster: &ClusterView, context: &Context) -> bool {
 /// use those nodes' channels during that time.
 async fn drain_while_cut_off(view: CellViewHandle, gateway: Gateway) {
     loop {
-        gateway.context().host.sleep(CUT_OFF_CHECK_INTERVAL).await;
+        gateway.context().host.tick(CUT_OFF_CHECK_INTERVAL).await;
         let is_cut_off = view.now().is_cut_off || is_cell_isolated(&view.cluster(), gateway.context());
         match (is_cut_off, gateway.is_suspended()) {
             (true, false) => gateway.suspend(&GoAway { reason: CUT_OFF, window: DRAIN_WINDOW }).await,
@@ -236,7 +236,7 @@ async fn revalidate_after_pauses(gateway: Gateway) {
     let host = &gateway.context().host;
     loop {
         let before = host.monotonic();
-        host.sleep(PAUSE_CHECK_INTERVAL).await;
+        host.tick(PAUSE_CHECK_INTERVAL).await;
         if host.monotonic().saturating_sub(before) >= PAUSE_MIN {
             metrics::counter!("waggle_standstills_total").increment(1);
             gateway.resume_after_pause().await;

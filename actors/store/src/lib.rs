@@ -215,7 +215,7 @@ pub struct KeyRecord {
 
 /// Returns the hash under which an idempotency key is stored.
 pub fn key_hash(sender: &str, key: &str) -> u128 {
-    xxhash_rust::xxh3::xxh3_128(format!("{sender}\n{key}").as_bytes())
+    xxhash_rust::xxh3::xxh3_128([sender, "\n", key].concat().as_bytes())
 }
 
 /// Returns the hash of the event's command, which distinguishes a retry from a reused key. It survives redaction.

@@ -13,6 +13,7 @@ use actors_session::session::{FrameSocket, Incoming, SocketError};
 use adapter::BufferedStream;
 use bytes::Bytes;
 use limits::ControlFrameCounter;
+use smallvec::SmallVec;
 use std::{
     future::{Future, poll_fn},
     io::{self, IoSlice},
@@ -29,6 +30,8 @@ use tungstenite::{
 
 /// Maximum number of frames per vectored write. Linux accepts 1,024, but more than 64 gains nothing.
 const SLICES_MAX: usize = 64;
+/// Frames are copied into one buffer on the stack if they fit into this size.
+const JOINED_BYTES_MAX: usize = 8192;
 /// Maximum length of a close reason: the limit in RFC 6455, section 5.5, minus two bytes for the code.
 const REASON_BYTES_MAX: usize = 123;
 
@@ -45,7 +48,8 @@ enum SocketState {
 /// The server's end of a WebSocket.
 pub struct Socket<S> {
     transport: BufferedStream<S>,
-    context: WebSocketContext,
+    /// tungstenite's state, which exists only while it holds something. It is a tenth of an idle connection's size.
+    context: Option<Box<WebSocketContext>>,
     limits: Arc<SocketLimits>,
     state: SocketState,
     /// Whether a frame is partly written. Only its remainder may follow.
@@ -60,7 +64,7 @@ pub struct Socket<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
     /// Wraps a stream after the handshake. `already_read` holds the bytes that were read past the handshake.
     pub fn new(stream: S, already_read: &[u8], limits: Arc<SocketLimits>) -> Self {
-        let (context, controls) = (limits.context(), ControlFrameCounter::default());
+        let (context, controls) = (None, ControlFrameCounter::default());
         let line = BufferedStream::new(stream, already_read);
         Self {
             transport: line,
@@ -79,8 +83,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
             return Poll::Ready(None);
         }
         loop {
-            let mut wire = self.transport.adapter(cx);
-            let message = match self.context.read(&mut wire) {
+            if self.context.is_none()
+                && let Err(error) = ready!(self.transport.poll_fill(cx))
+            {
+                return Poll::Ready(self.failed(Error::Io(error)));
+            }
+            let context = self.context.get_or_insert_with(|| self.limits.context());
+            let message = match context.read(&mut self.transport.adapter(cx)) {
                 Ok(message) => message,
                 Err(Error::Io(e)) if e.kind() == io::ErrorKind::WouldBlock => {
                     self.shrink(cx);
@@ -102,15 +111,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
         }
     }
 
-    /// Releases the buffer of a large message once it is no longer needed.
+    /// Frees tungstenite's state if it holds no input, no output and no close frame.
     fn shrink(&mut self, cx: &mut Context<'_>) {
-        if !self.transport.has_idle_large_buffer() || !self.context.can_write() {
-            return;
-        }
-        let mut wire = self.transport.adapter(cx);
-        if self.context.flush(&mut wire).is_ok() {
-            self.context = self.limits.context();
-            self.transport.reset_balance();
+        if let Some(context) = &mut self.context
+            && self.transport.is_drained()
+            && context.can_write()
+            && context.flush(&mut self.transport.adapter(cx)).is_ok()
+        {
+            (self.context, self.control_pending) = (None, false);
         }
     }
 
@@ -151,11 +159,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
 
     /// Flushes tungstenite's pending pongs and close frames.
     fn poll_control(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), SocketError>> {
-        if !self.control_pending {
+        let Some(context) = self.context.as_mut().filter(|_| self.control_pending) else {
             return Poll::Ready(Ok(()));
-        }
-        let mut wire = self.transport.adapter(cx);
-        match self.context.flush(&mut wire) {
+        };
+        match context.flush(&mut self.transport.adapter(cx)) {
             Ok(()) => {
                 self.control_pending = false;
                 Poll::Ready(Ok(()))
@@ -202,9 +209,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
         let frame = CloseFrame { code: code.into(), reason: Utf8Bytes::from(shorten(reason)) };
         let mut wire_frame = Some(frame);
         let sent = poll_fn(|cx| {
-            let mut wire = self.transport.adapter(cx);
+            let context = self.context.get_or_insert_with(|| self.limits.context());
             // The first call queues the frame, the following ones flush it.
-            match self.context.close(&mut wire, wire_frame.take()) {
+            match context.close(&mut self.transport.adapter(cx), wire_frame.take()) {
                 Err(Error::Io(e)) if e.kind() == io::ErrorKind::WouldBlock => Poll::Pending,
                 other => Poll::Ready(other.is_ok()),
             }
@@ -222,8 +229,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> Socket<S> {
     }
 }
 
-/// Performs one write of `frames`, skipping `skip` bytes of the first. A single frame, the common case at low load,
-/// uses the cheaper non-vectored write.
+/// Performs one write of `frames`, skipping `skip` bytes of the first. A vectored write costs the kernel more than
+/// a plain one, so small frames are joined first.
 fn poll_write_some<S: AsyncWrite>(
     stream: Pin<&mut S>,
     cx: &mut Context<'_>,
@@ -232,6 +239,11 @@ fn poll_write_some<S: AsyncWrite>(
 ) -> Poll<io::Result<usize>> {
     if let [frame] = frames {
         return stream.poll_write(cx, &frame[skip..]);
+    }
+    if frames.len() <= SLICES_MAX && frames.iter().map(Bytes::len).sum::<usize>() <= JOINED_BYTES_MAX {
+        let mut joined = SmallVec::<[u8; JOINED_BYTES_MAX]>::new();
+        frames.iter().for_each(|frame| joined.extend_from_slice(frame));
+        return stream.poll_write(cx, &joined[skip..]);
     }
     let mut slices = [IoSlice::new(&[]); SLICES_MAX];
     let used = frames.len().min(SLICES_MAX);

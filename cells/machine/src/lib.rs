@@ -140,7 +140,7 @@ impl Drop for Machine {
 
 /// Starts a shard: a thread that runs its runtime until shutdown and then drops the remaining tasks.
 fn shard(index: usize, stopping: CancellationToken) -> io::Result<(thread::JoinHandle<()>, Handle)> {
-    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let runtime = Builder::new_current_thread().thread_name("waggle-writer").enable_all().build()?;
     let handle = runtime.handle().clone();
     let thread = thread::Builder::new()
         .name(format!("waggle-shard-{index}"))
@@ -215,7 +215,22 @@ impl Seam for OsHost {
         BusyTime { workers: of(&self.main), shards }
     }
     fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
-        let running = self.main.spawn_blocking(self.counted(work));
+        self.run_blocking(&self.main, work)
+    }
+    /// Uses the first shard's pool, which has no other work. The main pool hands closures to its threads in turn.
+    fn blocking_write(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        self.run_blocking(&self.shards[0], work)
+    }
+    /// Aligns turns to the wall clock, so that a node's heartbeats also arrive together with those of its peers.
+    fn until_tick(&self, period: Duration) -> Duration {
+        let period_us = u64::try_from(period.as_micros()).unwrap_or(u64::MAX);
+        period - Duration::from_micros(wall_clock_us().checked_rem(period_us).unwrap_or(0))
+    }
+}
+
+impl OsHost {
+    fn run_blocking(&self, runtime: &Handle, work: Blocking) -> BoxFuture<'static, ()> {
+        let running = runtime.spawn_blocking(self.counted(work));
         Box::pin(async move {
             if running.await.is_err_and(|end| end.is_panic()) {
                 metrics::counter!("waggle_task_panics_total", "task" => "blocking").increment(1);
@@ -223,9 +238,7 @@ impl Seam for OsHost {
             }
         })
     }
-}
 
-impl OsHost {
     /// Wraps a closure so that it counts as a task until it has run, which lets `stop` report unfinished work.
     fn counted(&self, work: Blocking) -> impl FnOnce() + Send + use<> {
         let token = self.tasks.token();

@@ -132,7 +132,12 @@ impl LoadBalancer {
                 self.host.sleep(PROBE_INTERVAL).await;
                 continue;
             };
-            if self.host.timeout(PROBE_INTERVAL, wait_for_close(probe_stream)).await.is_ok() {
+            if self
+                .host
+                .timeout(self.host.until_tick(PROBE_INTERVAL), wait_for_close(probe_stream))
+                .await
+                .is_ok()
+            {
                 place.set_ready(false);
             }
         }

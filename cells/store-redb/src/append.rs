@@ -6,9 +6,9 @@ use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, get, open, open_header, put, put_with_body};
 use actors_store::fence::{ACTIVE_MINUTES_MAX, ACTIVE_PRUNED_MAX, BucketAction};
-use actors_store::{Append, Appended, LogId, fence, redact};
+use actors_store::{Append, Appended, BatchId, LogId, fence, redact};
 use cluster::ownership::slots::Slot;
-use proto::v1::{ActiveRow, BucketRow, Head, LogRow};
+use proto::v1::{ActiveRow, BucketRow, Event, Head, LogRow};
 use redb::ReadableTable;
 
 /// Returns a log's newest bucket and its head.
@@ -22,6 +22,16 @@ pub fn newest_head(
     let bucket = KeyReader::after(log, key.value()).and_then(|mut parts| parts.u32());
     let bucket = bucket.ok_or_else(|| damaged("head", key.value(), "its key does not parse"))?;
     Ok(Some((bucket, open("head", key.value(), row.value())?)))
+}
+
+/// Returns the newest minute in which a log of this slot was active.
+pub fn newest_minute(
+    active: &impl ReadableTable<&'static [u8], &'static [u8]>,
+    slot: Slot,
+) -> Result<Option<u64>, EngineError> {
+    let of_slot = Key::slot(slot);
+    let newest = active.range::<&[u8]>(of_slot.bytes()..of_slot.end().as_slice())?.next_back();
+    Ok(newest.transpose()?.and_then(|(key, _)| KeyReader::after(&of_slot, key.value())?.u64()))
 }
 
 impl Tables<'_> {
@@ -45,21 +55,24 @@ impl Tables<'_> {
         }
         put(&mut self.head, &at_bucket, &fence::next_head(append))?;
         for minute in fence::minutes(append) {
-            self.mark_active(append.slot, minute, &append.log)?;
+            let newest = newest_minute(&self.active, append.slot)?;
+            self.mark_active(append.slot, minute.max(newest.unwrap_or_default()), &append.log)?;
         }
-        for event in &append.events {
-            let seq = event.seq;
-            let row =
-                LogRow { event: Some(event.clone()), batch: append.batch.0.to_vec(), ..LogRow::default() };
-            let key = log.clone().u64(seq);
-            let there =
-                put_with_body(&mut self.log, &mut self.body, &key, &BodyKey::Log(seq).key(&log), row)?;
-            if there && !cluster::planted!(TailUnchecked) {
-                return Err(damaged("log", key.bytes(), "it lies beyond the tail"));
-            }
-        }
+        append.events.iter().try_for_each(|event| self.put_event(&log, event.clone(), append.batch))?;
         append.views.iter().try_for_each(|view| self.view(&append.log, &log, view))?;
         Ok(Appended::Applied)
+    }
+
+    /// Writes a new row of a log.
+    pub(super) fn put_event(&mut self, log: &Key, event: Event, batch: BatchId) -> Result<(), EngineError> {
+        let (key, body) = (log.clone().u64(event.seq), BodyKey::Log(event.seq).key(log));
+        let row = LogRow { event: Some(event), batch: batch.0.to_vec(), ..LogRow::default() };
+        if put_with_body(&mut self.log, &mut self.body, &key, &body, row)?
+            && !cluster::planted!(TailUnchecked)
+        {
+            return Err(damaged("log", key.bytes(), "it lies beyond the tail"));
+        }
+        Ok(())
     }
 
     /// Removes the content from log rows. Skips rows that no longer exist.
@@ -75,11 +88,9 @@ impl Tables<'_> {
         Ok(())
     }
 
-    fn mark_active(&mut self, slot: Slot, minute: u64, log: &LogId) -> Result<(), EngineError> {
+    /// Records that a log was appended to in this minute.
+    pub(super) fn mark_active(&mut self, slot: Slot, minute: u64, log: &LogId) -> Result<(), EngineError> {
         let of_slot = Key::slot(slot);
-        let newest = self.active.range::<&[u8]>(of_slot.bytes()..of_slot.end().as_slice())?.next_back();
-        let newest = newest.transpose()?.and_then(|(key, _)| KeyReader::after(&of_slot, key.value())?.u64());
-        let minute = minute.max(newest.unwrap_or_default());
         let key = of_slot.clone().u64(minute).and_log(log);
         if self.active.get(key.bytes())?.is_some() {
             return Ok(());

@@ -4,13 +4,17 @@
 //! Owns the `redb::Database`. If [`Engine::transact`] returns `Ok`, the write is durable. If it returns `NotApplied`,
 //! the write left no trace. Every other outcome is `Unknown`. The engine never writes to a file that it could not read.
 
+mod checkpoint;
+mod commit;
+
 use crate::disk::Disk;
-use crate::tables::Tables;
-use crate::wal::{self, Position, Wal};
+use crate::pending::{Needs, Pending};
+use crate::wal::{self, Wal};
 use crate::{StorageConfig, format};
 use actors_store::StoreError;
+use checkpoint::Progress;
 use cluster::host::Host;
-use redb::{Database, ReadTransaction, ReadableDatabase, WriteTransaction};
+use redb::{Database, ReadTransaction, ReadableDatabase};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
@@ -62,17 +66,6 @@ impl EngineError {
     }
 }
 
-/// What a transaction has written.
-#[derive(Debug)]
-pub enum Written {
-    /// Nothing.
-    Nothing,
-    /// Only appends, which are given as a payload for the write-ahead log.
-    Appends(Vec<u8>),
-    /// Something that needs a checkpoint.
-    Other,
-}
-
 /// The outcome of a write that is not known to have succeeded.
 #[derive(Debug)]
 pub enum TransactionFailure {
@@ -85,6 +78,26 @@ pub enum TransactionFailure {
 impl State {
     fn serves(&self, write: bool) -> bool {
         self.database.is_some() && (self.writable || !write)
+    }
+
+    /// Records that a new database has been opened. It has all appends of the write-ahead log.
+    fn count_opened(&mut self) {
+        self.opened += 1;
+        (self.pending, self.progress) = Default::default();
+    }
+
+    fn pending(&self) -> MutexGuard<'_, Pending> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn progress(&self) -> MutexGuard<'_, Progress> {
+        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Opens a snapshot that has the needed appends.
+    fn snapshot(&self, database: &Database, needs: &Needs) -> Result<ReadTransaction, EngineError> {
+        self.apply(database, needs)?;
+        Ok(database.begin_read()?)
     }
 
     /// Closes or abandons the current database.
@@ -124,15 +137,16 @@ pub struct Engine {
     host: Host,
     disk: Disk,
     wal: Option<Wal>,
-    /// The place for the next record of the log, with the number of the database that made the last checkpoint. The
-    /// first write to each database is a checkpoint.
-    wal_position: Mutex<Option<(u64, Position)>>,
     config: StorageConfig,
     state: RwLock<State>,
 }
 
 struct State {
     database: Option<Database>,
+    pending: Mutex<Pending>,
+    progress: Mutex<Progress>,
+    /// Held while deferred appends are copied, applied and removed. It comes before the database's write transaction.
+    applying: Mutex<()>,
     /// False while the disk rejects writes and the database is read-only.
     writable: bool,
     /// Whether a failed commit may be in the file without being durable. Reads are refused until its outcome is known.
@@ -160,6 +174,9 @@ impl Engine {
         let database = Some(database);
         let state = State {
             database,
+            pending: Mutex::default(),
+            progress: Mutex::default(),
+            applying: Mutex::default(),
             writable: true,
             unsettled: false,
             opened: 1,
@@ -168,19 +185,41 @@ impl Engine {
             abandoned: 0,
             closed: false,
         };
-        Ok(Self { host, disk, wal, wal_position: Mutex::default(), config, state: RwLock::new(state) })
+        Ok(Self { host, disk, wal, config, state: RwLock::new(state) })
     }
 
-    /// Runs `work` on a snapshot.
+    /// Runs `work` on a snapshot that has the needed appends.
     pub fn read<T>(
         &self,
+        needs: &Needs,
         work: impl Fn(&ReadTransaction) -> Result<T, EngineError>,
+    ) -> Result<T, StoreError> {
+        self.with_database(|state, database| work(&state.snapshot(database, needs)?))
+    }
+
+    /// Runs `work` on a snapshot and on what `copy` takes from the appends that the snapshot lacks.
+    pub fn read_with_pending<P, T>(
+        &self,
+        copy: impl Fn(&Pending) -> P,
+        work: impl Fn(&ReadTransaction, P) -> Result<T, EngineError>,
+    ) -> Result<T, StoreError> {
+        self.with_database(|state, database| {
+            let pending = state.pending();
+            let (snapshot, copied) = (database.begin_read()?, copy(&pending));
+            drop(pending);
+            work(&snapshot, copied)
+        })
+    }
+
+    fn with_database<T>(
+        &self,
+        work: impl Fn(&State, &Database) -> Result<T, EngineError>,
     ) -> Result<T, StoreError> {
         let mut refusal = StoreError::Busy;
         for _ in 0..READ_ATTEMPTS {
             let state = self.usable(false)?;
             let Some(database) = &state.database else { continue };
-            let engine_error = match catch_panic(|| work(&database.begin_read()?)) {
+            let engine_error = match catch_panic(|| work(&state, database)) {
                 Ok(answer) => return Ok(answer),
                 Err(engine_error) => engine_error,
             };
@@ -197,127 +236,13 @@ impl Engine {
 
     /// Opens a snapshot that outlives this call, and returns it with the number of its database.
     pub fn long_snapshot(&self) -> Result<(ReadTransaction, u64), StoreError> {
-        let state = self.usable(false)?;
-        let database = state.database.as_ref().ok_or(StoreError::Busy)?;
-        let snapshot = catch_panic(|| Ok(database.begin_read()?)).map_err(EngineError::refusal)?;
-        Ok((snapshot, state.opened))
+        self.with_database(|state, database| Ok((state.snapshot(database, &Needs::All)?, state.opened)))
     }
 
     /// Returns whether this database is still the current one. A later one may reuse the pages of its snapshots.
     pub fn is_current(&self, opened: u64) -> bool {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
         state.opened == opened && !state.closed
-    }
-
-    /// Runs `work` in a write transaction. `work` also returns what it wrote. If the commit fails,
-    /// `was_applied` checks on a snapshot whether it was applied anyway, and returns `None` if it cannot tell.
-    pub fn transact<T>(
-        &self,
-        work: impl FnOnce(&mut Tables) -> Result<(T, Written), EngineError>,
-        was_applied: impl Fn(&ReadTransaction, &T) -> Result<Option<bool>, EngineError>,
-    ) -> Result<T, TransactionFailure> {
-        let state = self.usable(true).map_err(TransactionFailure::NotApplied)?;
-        let Some(database) = &state.database else {
-            return Err(TransactionFailure::NotApplied(StoreError::Busy));
-        };
-        let mut outcome = None;
-        let result = catch_panic(|| {
-            let transaction = database.begin_write()?;
-            let (answer, written) = work(&mut Tables::open(&transaction)?)?;
-            if let Written::Nothing = written {
-                transaction.abort()?;
-                return Ok(Some(answer));
-            }
-            outcome = Some(answer);
-            self.commit(transaction, &written, state.opened).map(|()| None)
-        });
-        let engine_error = match result {
-            Ok(answer) => return Ok(answer.or(outcome).expect("one of the two was just set")),
-            Err(engine_error) => engine_error,
-        };
-        let opened = state.opened;
-        drop(state);
-        self.discard(opened, &engine_error);
-        if let EngineError::Damaged(_) = engine_error {
-            return Err(TransactionFailure::NotApplied(engine_error.refusal()));
-        }
-        let refusal = self.explain(engine_error);
-        let known = outcome.filter(|_| !cluster::planted!(FailedCommitNotSettled));
-        let Some(outcome) = known else { return Err(TransactionFailure::NotApplied(refusal)) };
-        match self.resolve_commit(|snapshot| was_applied(snapshot, &outcome)) {
-            Some(true) => Ok(outcome),
-            Some(false) => Err(TransactionFailure::NotApplied(refusal)),
-            None => Err(TransactionFailure::Unknown(refusal.to_string())),
-        }
-    }
-
-    /// Makes a transaction durable, through the write-ahead log if possible.
-    fn commit(
-        &self,
-        mut transaction: WriteTransaction,
-        written: &Written,
-        opened: u64,
-    ) -> Result<(), EngineError> {
-        let wal = self.wal.as_ref().filter(|wal| wal.is_enabled());
-        let last = self.wal_position().take();
-        let position = last.filter(|(database, _)| *database == opened).map(|(_, position)| position);
-        let next = match (wal.zip(position), written) {
-            (Some((wal, at)), Written::Appends(payload)) if wal.fits(at, payload) => {
-                wal::commit_in_memory(&mut transaction);
-                Some(wal.write(at, payload)?)
-            }
-            _ => {
-                let next = wal.map(|wal| wal.begin(self.host.entropy().next_u64())).transpose()?;
-                if self.wal.is_some() {
-                    wal::set_generation(&transaction, next.map(|position| position.generation))?;
-                }
-                transaction.set_quick_repair(true);
-                crate::injected_bugs::lazy_commit(&mut transaction);
-                metrics::counter!("waggle_store_checkpoints_total").increment(1);
-                next
-            }
-        };
-        transaction.commit()?;
-        *self.wal_position() = next.map(|position| (opened, position));
-        Ok(())
-    }
-
-    fn wal_position(&self) -> MutexGuard<'_, Option<(u64, Position)>> {
-        self.wal_position.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns whether the write-ahead log holds appends that this engine wrote since its last checkpoint.
-    pub fn needs_checkpoint(&self) -> bool {
-        self.wal_position().is_some_and(|(_, position)| !position.is_at_start())
-    }
-
-    /// Determines whether a failed commit was applied.
-    ///
-    /// Opening the file for writing syncs its header, so whatever is found then is durable. If the disk rejects writes,
-    /// the file can still show that the commit is *not* in it. In that case, reads continue on a read-only database.
-    fn resolve_commit(
-        &self,
-        was_applied: impl Fn(&ReadTransaction) -> Result<Option<bool>, EngineError>,
-    ) -> Option<bool> {
-        if self.usable(true).is_ok() {
-            return self.read(was_applied).ok().flatten();
-        }
-        let read_only = format::open_read_only(&self.disk, self.wal.as_ref(), self.config.cache_bytes).ok();
-        let mut state = self.write_state();
-        let found = read_only.as_ref().map(|database| catch_panic(|| was_applied(&database.begin_read()?)));
-        if let Some(Ok(Some(false))) = found {
-            state.drop_database();
-            (state.database, state.writable) = (read_only, false);
-            state.opened += 1;
-            return Some(false);
-        }
-        state.damaged |= matches!(&found, Some(Err(trouble)) if trouble.is_damage());
-        if let Some(read_only) = read_only {
-            let damaged = state.damaged;
-            state.close_or_abandon(read_only, damaged);
-        }
-        state.unsettled = true;
-        None
     }
 
     /// Closes the database. Later calls are refused.
@@ -328,7 +253,11 @@ impl Engine {
             let usable = state.database.as_ref().filter(|_| state.writable && !state.damaged);
             if let Some((wal, database)) = self.wal.as_ref().zip(usable) {
                 // After a failure, the next open recovers from the log.
-                let detached = catch_panic(|| wal::detach(database).and_then(|()| Ok(wal.clear()?)));
+                let detached = catch_panic(|| {
+                    state.apply(database, &Needs::All)?;
+                    wal::detach(database)?;
+                    Ok(wal.clear()?)
+                });
                 state.damaged |= detached.is_err_and(|error| error.is_damage());
             }
             state.drop_database();
@@ -370,7 +299,7 @@ impl Engine {
                     state.drop_database();
                     (state.database, state.writable, state.unsettled) = (Some(database), true, false);
                     state.failed = None;
-                    state.opened += 1;
+                    state.count_opened();
                     metrics::counter!("waggle_store_reopened_total").increment(1);
                     return Ok(());
                 }
@@ -384,7 +313,7 @@ impl Engine {
         {
             state.drop_database();
             (state.database, state.writable) = (Some(database), false);
-            state.opened += 1;
+            state.count_opened();
             return Ok(());
         }
         Err(state.failed.as_ref().map_or(StoreError::Busy, |(_, why)| why.clone()))

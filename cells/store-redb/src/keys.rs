@@ -6,10 +6,21 @@
 use actors_store::LogId;
 use cluster::ownership::slots::Slot;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
+use smallvec::SmallVec;
+
+/// Keys up to this size, which include those of log rows and messages, need no allocation.
+const INLINE_BYTES: usize = 56;
 
 /// A key under construction. It is also the prefix of all keys that extend it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Key(Vec<u8>);
+#[derive(Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Key(SmallVec<[u8; INLINE_BYTES]>);
+
+impl Clone for Key {
+    // The derived implementation copies byte by byte.
+    fn clone(&self) -> Self {
+        Self(SmallVec::from_slice(&self.0))
+    }
+}
 
 impl Key {
     /// Starts a key with a workspace.
@@ -30,7 +41,7 @@ impl Key {
     /// Appends a log id.
     pub fn and_log(self, log: &LogId) -> Self {
         let start = self.id(log.workspace.as_str()).u16(log.region).u32(log.generation);
-        start.id(&log.channel.to_string())
+        start.id(&log.channel.text())
     }
     /// Appends an id, which must be printable and contain no zero byte.
     pub fn id(mut self, id: &str) -> Self {
@@ -81,7 +92,7 @@ impl Key {
     /// Returns the exclusive upper bound of all keys with this prefix. For an empty prefix, the bound is above every
     /// text.
     pub fn end(&self) -> Vec<u8> {
-        let mut end = self.0.clone();
+        let mut end = self.0.to_vec();
         while end.pop_if(|last| *last == 0xff).is_some() {}
         match end.last_mut() {
             Some(last) => *last += 1,

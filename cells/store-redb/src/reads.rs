@@ -5,6 +5,7 @@ use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, ReadTable, damaged, defs, open, open_header, open_with_body, read_table};
 use crate::views::due_key;
+use crate::wal;
 use actors_store::fence::LAST_ACTIVE_MINUTES;
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
 use actors_store::row_keys::ALWAYS;
@@ -64,6 +65,31 @@ pub fn log(
         return Err(missing(expected));
     }
     Ok(LogPage { events, first, tail })
+}
+
+/// Like [`log`], for a log that may have deferred appends. `pending` is the result of
+/// [`Pending::after`](crate::pending::Pending::after).
+pub fn log_with_pending(
+    snapshot: &ReadTransaction,
+    id: &LogId,
+    (after, limit): (u64, usize),
+    pending: Option<(u64, Vec<u8>)>,
+) -> Result<LogPage, EngineError> {
+    let Some((tail, appends)) = pending else { return log(snapshot, id, after, limit) };
+    let mut page = log(snapshot, id, after, limit)?;
+    let last = page.events.last().map_or(after, |event| event.seq);
+    let is_continued = last >= std::mem::replace(&mut page.tail, tail);
+    let mut bytes: usize = page.events.iter().map(Message::encoded_len).sum();
+    for append in wal::decode(&appends).take_while(|_| is_continued) {
+        for event in append?.events.into_iter().filter(|event| event.seq > last) {
+            bytes += event.encoded_len();
+            if page.events.len() == rows_max(limit) || (bytes > LOG_PAGE_BYTES && !page.events.is_empty()) {
+                return Ok(page);
+            }
+            page.events.push(event);
+        }
+    }
+    Ok(page)
 }
 
 /// Returns whether retention explains why the log starts at `first`. Retention drops whole buckets and marks each as

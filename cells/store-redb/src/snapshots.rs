@@ -6,7 +6,7 @@ use crate::keys::Key;
 use crate::pages::{get_row, list_rows};
 use crate::reads;
 use crate::reads::{directory, keys, log};
-use crate::tables::{defs, read_table};
+use crate::tables::{defs, get, read_table};
 use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
 };
@@ -70,10 +70,11 @@ pub fn login_snapshot(snapshot: &ReadTransaction, hash: &str) -> Result<Option<L
     let tail = |log: &Key| Ok::<_, EngineError>(newest_head(&heads, log)?.map_or(0, |(_, head)| head.tail));
     let joined: ListPage<ConversationId, JoinedRow> =
         list_rows(snapshot, defs::joined, &at, None, READ_ROWS_MAX, |parts| parts.conversation())?;
+    let members = read_table(snapshot, defs::member)?;
     let mut stays = ListPage { rows: Vec::new(), more: joined.more };
     for (channel, _) in joined.rows.into_iter().filter(|(_, row)| !row.left) {
         let log = key(channel.clone().into());
-        let member: Option<MemberRow> = get_row(snapshot, defs::member, &log.clone().id(user.as_str()))?;
+        let member: Option<MemberRow> = get(&members, "member", &log.clone().id(user.as_str()))?;
         if let Some(MemberRow { seq: since, .. }) = member {
             stays.rows.push((channel, MembershipSnapshot { since, tail: tail(&log)? }));
         }

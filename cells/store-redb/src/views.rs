@@ -77,7 +77,7 @@ impl Tables<'_> {
         }
     }
 
-    fn put_message(&mut self, at: &Key, row: MessageRow) -> Result<(), EngineError> {
+    pub(super) fn put_message(&mut self, at: &Key, row: MessageRow) -> Result<(), EngineError> {
         let (key, body) = (at.clone().u64(row.us), BodyKey::Message(row.us).key(at));
         put_with_body(&mut self.message, &mut self.body, &key, &body, row).map(drop)
     }

@@ -1,12 +1,13 @@
 //! The write-ahead log, which makes a group of appends durable with one sequential write and one sync.
 //!
-//! The database commits such a group in memory only. A *checkpoint* is a durable commit, which writes all changed pages
-//! and starts the log again at its beginning, under a new random *generation*. Opening the database repeats the appends
-//! of the generation that it names.
+//! The database commits such a group in memory only, or [later](crate::pending). The log has two halves, and each use
+//! of a half is a *generation*: even ones use the first half, odd ones the second. While one half is written, a
+//! *checkpoint* makes the other's appends durable in the database, which then names the newer generation. Opening the
+//! database repeats the appends of the generation that it names, and of the next one. It may already hold any of them.
 //!
 //! A record starts at a sector boundary, so that a torn write cannot damage an earlier one. It consists of the
 //! generation, the checksum and the length of the payload as little-endian `u64`s, and the payload: length-delimited
-//! `StoreAppend` messages.
+//! `StoreAppend` messages. An empty record ends a generation that has a successor.
 
 use crate::disk::{Disk, DiskFile};
 use crate::engine::EngineError;
@@ -43,11 +44,45 @@ pub struct Wal {
     capacity: u64,
 }
 
+/// One use of one half of the log.
+#[derive(Debug, Clone, Copy)]
+pub struct Generation {
+    number: u64,
+    half_bytes: u64,
+}
+
+impl Generation {
+    fn start(self) -> u64 {
+        self.number % 2 * self.half_bytes
+    }
+
+    fn end(self) -> u64 {
+        self.start() + self.half_bytes
+    }
+
+    fn next(self) -> Self {
+        Self { number: self.number.wrapping_add(1), ..self }
+    }
+
+    /// Encodes the generation, followed by a checksum.
+    fn to_row(self) -> Vec<u8> {
+        let row = [self.number, self.half_bytes].map(u64::to_le_bytes).concat();
+        [&row[..], &xxh3_64_with_seed(&row, 0).to_le_bytes()].concat()
+    }
+
+    fn from_row(row: &[u8]) -> Option<Self> {
+        let ([number, half_bytes, _], []) = row.as_chunks() else { return None };
+        let generation =
+            Self { number: u64::from_le_bytes(*number), half_bytes: u64::from_le_bytes(*half_bytes) };
+        (generation.to_row() == row).then_some(generation)
+    }
+}
+
 /// The place for the next record.
 #[derive(Debug, Clone, Copy)]
 pub struct Position {
-    /// The generation that the last checkpoint started.
-    pub generation: u64,
+    /// The generation that is being written.
+    pub generation: Generation,
     offset: u64,
     file_len: u64,
 }
@@ -55,13 +90,31 @@ pub struct Position {
 impl Position {
     /// Returns whether the generation has no record yet.
     pub fn is_at_start(self) -> bool {
-        self.offset == 0
+        self.offset == self.generation.start()
+    }
+
+    /// Returns whether the generation has room for this payload, and for the record that ends it.
+    pub fn fits(self, payload: &[u8]) -> bool {
+        self.offset + (record_len(payload.len()) + record_len(0)) as u64 <= self.generation.end()
+    }
+
+    /// Returns whether an empty generation has room for this payload.
+    pub fn could_fit(self, payload: &[u8]) -> bool {
+        Self { offset: self.generation.start(), ..self }.fits(payload)
     }
 }
 
 /// Adds an append to the payload of a record.
 pub fn encode(append: &Append, payload: &mut Vec<u8>) {
     StoreAppend::from(append.clone()).encode_length_delimited(payload).expect("a vector grows");
+}
+
+/// Decodes the appends of a payload. The caller must stop at the first error.
+pub fn decode(mut payload: &[u8]) -> impl Iterator<Item = Result<Append, EngineError>> {
+    std::iter::from_fn(move || {
+        let append = (!payload.is_empty()).then(|| StoreAppend::decode_length_delimited(&mut payload))?;
+        Some(append.map_err(damaged).and_then(|append| Append::try_from(append).map_err(damaged)))
+    })
 }
 
 fn record_len(payload_len: usize) -> usize {
@@ -89,36 +142,45 @@ impl Wal {
         self.capacity > 0
     }
 
-    /// Prepares a generation, which a checkpoint must then record. A log in use is never empty, so its loss is noticed.
-    pub fn begin(&self, generation: u64) -> io::Result<Position> {
+    /// Starts the log again with a random generation, which the database must then name. A log in use is never empty,
+    /// so its loss is noticed.
+    pub fn restart(&self, random: u64) -> io::Result<Position> {
         if self.disk.len()? == 0 {
             self.disk.write(0, &[0; SECTOR_BYTES])?;
             self.disk.sync_data()?;
         }
+        let half_bytes = self.capacity / 2 / SECTOR_BYTES as u64 * SECTOR_BYTES as u64;
+        let generation = Generation { number: random & !1, half_bytes };
         Ok(Position { generation, offset: 0, file_len: self.disk.len()? })
-    }
-
-    /// Returns whether there is room for this payload.
-    pub fn fits(&self, at: Position, payload: &[u8]) -> bool {
-        at.offset + record_len(payload.len()) as u64 <= self.capacity
     }
 
     /// Makes a record durable, and returns the position after it.
     pub fn write(&self, at: Position, payload: &[u8]) -> io::Result<Position> {
         let end = at.offset + record_len(payload.len()) as u64;
-        let written_end =
-            if end > at.file_len { end.next_multiple_of(GROWTH_BYTES).min(self.capacity) } else { end };
-        let mut record = Vec::with_capacity((written_end - at.offset) as usize);
-        for word in
-            [at.generation, xxh3_64_with_seed(payload, at.generation ^ at.offset), payload.len() as u64]
-        {
+        let grown_end = end.next_multiple_of(GROWTH_BYTES).min(at.generation.end());
+        self.write_padded(at, payload, if end > at.file_len { grown_end } else { end })
+    }
+
+    /// Ends a generation, and returns the start of the next. The database must name the one that ends.
+    pub fn switch(&self, at: Position) -> io::Result<Position> {
+        let next = at.generation.next();
+        let padded_end =
+            if at.file_len < next.start() { next.start() } else { at.offset + record_len(0) as u64 };
+        Ok(Position { generation: next, offset: next.start(), ..self.write_padded(at, &[], padded_end)? })
+    }
+
+    fn write_padded(&self, at: Position, payload: &[u8], padded_end: u64) -> io::Result<Position> {
+        let (number, padded_len) = (at.generation.number, (padded_end - at.offset) as usize);
+        let mut record = Vec::with_capacity(padded_len);
+        for word in [number, xxh3_64_with_seed(payload, number ^ at.offset), payload.len() as u64] {
             record.extend_from_slice(&word.to_le_bytes());
         }
         record.extend_from_slice(payload);
-        record.resize((written_end - at.offset) as usize, 0);
+        record.resize(padded_len, 0);
         self.disk.write(at.offset, &record)?;
         self.disk.sync_data()?;
-        Ok(Position { offset: end, file_len: at.file_len.max(written_end), ..at })
+        let offset = at.offset + record_len(payload.len()) as u64;
+        Ok(Position { offset, file_len: at.file_len.max(padded_end), ..at })
     }
 
     /// Empties the log, once the database no longer depends on it.
@@ -131,12 +193,12 @@ impl Wal {
         self.disk.release();
     }
 
-    /// Repeats the appends of the database's generation, and commits them in memory. If `make_durable` is set, it also
-    /// writes them to the log again, because the last record may never have been synced.
+    /// Repeats the appends of a generation and its successor, and commits them in memory. If `make_durable` is set, it
+    /// also writes the last record again, because it may never have been synced.
     pub fn replay(
         &self,
         database: &Database,
-        generation: u64,
+        first: Generation,
         make_durable: bool,
     ) -> Result<(), EngineError> {
         let mut bytes = vec![0; self.disk.len()?.min(BYTES_MAX) as usize];
@@ -144,27 +206,38 @@ impl Wal {
         if bytes.is_empty() {
             return Err(missing());
         }
-        let (mut transaction, mut end) = (database.begin_write()?, 0);
+        let (mut records, later) = (records_of(&bytes, first)?, records_of(&bytes, first.next())?);
+        if !later.is_empty() && records.last().is_none_or(|(_, payload)| !payload.is_empty()) {
+            return Err(damaged("lacks the end of its older half"));
+        }
+        records.extend(later);
+        let mut transaction = database.begin_write()?;
         let mut tables = Tables::open(&transaction)?;
-        while let Some(payload) = record_at(&bytes, end, generation) {
-            apply(&mut tables, payload)?;
-            end += record_len(payload.len());
-        }
+        records.iter().try_for_each(|(_, payload)| apply(&mut tables, payload))?;
         drop(tables);
-        // Only the last record can be torn, because each is synced before the next is written.
-        if (end..bytes.len())
-            .step_by(SECTOR_BYTES)
-            .any(|later| record_at(&bytes, later, generation).is_some())
-        {
-            return Err(damaged(format_args!("has an invalid record at byte {end}")));
-        }
-        if make_durable && end > 0 {
-            self.disk.write(0, &bytes[..end.min(bytes.len())])?;
+        if let Some(&(offset, payload)) = records.last().filter(|_| make_durable) {
+            self.disk
+                .write(offset as u64, &bytes[offset..bytes.len().min(offset + record_len(payload.len()))])?;
             self.disk.sync_data()?;
         }
         commit_in_memory(&mut transaction);
         Ok(transaction.commit()?)
     }
+}
+
+/// Returns the offsets and payloads of a generation's records.
+fn records_of(bytes: &[u8], generation: Generation) -> Result<Vec<(usize, &[u8])>, EngineError> {
+    let (mut records, mut end) = (Vec::new(), generation.start() as usize);
+    while let Some(payload) = record_at(bytes, end, generation.number) {
+        records.push((end, payload));
+        end += record_len(payload.len());
+    }
+    // Only the last record can be torn, because each is synced before the next is written.
+    let mut later = (end..bytes.len().min(generation.end() as usize)).step_by(SECTOR_BYTES);
+    if later.any(|offset| record_at(bytes, offset, generation.number).is_some()) {
+        return Err(damaged(format_args!("has an invalid record at byte {end}")));
+    }
+    Ok(records)
 }
 
 /// Writes the appends of the log to the database, and makes the database independent of it.
@@ -192,31 +265,27 @@ pub fn missing() -> EngineError {
 }
 
 /// Returns the generation that the database depends on, if any.
-pub fn generation(database: &Database) -> Result<Option<u64>, EngineError> {
+pub fn generation(database: &Database) -> Result<Option<Generation>, EngineError> {
     let table = match database.begin_read()?.open_table(TABLE) {
         Err(TableError::TableDoesNotExist(_)) => return Ok(None),
         table => table?,
     };
     let row = table.get(GENERATION_KEY)?.map(|row| row.value().to_vec()).unwrap_or_default();
-    let generation = row.first_chunk().map(|bytes| u64::from_le_bytes(*bytes));
-    let generation = generation.filter(|generation| generation_row(*generation) == row);
-    generation.map(Some).ok_or_else(|| damaged("has no valid generation in the database"))
+    Generation::from_row(&row).map(Some).ok_or_else(|| damaged("has no valid generation in the database"))
 }
 
 /// Makes the database depend on this generation of its log, or on no log.
-pub fn set_generation(transaction: &WriteTransaction, generation: Option<u64>) -> Result<(), EngineError> {
+pub fn set_generation(
+    transaction: &WriteTransaction,
+    generation: Option<Generation>,
+) -> Result<(), EngineError> {
     match generation {
         Some(generation) => {
-            _ = transaction.open_table(TABLE)?.insert(GENERATION_KEY, &*generation_row(generation))?
+            _ = transaction.open_table(TABLE)?.insert(GENERATION_KEY, &*generation.to_row())?
         }
         None => _ = transaction.delete_table(TABLE)?,
     }
     format::set(transaction, if generation.is_some() { format::WITH_WAL } else { format::FORMAT })
-}
-
-/// Encodes a generation, followed by its complement as a check.
-fn generation_row(generation: u64) -> Vec<u8> {
-    [generation.to_le_bytes(), (!generation).to_le_bytes()].concat()
 }
 
 /// Returns the payload of a valid record of this generation.
@@ -228,13 +297,12 @@ fn record_at(bytes: &[u8], offset: usize, generation: u64) -> Option<&[u8]> {
     (xxh3_64_with_seed(payload, generation ^ offset as u64) == checksum).then_some(payload)
 }
 
-fn apply(tables: &mut Tables, mut payload: &[u8]) -> Result<(), EngineError> {
-    while !payload.is_empty() {
-        let append = StoreAppend::decode_length_delimited(&mut payload).map_err(damaged)?;
-        let append = Append::try_from(append).map_err(damaged)?;
+fn apply(tables: &mut Tables, payload: &[u8]) -> Result<(), EngineError> {
+    for append in decode(payload) {
+        let append = append?;
         match tables.append(&append)? {
             Appended::Applied | Appended::Already => {}
-            // redb writes its pages when it is closed after a fault, so they may hold appends of the log.
+            // A durable commit since the generation began has written this append.
             Appended::Refused(Some(head)) if head.tail > append.tail => {}
             Appended::Refused(_) => {
                 return Err(damaged(format_args!(

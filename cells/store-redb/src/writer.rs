@@ -4,10 +4,11 @@
 //! Promises: jobs are applied in submission order; each gets its own result; a job that hits a damaged row fails alone.
 //! May lose: nothing that was acknowledged.
 
-use crate::engine::{Engine, EngineError, TransactionFailure, Written};
+use crate::checkpointer::Checkpointer;
+use crate::engine::{Engine, EngineError, TransactionFailure};
+use crate::pending::Needs;
 use crate::retention::RetentionStep;
 use crate::tables::Tables;
-use crate::wal;
 use crate::{StorageConfig, reads, slots};
 use actors_store::{Append, Appended, LogId, StoreError};
 use cluster::host::{FaultPoint, Host};
@@ -118,6 +119,14 @@ impl WriteOp {
         }
     }
 
+    fn log(&self) -> Option<&LogId> {
+        match self {
+            Self::Append(append) => Some(&append.log),
+            Self::RetainLog(log, ..) | Self::RetainViews(log, _) => Some(log),
+            _ => None,
+        }
+    }
+
     fn run(&self, tables: &mut Tables) -> Result<(WriteOutcome, bool), EngineError> {
         Ok(match self {
             Self::Append(append) => {
@@ -178,6 +187,7 @@ impl Writer {
         let writer = Self { queue, queue_bytes: permit, counts: Arc::default(), is_full: Arc::default() };
         let group = GroupCommitter {
             host: host.clone(),
+            checkpoints: Checkpointer::new(host.clone(), engine.clone()),
             engine,
             counts: writer.counts.clone(),
             rows_max: config.commit_rows_max,
@@ -251,6 +261,7 @@ fn closed() -> StoreError {
 struct GroupCommitter {
     host: Host,
     engine: Arc<Engine>,
+    checkpoints: Checkpointer,
     counts: Arc<CommitStats>,
     rows_max: usize,
     bytes_max: usize,
@@ -276,7 +287,7 @@ impl GroupCommitter {
             }
             if let Some(closing) = closing {
                 let engine = self.engine.clone();
-                self.host.blocking(move || engine.close()).await;
+                self.host.blocking_write(move || engine.close()).await;
                 jobs.close();
                 let late = std::iter::from_fn(|| jobs.try_recv().ok());
                 for job in late.chain([closing]) {
@@ -289,18 +300,12 @@ impl GroupCommitter {
 
     /// Waits for a job, and makes a checkpoint if none arrives for a while.
     async fn next_job(&self, jobs: &mut mpsc::Receiver<WriteJob>) -> Option<WriteJob> {
-        if jobs.is_empty() && self.engine.needs_checkpoint() {
+        self.checkpoints.wake_if_due();
+        if jobs.is_empty() && self.engine.has_logged() {
             if let Ok(job) = self.host.timeout(CHECKPOINT_IDLE, jobs.recv()).await {
                 return job;
             }
-            let engine = self.engine.clone();
-            let checkpoint = move || engine.transact(|_| Ok(((), Written::Other)), |_, _| Ok(None));
-            if let Some(Err(error)) = self.host.blocking(checkpoint).await {
-                tracing::warn!(
-                    ?error,
-                    "a checkpoint of the store failed; the write-ahead log keeps its appends"
-                );
-            }
+            self.checkpoints.complete().await;
         }
         jobs.recv().await
     }
@@ -334,7 +339,7 @@ impl GroupCommitter {
             Some((_, full)) => Some(refuse_all(&works, full)),
             None => {
                 let (engine, counts) = (self.engine.clone(), self.counts.clone());
-                self.host.blocking(move || commit(&engine, &counts, &works)).await
+                self.host.blocking_write(move || commit(&engine, &counts, &works)).await
             }
         };
         self.host.fault(FaultPoint::StoreCommitted);
@@ -385,6 +390,33 @@ fn commit(engine: &Engine, counts: &CommitStats, works: &[WriteOp]) -> WriteResu
     }
 }
 
+/// Returns whether a failed commit with these outcomes was applied, or `None` if it leaves no evidence.
+fn was_applied(
+    works: &[WriteOp],
+    done: &[WriteOutcome],
+    snapshot: &ReadTransaction,
+) -> Result<Option<bool>, EngineError> {
+    for (work, done) in works.iter().zip(done).rev() {
+        if let Some(was_applied) = work.was_applied(done, snapshot)? {
+            return Ok(Some(was_applied));
+        }
+    }
+    Ok(None)
+}
+
+/// Commits through the write-ahead log. Returns `None` if the operations must be written to the database file.
+fn log_appends(engine: &Engine, works: &[WriteOp]) -> Option<Result<Vec<WriteOutcome>, TransactionFailure>> {
+    let appends = works.iter().map(|work| match work {
+        WriteOp::Append(append) => Some(&**append),
+        _ => None,
+    });
+    let appends: Vec<&Append> = appends.collect::<Option<_>>()?;
+    let wrap = |outcomes: Vec<Appended>| outcomes.into_iter().map(WriteOutcome::Appended).collect::<Vec<_>>();
+    let done =
+        engine.append(&appends, |snapshot, outcomes| was_applied(works, &wrap(outcomes.to_vec()), snapshot));
+    Some(done?.map(wrap))
+}
+
 fn transact(
     engine: &Engine,
     counts: &CommitStats,
@@ -393,30 +425,19 @@ fn transact(
     let mut wrote = false;
     let apply = |tables: &mut Tables| {
         let mut done = Vec::with_capacity(works.len());
-        let mut payload = Some(Vec::with_capacity(works.iter().map(WriteOp::bytes).sum()));
         for work in works {
             let (outcome, touched) = work.run(tables)?;
-            match (work, &mut payload) {
-                _ if !touched => {}
-                (WriteOp::Append(append), Some(payload)) => wal::encode(append, payload),
-                _ => payload = None,
-            }
             wrote |= touched;
             done.push(outcome);
         }
-        Ok((done, if wrote { payload.map_or(Written::Other, Written::Appends) } else { Written::Nothing }))
+        Ok((done, wrote))
     };
-    let was_applied = |snapshot: &ReadTransaction, done: &Vec<WriteOutcome>| {
-        for (work, done) in works.iter().zip(done).rev() {
-            if let Some(was_applied) = work.was_applied(done, snapshot)? {
-                return Ok(Some(was_applied));
-            }
-        }
-        Ok(None)
-    };
-    let done = engine.transact(apply, was_applied)?;
+    let needs = || Needs::Logs(works.iter().filter_map(WriteOp::log).cloned().collect());
+    let in_file = || engine.transact(&needs(), apply, |snapshot, done| was_applied(works, done, snapshot));
+    let done = log_appends(engine, works).unwrap_or_else(in_file)?;
     let applied =
         done.iter().filter(|done| matches!(done, WriteOutcome::Appended(Appended::Applied))).count() as u64;
+    wrote |= applied > 0;
     counts.commits.fetch_add(wrote.into(), Relaxed);
     counts.appends.fetch_add(applied, Relaxed);
     metrics::counter!("waggle_store_commits_total").increment(wrote.into());

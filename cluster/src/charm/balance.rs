@@ -17,6 +17,9 @@ use std::{
     time::Duration,
 };
 
+/// Interval between checks of all slots while none has to move.
+const BALANCED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// The parts of the cell view that affect placement.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct PlacementInputs {
@@ -37,6 +40,8 @@ pub(super) struct Rebalancer {
     rebalances: u64,
     /// Whether such an order is still being carried out.
     is_ordered: bool,
+    /// The time before which the slots are not checked again.
+    next_check: Duration,
     /// The slots of this node, each with the time at which it was acquired.
     held: BTreeMap<Slot, (Owner, Duration)>,
 }
@@ -72,11 +77,15 @@ impl Rebalancer {
         if now.saturating_sub(self.stable_since) < HOLD_MIN && !self.is_ordered {
             return Vec::new();
         }
+        if now < self.next_check && !self.is_ordered {
+            return Vec::new();
+        }
         let moved = |(slot, (owner, since)): (&Slot, &(Owner, Duration))| {
             let held = if self.is_ordered { HOLD_MIN } else { now.saturating_sub(*since) };
             view.plan_rebalance(*slot, owner, me, held)
         };
         let moves: Vec<Claim> = self.held.iter().filter_map(moved).take(HANDOVER_BATCH).collect();
+        self.next_check = if moves.is_empty() { now + BALANCED_CHECK_INTERVAL } else { now };
         self.is_ordered &= !moves.is_empty();
         moves
     }

@@ -92,9 +92,10 @@ impl SlotTable {
     }
     /// Returns the nodes that own slots.
     pub fn owners(&self) -> BTreeSet<NodeId> {
-        let mut owners = BTreeSet::new();
+        let (mut owners, mut previous) = (BTreeSet::new(), None);
         for owner in Slot::all().filter_map(|slot| self.owner(slot)) {
-            if !owners.contains(&owner.node.id) {
+            // Neighbouring slots mostly share their owner.
+            if previous.replace(&owner.node.id) != Some(&owner.node.id) && !owners.contains(&owner.node.id) {
                 owners.insert(owner.node.id.clone());
             }
         }

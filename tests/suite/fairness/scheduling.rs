@@ -47,7 +47,8 @@ struct RecordingShard {
 impl RecordingShard {
     fn start(host: Host) -> Self {
         let ((relay, mut requests), (shard, mailbox)) = (mpsc::channel(64), mpsc::channel(64));
-        let running = Shard::new(0, host.clone(), relay, TraceBuffer::new(0), &shard);
+        let running = Shard::new(0, host.clone(), relay, TraceBuffer::new(0), &shard)
+            .with_coalescing(Duration::from_millis(20));
         host.spawn_on(0, "shard", running.run(mailbox, Duration::from_secs(36_000)));
         host.spawn_on(0, "relay", async move {
             while let Some(RelayMessage::Follow(_, _, answer)) = requests.recv().await {
@@ -89,6 +90,29 @@ impl RecordingShard {
         }
         self.writes.lock().unwrap().clone()
     }
+}
+
+#[test]
+fn a_busy_shard_lets_sessions_write_several_events_at_once() {
+    let (channel, burst) = (log("T1", "C1"), 4);
+    let (sent, writes) = on_a_shard(|host| async move {
+        let (shard, mut sent) = (RecordingShard::start(host), 0);
+        shard.subscribe(&channel, SLICE_SESSIONS).await;
+        shard.deliver(&channel, 1).await;
+        shard.wait_for_writes(SLICE_SESSIONS).await;
+        // The sessions could run after each event. Continue until they fall a whole burst behind.
+        while shard.writes.lock().unwrap().len() + burst * SLICE_SESSIONS > (1 + sent) * SLICE_SESSIONS {
+            sent += 1;
+            shard.deliver(&channel, 1 + sent as u64).await;
+            for _ in 0..3 {
+                yield_now().await;
+            }
+        }
+        (1 + sent, shard.wait_for_writes((1 + sent) * SLICE_SESSIONS).await)
+    });
+    assert!(sent > 25, "the shard delayed its sessions after only {sent} events");
+    let own: Vec<u64> = writes.iter().filter(|(_, session, _)| *session == 1).map(|(.., seq)| *seq).collect();
+    assert_eq!(own, (1..=sent as u64).collect::<Vec<_>>(), "the last events arrive without a further one");
 }
 
 #[test]

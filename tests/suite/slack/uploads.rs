@@ -126,7 +126,11 @@ async fn rejects_oversized_and_repeated_uploads() -> Result<()> {
     assert_eq!(no_file.status, 400, "{}", no_file.text());
     assert_eq!(http::send("POST", &url, &[], bytes(1_000_000)).await?.status, 200);
     let retry = http::send("POST", &url, &[], bytes(1_000_000)).await?;
-    assert_eq!((retry.status, retry.text().as_ref()), (200, "OK - 1000000"), "the first response may be lost");
+    assert_eq!(
+        (retry.status, retry.text().as_ref()),
+        (200, "OK - 1000000"),
+        "the first response may be lost"
+    );
     let again = http::send("POST", &url, &[], bytes(10)).await?;
     assert_eq!(again.status, 404, "{}", again.text());
     let uploads = desk.node.data.path().join("files/new");

@@ -1,12 +1,14 @@
 //! The embedded engine's write-ahead log: its cost in syncs and writes, recovery, and a log that is damaged or missing.
 
-use super::builders::LogBuilder;
+use super::builders::{LogBuilder, everything};
 use super::{TempFolder, config};
 use crate::inline::InlineRuntime;
-use actors_store::Store;
+use actors_store::memory::MemoryStore;
+use actors_store::{Appended, Store};
 use cells_store_redb::dump::OfflineStore;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::Entropy;
+use cluster::ownership::slots::Slot;
 use simulations::world::disk::{POWER_LOSS_MODES, SimDisk};
 use std::fs;
 
@@ -43,7 +45,8 @@ fn the_two_files_may_lose_their_unsynced_writes_independently() {
     let mut disks = (SimDisk::new(), SimDisk::new());
     for round in 0..48 {
         let machine = InlineRuntime::new();
-        // A log of 4 KiB holds eight records. Some runs turn it off, which must still recover the previous one.
+        // A log of 4 KiB holds three records in each half. Some runs turn it off, which must still recover the
+        // previous one.
         let config = StorageConfig { wal_bytes: if round % 5 == 4 { 0 } else { 4096 }, ..config() };
         let store =
             RedbStore::open_with_wal(machine.host_with_seed(round as u64), disks.clone(), config).unwrap();
@@ -52,6 +55,69 @@ fn the_two_files_may_lose_their_unsynced_writes_independently() {
         let [database, wal] = [round % 4, round / 4 % 4].map(|mode| POWER_LOSS_MODES[mode]);
         disks = (disks.0.cut(database, &rng), disks.1.cut(wal, &rng));
     }
+}
+
+/// Posts to several logs through a small write-ahead log, so that reads and crashes meet every stage of a checkpoint.
+#[test]
+fn deferred_appends_read_like_applied_ones() {
+    for seed in 0..8 {
+        let (rng, memory) = (Entropy::from_u64(seed), MemoryStore::default());
+        let mut logs: Vec<LogBuilder> = (0..5).map(|n| LogBuilder::new(&format!("C{n}"))).collect();
+        let mut disks = (SimDisk::new(), SimDisk::new());
+        for mode in POWER_LOSS_MODES {
+            let (machine, config) =
+                (InlineRuntime::new(), StorageConfig { wal_bytes: 16 * 1024, ..config() });
+            let host = machine.host_with_seed(rng.next_u64());
+            let store = RedbStore::open_with_wal(host, disks.clone(), config).unwrap();
+            for _ in 0..100 {
+                machine.run(write_and_compare(&rng, &mut logs[rng.below(5) as usize], &store, &memory));
+            }
+            disks = (disks.0.cut(mode, &rng), disks.1.cut(mode, &rng));
+        }
+    }
+}
+
+async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStore, memory: &MemoryStore) {
+    if log.tail > 0 && rng.chance(1, 30) {
+        log.roll();
+    }
+    let append = log.clone().posts_with_rows(&["one", "two", "three"][..=rng.below(3) as usize]);
+    log.apply(memory, append.clone()).await;
+    log.batches = log.batches.wrapping_add(1);
+    for _ in 0..=u8::from(rng.chance(1, 10)) {
+        assert!(matches!(store.append(append.clone()).await, Ok(Appended::Applied | Appended::Already)));
+    }
+    let (id, after, limit) = (&log.id, log.tail.saturating_sub(rng.below(12)), rng.below(12) as usize);
+    assert_eq!(store.head(id).await, memory.head(id).await);
+    assert_eq!(store.log(id, after, limit).await, memory.log(id, after, limit).await);
+    let (slots, minute) = (Slot::all().collect(), log.last_us / 60_000_000);
+    match rng.below(40) {
+        0 => assert_eq!(
+            store.messages(id, everything(1000)).await,
+            memory.messages(id, everything(1000)).await
+        ),
+        1 => assert_eq!(store.message(id, log.last_us).await, memory.message(id, log.last_us).await),
+        2 => assert_eq!(store.waking(id).await, memory.waking(id).await),
+        3 => assert_eq!(store.active(append.slot, minute).await, memory.active(append.slot, minute).await),
+        4 => assert_eq!(store.last_active(&slots, None, 9).await, memory.last_active(&slots, None, 9).await),
+        5 => {
+            assert_eq!(store.retain_views(id, log.last_us).await, memory.retain_views(id, log.last_us).await)
+        }
+        _ => {}
+    }
+}
+
+#[test]
+fn posts_to_a_channel_share_their_writes_to_the_database() {
+    let (machine, disks) = (InlineRuntime::new(), (SimDisk::recording(), SimDisk::recording()));
+    let config = StorageConfig { wal_bytes: 128 * 1024, ..config() };
+    let store = RedbStore::open_with_wal(machine.host(), disks.clone(), config).unwrap();
+    let mut log = LogBuilder::new("C1");
+    post(&machine, &store, &mut log, 1);
+    let (writes, syncs) = (disks.0.position(), disks.0.syncs() + disks.1.syncs());
+    post(&machine, &store, &mut log, 250);
+    let (writes, syncs) = (disks.0.position() - writes, disks.0.syncs() + disks.1.syncs() - syncs);
+    assert!(writes > 0 && writes < 100 && syncs <= 260, "{writes} writes and {syncs} syncs");
 }
 
 #[test]

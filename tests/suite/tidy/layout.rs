@@ -15,6 +15,9 @@ const FOLDERS_MAX: usize = 2;
 /// Names that are too vague for a file or directory.
 const VAGUE_NAMES: [&str; 8] = ["utils", "util", "common", "helpers", "helper", "misc", "shared", "stuff"];
 
+/// The names of folders that hold the root file of a crate.
+const CRATE_ROOTS: [&str; 5] = ["src", "suite", "costs", "benches", "examples"];
+
 /// The layout rules.
 pub const RULES: &[Rule] = &[TOP_LEVEL, DEPTH, NO_MOD_RS, NAMES, TOOLCHAIN];
 
@@ -53,8 +56,7 @@ fn check_no_mod_rs(tree: &Tree) -> Vec<RuleViolation> {
         if name == "mod.rs" {
             found.push(file.violation(1, "mod.rs"));
         }
-        let root =
-            ["src", "suite", "benches", "examples"].contains(&folder.rsplit('/').next().unwrap_or_default());
+        let root = CRATE_ROOTS.contains(&folder.rsplit('/').next().unwrap_or_default());
         let is_crate = tree.file(&format!("{folder}/Cargo.toml")).is_some();
         if !is_crate && !root && tree.file(&format!("{folder}.rs")).is_none() {
             found.push(file.violation(1, format!("{folder}.rs does not exist")));

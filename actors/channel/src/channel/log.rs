@@ -180,6 +180,8 @@ impl LogWriter {
         }
         let bucket = bucket_of(self.durable + 1);
         let (mut bytes, mut payload) = (0, 0);
+        // Events and view rows are large, and most batches have one of each.
+        self.in_flight.reserve_exact(self.staged.len().min(APPEND_ROWS_MAX));
         while let Some(next) = self.staged.front() {
             let size = event_bytes(&next.event);
             payload += payload_bytes(&next.event, &next.views);
@@ -192,6 +194,8 @@ impl LogWriter {
             bytes += size;
             self.in_flight.extend(self.staged.pop_front());
         }
+        let mut views = std::mem::take(&mut self.in_flight[0].views);
+        self.in_flight.iter_mut().for_each(|staged| views.append(&mut staged.views));
         Some(Append {
             log: self.id.clone(),
             slot: self.slot,
@@ -201,7 +205,7 @@ impl LogWriter {
             batch,
             followed: self.followed_after_batch(),
             events: self.in_flight.iter().map(|staged| staged.event.clone()).collect(),
-            views: self.in_flight.iter_mut().flat_map(|staged| std::mem::take(&mut staged.views)).collect(),
+            views,
         })
     }
     /// Returns the seq up to which follow-ups are complete once the batch commits.

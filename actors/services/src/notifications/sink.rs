@@ -45,6 +45,18 @@ struct Round<'a> {
 }
 
 impl Sink for NotificationSink {
+    /// Without a mail server, a workspace in which no device is subscribed has no recipients.
+    fn ignored(&self, workspaces: BTreeSet<WorkspaceId>) -> SinkFuture<'_, BTreeSet<WorkspaceId>> {
+        Box::pin(async move {
+            if self.notifier.has_mail() || workspaces.is_empty() {
+                return Ok(BTreeSet::new());
+            }
+            let mut directories = self.cursors.directories(workspaces).await?;
+            directories.retain(|_, directory| directory.push_since_us.is_none());
+            Ok(directories.into_keys().collect())
+        })
+    }
+
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         async move { self.read_cursors(logs).await.map_err(consumer_error) }.boxed()
     }

@@ -33,7 +33,9 @@ impl Session {
             ToSession::LastEvent(count, delivery) => {
                 let frames = self.out.len();
                 self.live_event(&delivery);
-                self.traced_writes.extend((self.out.len() > frames).then_some((count, delivery)));
+                if self.out.len() > frames {
+                    self.traced_writes.push((count, delivery));
+                }
             }
             ToSession::Typing(typed) => self.send_typing(&typed.0, typed.1.as_str()),
             ToSession::Answered(number, result) => self.handle_reply(number, *result),
@@ -122,7 +124,7 @@ impl Session {
     /// else.
     fn is_echo(&mut self, delivery: &Delivery) -> bool {
         let found = self.echoes.iter().position(|key| *key == delivery.event.key);
-        found.is_some_and(|position| self.echoes.remove(position).is_some())
+        found.map(|position| self.echoes.remove(position)).is_some()
     }
 
     /// Handles the result of a catch-up read.
@@ -214,7 +216,7 @@ impl Session {
             return self.answer_rtm(pending, &result);
         }
         if pending.re != 0 {
-            let channel = pending.log.channel.to_string();
+            let channel = pending.log.channel.text();
             self.out.push(native::reply(pending.re, &channel, &result, self.form));
         }
     }
@@ -405,7 +407,7 @@ impl Session {
     /// Ties each of the client's unsubscriptions to the membership that the member rows show now, even if neither the
     /// client nor this session has been notified of that membership yet.
     async fn resolve_unsubscriptions(&mut self) {
-        let channels = std::mem::take(&mut self.client_unsubscribed);
+        let channels = Vec::from(std::mem::take(&mut self.client_unsubscribed));
         if channels.is_empty() {
             return;
         }

@@ -10,7 +10,7 @@ use crate::shard::{ShardMessage, Tails};
 use actors_channel::channel::load;
 use actors_model::limits::TokenBucket;
 use actors_model::login::Login;
-use actors_services::auth;
+use actors_services::auth::{self, LoginSource};
 use actors_services::context::Context;
 use actors_slack::native;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
@@ -22,8 +22,9 @@ use proto::v1::client_frame::Frame;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{Cursor, Hello, JoinedRow, Limits, Welcome};
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
+use thin_vec::ThinVec;
 use tokio::sync::oneshot;
 
 /// Timeout for owners to report the tails of the logs to which a session subscribes. A dead owner is replaced within 1
@@ -59,9 +60,9 @@ async fn admit<S: FrameSocket>(
         WireForm::Rtm => (0, Hello::default()),
         _ => await_hello(context, socket, form).await?,
     };
-    let login = match login {
-        Some(login) => login,
-        None => match auth::login_by_token(context, &hello.token).await {
+    let (login, source) = match login {
+        Some(login) => (login, LoginSource::Earlier),
+        None => match auth::login_with_source(context, &hello.token).await {
             Ok(login) => login,
             Err(refusal) => return Err(reject(socket, re, &refusal, form).await),
         },
@@ -69,7 +70,7 @@ async fn admit<S: FrameSocket>(
     wait_for_budget(&permit, socket, (re, form), &login).await?;
     let _turn = permit.gateway().admission().turn_to_subscribe().await;
     let mut session = Box::new(register_session(permit, form, login, &hello).await?);
-    if let Err(refusal) = session.follow_all(&hello).await {
+    if let Err(refusal) = session.follow_all(&hello, source).await {
         session.leave_shard().await;
         return Err(reject(socket, re, &refusal, form).await);
     }
@@ -106,18 +107,18 @@ async fn register_session(
         pending: Default::default(),
         mailbox,
         out: SmallVec::new(),
-        traced_writes: Vec::new(),
-        own_log_events: Vec::new(),
-        joins: Vec::new(),
-        leaves: Vec::new(),
-        rejoins: Vec::new(),
-        unverified_memberships: Vec::new(),
+        traced_writes: ThinVec::new(),
+        own_log_events: ThinVec::new(),
+        joins: ThinVec::new(),
+        leaves: ThinVec::new(),
+        rejoins: ThinVec::new(),
+        unverified_memberships: ThinVec::new(),
         is_fully_subscribed: false,
         needs_login_check: false,
         needs_login_confirmation: false,
-        client_unsubscribed: Vec::new(),
-        follow_requests: Vec::new(),
-        echoes: VecDeque::new(),
+        client_unsubscribed: ThinVec::new(),
+        follow_requests: ThinVec::new(),
+        echoes: ThinVec::new(),
         profiles: None,
         last_typing: None,
         watching: None,
@@ -168,7 +169,7 @@ impl Session {
 
     /// Subscribes to the workspace log, the user's log and the user's conversations. The user's log comes first, so
     /// that a concurrent join or token revocation is received there.
-    async fn follow_all(&mut self, hello: &Hello) -> Result<(), Refusal> {
+    async fn follow_all(&mut self, hello: &Hello, source: LoginSource) -> Result<(), Refusal> {
         let cursors: BTreeMap<ChannelId, u64> = hello
             .cursors
             .iter()
@@ -181,7 +182,7 @@ impl Session {
         let from: Vec<_> = own.iter().map(|own| (own.clone(), start(own))).collect();
         self.follow_from(from).await?;
         self.is_fully_subscribed = !hello.manual;
-        match self.find_resume_state(&cursors).await {
+        match self.find_resume_state(&cursors, source).await {
             Some(known) => self.resume(&known, &cursors).await?,
             None => self.follow_from_store(hello.manual, &cursors).await?,
         }
@@ -320,7 +321,6 @@ impl Session {
             ));
         };
         let tails: Tails = rx.map_err(|_| shutting_down())?;
-        // The ids come from the shard's index, so all sessions share their memory.
         Ok(tails.into_iter().map(|(log, tail)| (log.channel, tail)).collect())
     }
 
@@ -333,12 +333,12 @@ impl Session {
         self.cursors.reserve(from.len());
         let mut followed = Ok(());
         for (channel, start) in from {
-            if let Some((shared, Some(tail))) = tails.get_key_value(&channel) {
+            if let Some(Some(tail)) = tails.get(&channel) {
                 let cursor = match start {
                     StartPosition::After(cursor) => cursor,
                     StartPosition::Tail(least) => least.max(*tail),
                 };
-                self.cursors.follow(shared, cursor, *tail);
+                self.cursors.follow(&channel, cursor, *tail);
                 continue;
             }
             match self.damage(&channel).await {

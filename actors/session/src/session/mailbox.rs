@@ -13,6 +13,9 @@ use std::task::{Context, Poll, Waker};
 /// larger.
 pub type Mail = SmallVec<[ToSession; 2]>;
 
+/// A session is woken at once when it has this many messages, because a larger write saves little more.
+const QUIET_MAX: usize = 32;
+
 #[derive(Default)]
 struct Queue {
     mail: Mail,
@@ -21,6 +24,8 @@ struct Queue {
     /// Whether events were dropped since the session last drained the mailbox.
     lagging: bool,
     closed: bool,
+    /// Whether the shard is going to wake the session for events that it enqueued quietly.
+    is_wake_owed: bool,
     waker: Option<Waker>,
 }
 
@@ -53,6 +58,18 @@ impl MailboxInner {
 impl Queue {
     fn has_room(&self, capacity: usize) -> bool {
         self.mail.len() + self.reserved < capacity
+    }
+    fn push_events(&mut self, events: &[Arc<Delivery>], is_traced: bool, capacity: usize) {
+        for (count, event) in (1u32..).zip(events) {
+            // A lagging session reads from the logs anyway, and will get this event there.
+            if self.lagging || !self.has_room(capacity) {
+                return self.lag();
+            }
+            self.mail.push(match is_traced && count as usize == events.len() {
+                true => ToSession::LastEvent(count, event.clone()),
+                false => ToSession::Event(event.clone()),
+            });
+        }
     }
     /// Drops the queued events. The session reads them from the logs instead.
     fn lag(&mut self) {
@@ -129,26 +146,34 @@ pub struct MailboxSender(Arc<MailboxInner>);
 impl MailboxSender {
     /// Enqueues events of one log in order. If they do not all fit, the session lags and all queued events are dropped.
     pub fn send_events(&self, events: &[Arc<Delivery>]) {
-        self.send_all(events.iter().cloned().map(ToSession::Event));
+        self.send_batch(events, false);
     }
     /// Like [`MailboxSender::send_events`], for the shard's last recipient of the events, which records their write for
     /// tracing.
     pub fn send_events_traced(&self, events: &[Arc<Delivery>]) {
-        let Some((last, before)) = events.split_last() else { return };
-        let last = ToSession::LastEvent(u32::try_from(events.len()).unwrap_or(u32::MAX), last.clone());
-        self.send_all(before.iter().cloned().map(ToSession::Event).chain([last]));
+        self.send_batch(events, true);
     }
-    fn send_all(&self, events: impl Iterator<Item = ToSession>) {
-        self.0.update_and_wake(|queue, capacity| {
-            for event in events {
-                // A lagging session reads from the logs anyway, and will get this event there.
-                if !queue.lagging && queue.has_room(capacity) {
-                    queue.mail.push(event);
-                } else {
-                    queue.lag();
-                }
-            }
-        });
+    pub(crate) fn send_batch(&self, events: &[Arc<Delivery>], is_traced: bool) {
+        self.0.update_and_wake(|queue, capacity| queue.push_events(events, is_traced, capacity));
+    }
+    /// Enqueues events, but wakes the session only if enough have gathered. Returns true if the caller must call
+    /// [`MailboxSender::wake`] later, and was not yet asked to.
+    pub(crate) fn send_batch_quietly(&self, events: &[Arc<Delivery>], is_traced: bool) -> bool {
+        let mut queue = self.0.lock();
+        if queue.closed {
+            return false;
+        }
+        queue.push_events(events, is_traced, self.0.capacity);
+        if !queue.lagging && queue.mail.len() < QUIET_MAX.min(self.0.capacity / 4) {
+            return !std::mem::replace(&mut queue.is_wake_owed, true);
+        }
+        drop(queue);
+        self.0.update_and_wake(|_, _| ());
+        false
+    }
+    /// Wakes the session for the events that were enqueued quietly.
+    pub(crate) fn wake(&self) {
+        self.0.update_and_wake(|queue, _| queue.is_wake_owed = false);
     }
     /// Enqueues a control message. If the mailbox is full, the queued events are dropped to make space.
     pub fn send(&self, message: ToSession) {
@@ -271,6 +296,18 @@ mod tests {
         }
         mailbox.sender().send(ToSession::Tick);
         assert_eq!([before, now].map(|task| task.0.load(Relaxed)), [false, true]);
+    }
+
+    #[test]
+    fn quiet_events_ask_for_one_wake_up_until_enough_have_gathered() {
+        let (mut mailbox, woken) = (Mailbox::new(16), Arc::new(Woken::default()));
+        let (sender, waker) = (mailbox.sender(), Waker::from(woken.clone()));
+        assert!(mailbox.poll_take(&mut Context::from_waker(&waker), &mut Mail::new()).is_pending());
+        let send = |seq| (sender.send_batch_quietly(&events(seq..=seq), false), woken.0.load(Relaxed));
+        assert_eq!([1, 2, 3, 4].map(send), [(true, false), (false, false), (false, false), (false, true)]);
+        assert_eq!(taken(&mut mailbox).0, ["1", "2", "3", "4"]);
+        sender.wake();
+        assert!(send(5).0, "the earlier wake-up has happened");
     }
 
     #[test]

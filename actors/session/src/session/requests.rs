@@ -134,9 +134,9 @@ impl Session {
         let command = self.context().router.keyed(self.keyed_for_journal(command));
         if self.form == WireForm::Rtm {
             if self.echoes.len() == ECHOES_MAX {
-                self.echoes.pop_front();
+                self.echoes.remove(0);
             }
-            self.echoes.push_back(command.key.clone());
+            self.echoes.push(command.key.clone());
         }
         let at_us = self.context().host.now_us();
         if let Some(number) = self.pending.push(PendingCommand { re, log, command, text, at_us }) {

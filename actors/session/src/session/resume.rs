@@ -3,6 +3,7 @@
 
 use super::handshake::StartPosition;
 use super::{EndReason, Session};
+use actors_services::auth::LoginSource;
 use actors_services::context::Context;
 use actors_services::resume_cache::ResumeState;
 use proto::close::CloseCode;
@@ -41,32 +42,35 @@ impl Session {
 
     /// Returns the resume state for a client with these cursors, provided that the user's log has not advanced since.
     ///
-    /// The owner is asked for the tail after that log is subscribed, so later events are received.
+    /// The owner is asked for the tail after that log is subscribed, so later events are received. A client without
+    /// cursors starts from a state that its own login has read, which saves reading the same rows again.
     pub(super) async fn find_resume_state(
         &self,
         cursors: &BTreeMap<ChannelId, u64>,
+        source: LoginSource,
     ) -> Option<Arc<ResumeState>> {
         let state = self.context().returns.find(&self.login.token_hash)?;
-        if !self.is_fully_subscribed || !state.can_resume_from(cursors) {
+        let is_new = cursors.is_empty() && source == LoginSource::Store;
+        if !self.is_fully_subscribed || !(is_new || state.can_resume_from(cursors)) {
             return None;
         }
         let log = Context::user(&self.login.workspace, &self.login.user);
         let tail = self.context().router.tail(&log).await.ok();
         (tail == Some(state.own)).then(|| {
-            metrics::counter!("waggle_returns_known_total").increment(1);
+            metrics::counter!("waggle_returns_known_total").increment(u64::from(!is_new));
             state
         })
     }
 
-    /// Subscribes to the previous session's conversations, each from the client's cursor.
+    /// Subscribes to the state's conversations, each from the client's cursor if it has one.
     pub(super) async fn resume(
         &mut self,
         state: &ResumeState,
         cursors: &BTreeMap<ChannelId, u64>,
     ) -> Result<(), Refusal> {
-        let from = state.places.iter().filter_map(|position| {
-            let cursor = cursors.get(&position.channel)?;
-            Some((position.channel.clone(), StartPosition::After(*cursor)))
+        let from = state.places.iter().map(|position| {
+            let cursor = cursors.get(&position.channel).unwrap_or(&position.cursor);
+            (position.channel.clone(), StartPosition::After(*cursor))
         });
         let from: Vec<_> = from.collect();
         let channels = from.iter().map(|(channel, _)| channel.clone()).collect();

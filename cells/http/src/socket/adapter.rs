@@ -6,15 +6,13 @@ use std::{
     io,
     mem::MaybeUninit,
     pin::Pin,
-    task::{Context, Poll},
+    task::{Context, Poll, ready},
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Size of each read, into a stack buffer. Bytes that tungstenite has not requested yet wait in
 /// [`BufferedStream::rest`].
 const READ_BYTES: usize = 4096;
-/// A larger message grows tungstenite's buffer, which is then replaced once it is empty.
-const SMALL_MESSAGE_BYTES: usize = 1024;
 
 /// A stream, the bytes read from it that tungstenite has not requested yet, and the byte counts.
 pub(super) struct BufferedStream<S> {
@@ -32,7 +30,6 @@ pub(super) struct BufferedStream<S> {
 struct ByteBalance {
     taken: u64,
     returned: u64,
-    large: bool,
 }
 
 impl<S> BufferedStream<S> {
@@ -53,15 +50,24 @@ impl<S> BufferedStream<S> {
             _ => 14,
         };
         self.balance.returned += (payload + header) as u64;
-        self.balance.large |= payload > SMALL_MESSAGE_BYTES;
     }
-    /// Returns true if tungstenite holds a large buffer that is empty.
-    pub(super) fn has_idle_large_buffer(&self) -> bool {
-        self.balance.large && self.balance.taken == self.balance.returned
+    /// Returns whether tungstenite has returned everything that was read.
+    pub(super) fn is_drained(&self) -> bool {
+        self.balance.taken == self.balance.returned
     }
-    /// Resets the counts after tungstenite's state was replaced with a new, small one.
-    pub(super) fn reset_balance(&mut self) {
-        self.balance = ByteBalance::default();
+}
+
+impl<S: AsyncRead + Unpin> BufferedStream<S> {
+    /// Waits until `rest` has bytes, or the stream has ended.
+    pub(super) fn poll_fill(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.rest.is_empty() {
+            let mut stack = [MaybeUninit::uninit(); READ_BYTES];
+            let mut buffer = ReadBuf::uninit(&mut stack);
+            ready!(Pin::new(&mut self.stream).poll_read(cx, &mut buffer))?;
+            self.balance.taken += buffer.filled().len() as u64;
+            self.rest = Bytes::copy_from_slice(buffer.filled());
+        }
+        Poll::Ready(Ok(()))
     }
 }
 
@@ -88,16 +94,7 @@ fn fill(bytes: &mut [u8], from: &[u8]) -> usize {
 
 impl<S: AsyncRead + Unpin> io::Read for SyncAdapter<'_, '_, S> {
     fn read(&mut self, bytes: &mut [u8]) -> io::Result<usize> {
-        if self.stream.rest.is_empty() {
-            let mut stack = [MaybeUninit::uninit(); READ_BYTES];
-            let mut buffer = ReadBuf::uninit(&mut stack);
-            or_would_block(Pin::new(&mut self.stream.stream).poll_read(self.cx, &mut buffer))?;
-            let read = buffer.filled();
-            self.stream.balance.taken += read.len() as u64;
-            let count = fill(bytes, read);
-            self.stream.rest = Bytes::copy_from_slice(&read[count..]);
-            return Ok(count);
-        }
+        or_would_block(self.stream.poll_fill(self.cx))?;
         let count = fill(bytes, &self.stream.rest);
         self.stream.rest.advance(count);
         if self.stream.rest.is_empty() {

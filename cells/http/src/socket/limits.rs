@@ -6,8 +6,8 @@ use tungstenite::protocol::{Role, WebSocketConfig, WebSocketContext};
 
 /// tungstenite itself writes only pongs and close frames. This fits one of each, with headers.
 const CONTROL_OUT_BYTES_MAX: usize = 512;
-/// tungstenite's read buffer lives as long as the connection, so it is only the size of a short message.
-const IDLE_BYTES: usize = 128;
+/// The initial size of tungstenite's read buffer, which fits a short message.
+const READ_BUFFER_BYTES: usize = 512;
 
 /// The limits shared by all WebSockets of a gateway.
 pub struct SocketLimits {
@@ -24,15 +24,15 @@ pub struct SocketLimits {
 impl SocketLimits {
     fn config(&self) -> WebSocketConfig {
         WebSocketConfig::default()
-            .read_buffer_size(IDLE_BYTES)
+            .read_buffer_size(READ_BUFFER_BYTES)
             .write_buffer_size(0)
             .max_write_buffer_size(CONTROL_OUT_BYTES_MAX)
             .max_message_size(Some(self.frame_bytes_max))
             .max_frame_size(Some(self.frame_bytes_max))
     }
-    /// Creates tungstenite's state for a new connection.
-    pub(super) fn context(&self) -> WebSocketContext {
-        WebSocketContext::new(Role::Server, Some(self.config()))
+    /// Creates tungstenite's state for the next frames.
+    pub(super) fn context(&self) -> Box<WebSocketContext> {
+        Box::new(WebSocketContext::new(Role::Server, Some(self.config())))
     }
 }
 

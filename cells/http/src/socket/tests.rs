@@ -256,12 +256,9 @@ fn an_idle_socket_is_small_again_after_a_large_message() {
             let (one, ()) = futures::join!(socket.next(), exchange);
             assert_eq!(one, Some(Ok(Incoming::Text(Bytes::from(large.clone())))));
             assert_eq!(next(&mut socket).await, Some(Ok(Incoming::Binary(Bytes::from(vec![round])))));
-            assert!(socket.transport.has_idle_large_buffer());
+            assert!(socket.context.is_some());
             assert!(futures::poll!(std::pin::pin!(socket.next())).is_pending());
-            assert!(
-                !socket.transport.has_idle_large_buffer(),
-                "the buffer of round {round} was not released"
-            );
+            assert!(socket.context.is_none(), "the buffer of round {round} was not released");
         }
     });
 }

@@ -193,27 +193,34 @@ impl<T: Transport> ConnectionDriver<'_, T> {
         let now = self.shared.now();
         let taken = self.shared.with(self.peer, self.number, |connection, inbox| {
             let frames = connection.lane.take(batch, now)?;
+            let is_late = connection.lane.take_late() && !self.is_distant;
+            let has_events = is_late || !frames.is_empty();
             frames.into_iter().for_each(|(class, payload)| inbox.frame(self.peer, class, payload));
-            if connection.lane.take_late() && !self.is_distant {
+            if is_late {
                 inbox.late(self.peer);
             }
             // The batch may have granted flow-control credit.
             connection.wake_writer();
-            Ok(())
+            Ok(has_events)
         });
-        self.shared.events_ready.notify_one();
+        if let Some(Ok(true)) = taken {
+            self.shared.events_ready.notify_one();
+        }
         match taken {
             None => Some(DownReason::Replaced),
-            Some(Ok(())) => None,
-            Some(Err::<(), ProtocolViolation>(fault)) => Some(DownReason::Broken(fault.to_string())),
+            Some(Ok(_)) => None,
+            Some(Err::<bool, ProtocolViolation>(fault)) => Some(DownReason::Broken(fault.to_string())),
         }
     }
 
     async fn write(&self, mut stream: WriteHalf<T::Stream>, wake: &Notify) -> DownReason {
-        let (host, config) = (&self.shared.host, &self.config);
+        let (host, config, mut is_tick) = (&self.shared.host, &self.config, false);
         loop {
             let now = self.shared.now();
             let next = self.shared.with(self.peer, self.number, |connection, _| {
+                if std::mem::take(&mut is_tick) {
+                    connection.lane.request_heartbeat();
+                }
                 (connection.lane.silent(now), connection.lane.fill(now), connection.lane.wake_at())
             });
             match next {
@@ -232,9 +239,10 @@ impl<T: Transport> ConnectionDriver<'_, T> {
                     }
                 }
                 Some((_, None, wake_at)) => {
-                    let wait = wake_at.saturating_sub(now).min(config.heartbeat);
-                    // Wait until there is data to send or a heartbeat is due.
-                    let _ = host.timeout(wait, wake.notified()).await;
+                    // Wait until there is data to send or a heartbeat is due. All idle links send theirs at one tick.
+                    let (due_in, tick_in) = (wake_at.saturating_sub(now), host.until_tick(config.heartbeat));
+                    is_tick =
+                        host.timeout(due_in.min(tick_in), wake.notified()).await.is_err() && tick_in < due_in;
                 }
             }
         }

@@ -67,6 +67,7 @@ pub struct LinkState {
     seq_out: u64,
     seq_in: u64,
     last_sent: Duration,
+    is_heartbeat_requested: bool,
     last_received: Duration,
     rtt: RttTracker,
 }
@@ -85,6 +86,7 @@ impl LinkState {
             seq_out: 0,
             seq_in: 0,
             last_sent: now,
+            is_heartbeat_requested: false,
             last_received: now,
             rtt: rounds,
         }
@@ -109,7 +111,8 @@ impl LinkState {
     /// heartbeat.
     pub fn fill(&mut self, now: Duration) -> Option<LinkBatch> {
         let envelopes = self.pick();
-        let beat = now.saturating_sub(self.last_sent) >= self.config.heartbeat;
+        let beat = std::mem::take(&mut self.is_heartbeat_requested)
+            || now.saturating_sub(self.last_sent) >= self.config.heartbeat;
         if envelopes.is_empty() && !beat && !self.owes_credit() {
             return None;
         }
@@ -121,6 +124,10 @@ impl LinkState {
         let held_ms = u32::try_from(held.as_millis()).unwrap_or(u32::MAX);
         let (seq, acked_seq) = (self.seq_out, self.seq_in);
         Some(LinkBatch { seq, envelopes, urgent_credit, normal_credit, heard: acked_seq, held_ms })
+    }
+    /// Makes the next [`LinkState::fill`] return a batch, even if a heartbeat is not due yet.
+    pub fn request_heartbeat(&mut self) {
+        self.is_heartbeat_requested = true;
     }
     fn pick(&mut self) -> Vec<LinkEnvelope> {
         let (mut envelopes, mut bytes) = (Vec::new(), 0);

@@ -1,0 +1,141 @@
+//! Moves appends from the write-ahead log into the database, in steps that are short and overlap with later appends.
+
+use super::{Engine, EngineError, State, TransactionFailure};
+use crate::pending::Needs;
+use crate::tables::Tables;
+use crate::wal::{self, Position};
+use actors_store::LogId;
+use redb::{Database, WriteTransaction};
+use std::collections::VecDeque;
+use std::sync::{MutexGuard, PoisonError};
+
+/// Maximum number of logs in one step. Each changes about four pages.
+const STEP_LOGS_MAX: usize = 64;
+/// A step takes no further log once their appends have this size.
+const STEP_BYTES_MAX: usize = 512 * 1024;
+/// After this many appends that were committed only in memory, a step writes their pages.
+const UNWRITTEN_MAX: usize = 1024;
+
+/// The state of the write-ahead log of one database.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// The place for the next record. `None` until a durable commit has named a generation.
+    pub position: Option<Position>,
+    /// While the database still needs the previous generation: the logs that may have deferred appends in it.
+    pub remaining: Option<VecDeque<LogId>>,
+    /// The number of appends that were committed in memory since the last durable commit.
+    pub unwritten: usize,
+}
+
+/// Makes a transaction's commit write all changed pages.
+pub(super) fn commit_durably(transaction: &mut WriteTransaction) {
+    transaction.set_quick_repair(true);
+    crate::injected_bugs::lazy_commit(transaction);
+}
+
+impl State {
+    pub(super) fn lock_applying(&self) -> MutexGuard<'_, ()> {
+        self.applying.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Applies the needed appends, in a commit that is not written to the disk.
+    pub(super) fn apply(&self, database: &Database, needs: &Needs) -> Result<(), EngineError> {
+        if matches!(needs, Needs::Nothing) || !self.pending().has(needs) {
+            return Ok(());
+        }
+        let _applying = self.lock_applying();
+        self.apply_and_commit(database, needs, |transaction| {
+            wal::commit_in_memory(transaction);
+            Ok(())
+        })
+    }
+
+    /// The caller holds [`Self::lock_applying`]. `prepare` decides how the transaction is committed.
+    fn apply_and_commit(
+        &self,
+        database: &Database,
+        needs: &Needs,
+        prepare: impl FnOnce(&mut WriteTransaction) -> Result<(), EngineError>,
+    ) -> Result<(), EngineError> {
+        let logs = self.pending().copy(needs);
+        let mut transaction = database.begin_write()?;
+        let mut tables = Tables::open(&transaction)?;
+        logs.iter().try_for_each(|(log, pending)| tables.apply_pending(log, pending))?;
+        drop(tables);
+        prepare(&mut transaction)?;
+        transaction.commit()?;
+        self.pending().remove(&logs);
+        metrics::counter!("waggle_store_bulk_applies_total").increment(1);
+        Ok(())
+    }
+
+    fn has_step(&self) -> bool {
+        let progress = self.progress();
+        progress.position.is_some() && (progress.remaining.is_some() || progress.unwritten >= UNWRITTEN_MAX)
+    }
+
+    /// Makes one durable commit, if one is due. The last step of a checkpoint frees the previous generation's half.
+    pub(super) fn step(&self, database: &Database) -> Result<(), EngineError> {
+        let _applying = self.lock_applying();
+        if !self.has_step() {
+            return Ok(());
+        }
+        let (mut progress, pending, mut bytes) = (self.progress(), self.pending(), 0);
+        let fits = |log: &&LogId| {
+            let has_room = bytes < STEP_BYTES_MAX;
+            bytes += pending.bytes(log);
+            has_room
+        };
+        let logs: Vec<LogId> =
+            progress.remaining.iter().flatten().take(STEP_LOGS_MAX).take_while(fits).cloned().collect();
+        let (count, is_last) =
+            (logs.len(), progress.remaining.as_ref().is_some_and(|all| all.len() == logs.len()));
+        let generation = progress.position.filter(|_| is_last).map(|position| position.generation);
+        progress.unwritten = 0;
+        drop((progress, pending));
+        self.apply_and_commit(database, &Needs::Logs(logs), |transaction| {
+            commit_durably(transaction);
+            generation.map_or(Ok(()), |generation| wal::set_generation(transaction, Some(generation)))
+        })?;
+        let mut progress = self.progress();
+        progress.remaining.iter_mut().for_each(|remaining| drop(remaining.drain(..count)));
+        if generation.is_some() {
+            progress.remaining = None;
+            metrics::counter!("waggle_store_checkpoints_total").increment(1);
+        }
+        Ok(())
+    }
+}
+
+impl Engine {
+    /// Returns whether [`Self::step`] has work. It does not wait for a database that is being replaced.
+    pub fn has_step(&self) -> bool {
+        self.state.try_read().is_ok_and(|state| state.serves(true) && state.has_step())
+    }
+
+    /// Returns whether the write-ahead log holds appends that this engine wrote since it started the log.
+    pub fn has_logged(&self) -> bool {
+        let has_logged =
+            |progress: &Progress| progress.position.is_some_and(|position| !position.is_at_start());
+        self.state.try_read().is_ok_and(|state| state.serves(true) && has_logged(&state.progress()))
+    }
+
+    /// Runs the next step of a checkpoint. It may run beside the writer. Its failure loses nothing.
+    pub fn step(&self) -> Result<(), TransactionFailure> {
+        let step = |state: &State, database: &Database, outcome: &mut Option<()>| {
+            state.step(database).map(|()| *outcome = Some(()))
+        };
+        self.write(step, |_, _| Ok(None))
+    }
+
+    /// Writes all appends to the database file, and starts the write-ahead log again.
+    pub fn checkpoint(&self) -> Result<(), TransactionFailure> {
+        let checkpoint = |state: &State, database: &Database, outcome: &mut Option<()>| {
+            state.progress().position = None;
+            self.commit_transaction(state, database, &Needs::All, |_| Ok(((), true)), &mut None)?;
+            *outcome = Some(());
+            Ok(())
+        };
+        self.write(checkpoint, |_, _| Ok(None))
+    }
+}

@@ -1,0 +1,296 @@
+//! The store contract on the embedded engine.
+
+use crate::engine::EngineError;
+use crate::keys::{self, Key};
+use crate::pending::{Needs, Pending};
+use crate::retention::RetentionStep;
+use crate::tables::{defs, get, read_table};
+use crate::writer::{WriteOp, WriteOutcome};
+use crate::{RedbStore, pages, reads, snapshots, views};
+use actors_store::page::rows_max;
+use actors_store::{
+    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
+    ReactionCount, Store, StoreFuture, fence,
+};
+use cluster::ownership::slots::Slot;
+use futures::{FutureExt, TryFutureExt};
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::ts::Micros;
+use proto::v1::{
+    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
+    TokenRow, UserRow, WorkspaceRow,
+};
+use redb::ReadTransaction;
+use std::collections::BTreeSet;
+
+impl RedbStore {
+    /// Reads one log's rows, heads or messages.
+    fn read_log<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        log: &LogId,
+        work: impl Fn(&ReadTransaction, &LogId) -> Result<T, EngineError> + Send + 'static,
+    ) -> StoreFuture<T> {
+        let (needs, log) = (Needs::Logs(vec![log.clone()]), log.clone());
+        self.run_read(operation, move |engine| engine.read(&needs, |snapshot| work(snapshot, &log)))
+    }
+
+    /// Reads anything.
+    fn read_all<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        work: impl Fn(&ReadTransaction) -> Result<T, EngineError> + Send + 'static,
+    ) -> StoreFuture<T> {
+        self.run_read(operation, move |engine| engine.read(&Needs::All, work))
+    }
+
+    /// Reads the newest bucket and the head of each log.
+    fn read_heads(&self, operation: &'static str, logs: Vec<LogId>) -> StoreFuture<Vec<Option<(u32, Head)>>> {
+        self.run_read(operation, move |engine| {
+            let copy = |pending: &Pending| logs.iter().map(|log| pending.head(log)).collect::<Vec<_>>();
+            engine.read_with_pending(copy, |snapshot, heads| {
+                let head = |(log, head): (_, Option<_>)| {
+                    head.map_or_else(|| reads::head(snapshot, log), |head| Ok(Some(head)))
+                };
+                logs.iter().zip(heads).map(head).collect()
+            })
+        })
+    }
+
+    /// Repeats a retention step until no work is left. Appends can run between the steps.
+    fn retain(
+        &self,
+        operation: &'static str,
+        step: impl Fn() -> WriteOp + Send + 'static,
+    ) -> StoreFuture<usize> {
+        let store = self.clone();
+        async move {
+            let mut dropped = 0;
+            loop {
+                let WriteOutcome::Retained(done) = store.submit(operation, step()).await? else {
+                    unreachable!("a retention step returns a retention result")
+                };
+                let RetentionStep { more, .. } = done;
+                dropped += done.dropped;
+                if !more {
+                    return Ok(dropped);
+                }
+            }
+        }
+        .boxed()
+    }
+}
+
+impl Store for RedbStore {
+    fn is_disk_full(&self) -> bool {
+        self.writer.is_full()
+    }
+    fn append(&self, append: Append) -> StoreFuture<Appended> {
+        fence::assert_valid_append(&append);
+        let done = self.submit("append", WriteOp::Append(Box::new(append)));
+        done.map(|done| match done? {
+            WriteOutcome::Appended(outcome) => Ok(outcome),
+            other => unreachable!("unexpected result for an append: {other:?}"),
+        })
+        .boxed()
+    }
+    fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
+        self.read_heads("head", vec![log.clone()]).map_ok(|mut heads| heads.pop().flatten()).boxed()
+    }
+    fn heads(&self, logs: Vec<LogId>) -> StoreFuture<Vec<Option<Head>>> {
+        let without_bucket = |head: Option<(u32, Head)>| head.map(|(_, head)| head);
+        self.read_heads("heads", logs)
+            .map_ok(move |heads| heads.into_iter().map(without_bucket).collect())
+            .boxed()
+    }
+    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.read_log("waking", log, snapshots::activation_snapshot)
+    }
+    fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
+        let log = log.clone();
+        self.run_read("log", move |engine| {
+            let page =
+                |snapshot: &_, pending| reads::log_with_pending(snapshot, &log, (after, limit), pending);
+            engine.read_with_pending(|pending| pending.after(&log, after), page)
+        })
+    }
+    fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
+        self.read_log("keys", log, move |snapshot, log| reads::keys(snapshot, log, bucket))
+    }
+    fn directory(&self, log: &LogId, limit: usize) -> StoreFuture<Vec<(u32, BucketRow)>> {
+        self.read_log("directory", log, move |snapshot, log| reads::directory(snapshot, log, limit))
+    }
+    fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
+        self.read_log("messages", log, move |snapshot, log| pages::messages(snapshot, log, range))
+    }
+    fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
+        let log = log.clone();
+        self.read("thread", move |snapshot| pages::thread(snapshot, &log, parent_us, range))
+    }
+    fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
+        self.read_log("message", log, move |snapshot, log| pages::message(snapshot, log, us))
+    }
+    fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
+        let log = log.clone();
+        self.read("reactions", move |snapshot| pages::reactions(snapshot, &log, from_us, to_us))
+    }
+    fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
+        let key = views::reaction_key(&Key::log(log), us, name, user.as_str());
+        self.read("reaction", move |snapshot| pages::reaction_exists(snapshot, &key))
+    }
+    fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
+        let key = Key::log(log).id(user.as_str());
+        self.read("member", move |snapshot| pages::get_row(snapshot, defs::member, &key))
+    }
+    fn memberships(
+        &self,
+        workspace: &WorkspaceId,
+        user: &UserId,
+        channels: Vec<ConversationId>,
+    ) -> StoreFuture<Vec<Option<MemberRow>>> {
+        let log = |channel| LogId::new(workspace.clone(), channel);
+        let keys: Vec<Key> =
+            channels.into_iter().map(|channel| Key::log(&log(channel)).id(user.as_str())).collect();
+        self.read("memberships", move |snapshot| {
+            let members = read_table(snapshot, defs::member)?;
+            keys.iter().map(|key| get(&members, "member", key)).collect()
+        })
+    }
+    fn members(
+        &self,
+        log: &LogId,
+        after: Option<UserId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<UserId, MemberRow>> {
+        let at = Key::log(log);
+        self.read("members", move |snapshot| {
+            let after = after.as_ref().map(UserId::as_str);
+            pages::list_rows(snapshot, defs::member, &at, after, rows_max(limit), |parts| parts.user())
+        })
+    }
+    fn joined(
+        &self,
+        workspace: &WorkspaceId,
+        user: &UserId,
+        after: Option<ConversationId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ConversationId, JoinedRow>> {
+        let at = Key::workspace(workspace).id(user.as_str());
+        self.read("joined", move |snapshot| {
+            let after = after.as_ref().map(ConversationId::as_str);
+            pages::list_rows(snapshot, defs::joined, &at, after, rows_max(limit), |parts| {
+                parts.conversation()
+            })
+        })
+    }
+    fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
+        let at = Key::workspace(workspace).id(user.as_str());
+        self.read("marks", move |snapshot| {
+            let all =
+                pages::list_rows(snapshot, defs::mark, &at, None, usize::MAX, |parts| parts.conversation());
+            Ok(all?.rows)
+        })
+    }
+    fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
+        let key = Key::workspace(workspace).id(user.as_str());
+        self.read("user", move |snapshot| pages::get_row(snapshot, defs::user, &key))
+    }
+    fn conversation(
+        &self,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+    ) -> StoreFuture<Option<ConversationRow>> {
+        let key = Key::workspace(workspace).id(channel.as_str());
+        self.read("conversation", move |snapshot| pages::get_row(snapshot, defs::conversation, &key))
+    }
+    fn users(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<UserId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<UserId, UserRow>> {
+        let at = Key::workspace(workspace);
+        self.read("users", move |snapshot| {
+            let after = after.as_ref().map(UserId::as_str);
+            pages::list_rows(snapshot, defs::user, &at, after, rows_max(limit), |parts| parts.user())
+        })
+    }
+    fn conversations(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<ConversationId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ConversationId, ConversationRow>> {
+        let at = Key::workspace(workspace);
+        self.read("conversations", move |snapshot| {
+            let after = after.as_ref().map(ConversationId::as_str);
+            let limit = rows_max(limit);
+            pages::list_rows(snapshot, defs::conversation, &at, after, limit, |parts| parts.conversation())
+        })
+    }
+    fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
+        self.read("workspaces", |snapshot| {
+            let all = Key::default();
+            let id = |parts: &mut keys::KeyReader| parts.workspace();
+            Ok(pages::list_rows(snapshot, defs::workspace, &all, None, usize::MAX, id)?.rows)
+        })
+    }
+    fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
+        let key = Key::default().text(hash);
+        self.read("token", move |snapshot| pages::get_row(snapshot, defs::token, &key))
+    }
+    fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
+        self.read("tokens", move |snapshot| reads::tokens(snapshot, after.as_deref(), limit))
+    }
+    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        self.read_all("arrivals", move |snapshot| {
+            hashes.iter().map(|hash| snapshots::login_snapshot(snapshot, hash)).collect()
+        })
+    }
+    fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
+        let key = views::item_key(&Key::log(log), kind, id);
+        self.read("item", move |snapshot| pages::get_row(snapshot, defs::item, &key))
+    }
+    fn items(
+        &self,
+        log: &LogId,
+        kind: ItemKind,
+        after: Option<String>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<String, ItemRow>> {
+        let at = views::items_key(&Key::log(log), kind);
+        self.read("items", move |snapshot| {
+            let id = |parts: &mut keys::KeyReader| parts.id().map(str::to_owned);
+            pages::list_rows(snapshot, defs::item, &at, after.as_deref(), rows_max(limit), id)
+        })
+    }
+    fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
+        let key = views::due_key(log);
+        self.read("due", move |snapshot| Ok(pages::get_row(snapshot, defs::due, &key)?.unwrap_or_default()))
+    }
+    fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
+        self.read("all_due", move |snapshot| reads::all_due(snapshot, after.as_ref(), limit))
+    }
+    fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
+        self.read_all("active", move |snapshot| reads::active(snapshot, slot, minute))
+    }
+    fn last_active(
+        &self,
+        slots: &BTreeSet<Slot>,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<LogId, Head>> {
+        let slots = slots.clone();
+        self.read_all("last_active", move |snapshot| {
+            reads::last_active(snapshot, &slots, after.as_ref(), limit)
+        })
+    }
+    fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
+        let log = log.clone();
+        self.retain("retain_log", move || WriteOp::RetainLog(log.clone(), before_us, keep))
+    }
+    fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
+        let log = log.clone();
+        self.retain("retain_views", move || WriteOp::RetainViews(log.clone(), before_us))
+    }
+}

@@ -1,0 +1,95 @@
+//! Bounds on the work of a node that do not depend on the machine: allocations, memory and wake-ups.
+//!
+//! The node runs in this process, under an allocator that counts. The counts cover all threads, so there is one test,
+//! and its clients allocate nothing while they are measured.
+//! `cargo test --workspace --test costs -- --nocapture` prints the values.
+
+mod client;
+mod node;
+
+use anyhow::Result;
+use client::Client;
+use dhat::HeapStats;
+use node::CountedNode;
+use std::time::Duration;
+
+#[global_allocator]
+static ALLOCATOR: dhat::Alloc = dhat::Alloc;
+
+const ALLOCATIONS_PER_POST_MAX: f64 = 180.0;
+const ALLOCATIONS_PER_DELIVERY_MAX: f64 = 0.5;
+const BYTES_PER_IDLE_SESSION_MAX: f64 = 4096.0;
+const IDLE_WAKE_UPS_PER_S_MAX: f64 = 20.0;
+
+/// The sessions whose memory is measured. Each has its own user.
+const SESSIONS: usize = 200;
+/// Earlier sessions, which make the allocations that a node needs only once.
+const FIRST_SESSIONS: usize = 100;
+/// They reconnect this often, until the slots' mailboxes have all their blocks.
+const FIRST_ROUNDS: usize = 3;
+/// With the logs of its user and its workspace, a session has 20 subscriptions.
+const CHANNELS: usize = 18;
+const POSTS: usize = 200;
+const LISTENERS: usize = 50;
+const IDLE_TIME: Duration = Duration::from_secs(2);
+
+fn check(what: &str, measured: f64, max: f64) -> Option<String> {
+    println!("{what}: {measured:.2}");
+    (measured > max).then(|| format!("{what}: {measured:.2} exceeds {max}"))
+}
+
+fn heap_bytes(node: &CountedNode) -> f64 {
+    node.aggregate_metrics();
+    HeapStats::get().curr_bytes as f64
+}
+
+/// Posts one message at a time, each after all listeners have the previous one. Returns the allocations per post.
+fn allocations_per_post(sender: &mut Client, listeners: &mut [Client], channel: &str) -> Result<f64> {
+    let frames: Vec<Vec<u8>> = (0..POSTS).map(|_| client::post(channel)).collect();
+    let before = HeapStats::get().total_blocks;
+    for frame in &frames {
+        sender.request(frame)?;
+        listeners.iter_mut().try_for_each(Client::receive_post)?;
+    }
+    Ok((HeapStats::get().total_blocks - before) as f64 / POSTS as f64)
+}
+
+#[test]
+fn posts_deliveries_and_idle_sessions_stay_within_their_costs() -> Result<()> {
+    let node = CountedNode::start()?;
+    let (tokens, channels) = node.populate(FIRST_SESSIONS + SESSIONS, CHANNELS)?;
+    let node = node.restart()?;
+    let _profiler = dhat::Profiler::builder().testing().trim_backtraces(Some(0)).build();
+    let mut sender = Client::connect(node.port(), &tokens[0], true)?;
+    let connect = |tokens: &[String]| -> Result<Vec<Client>> {
+        tokens.iter().map(|token| Client::connect(node.port(), token, false)).collect()
+    };
+    let (first, others) = tokens.split_at(FIRST_SESSIONS);
+    (0..FIRST_ROUNDS).try_for_each(|_| connect(first).map(drop))?;
+    let mut clients = connect(first)?;
+    let before = heap_bytes(&node);
+    let idle = connect(others)?;
+    let session_bytes = (heap_bytes(&node) - before) / SESSIONS as f64;
+    let wake_ups = node.polls_per_s(IDLE_TIME);
+
+    drop(idle);
+    clients.truncate(1 + LISTENERS);
+    allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+    let to_many = allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+    clients.truncate(1);
+    allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+    let to_one = allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+
+    let failures = [
+        check("allocations per post", to_one, ALLOCATIONS_PER_POST_MAX),
+        check(
+            "allocations per delivery",
+            (to_many - to_one) / LISTENERS as f64,
+            ALLOCATIONS_PER_DELIVERY_MAX,
+        ),
+        check("bytes per idle session", session_bytes, BYTES_PER_IDLE_SESSION_MAX),
+        check("wake-ups per second with idle sessions", wake_ups, IDLE_WAKE_UPS_PER_S_MAX),
+    ];
+    assert_eq!(failures.into_iter().flatten().collect::<Vec<_>>(), [""; 0]);
+    Ok(())
+}
