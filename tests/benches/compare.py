@@ -16,9 +16,8 @@ import machine
 from machine import Floor, Meter
 from node import PLAIN, Cluster
 from rows import Samples, idle, rounded
-from subjects import Members, Nats, Subject, Waggle
+from subjects import UNINDEXED, Members, Nats, Subject, Template, Waggle
 
-UNINDEXED = {"search.enabled": "false"}
 FIGURES = {
     "fan_out_us": "One channel of 10,000, saturated: CPU per delivery, µs",
     "quiet_us": "The same at 2 posts a second: CPU per delivery, µs",
@@ -34,13 +33,14 @@ def subjects(names: list[str], users: int, members: Members, settings: dict) -> 
     """Prepares the named servers, and the baseline if there is one, with the same users and channels."""
     baseline = os.environ.get("WAGGLE_BASELINE", "")
     makers = {
-        "waggle": lambda: Waggle(machine.WAGGLE, {**settings, **UNINDEXED}, users, members),
-        "indexing": lambda: Waggle(machine.WAGGLE, settings, users, members),
-        "baseline": lambda: Waggle(baseline, settings, users, members),
+        "waggle": lambda: Waggle(machine.WAGGLE, {**settings, **UNINDEXED}, template),
+        "indexing": lambda: Waggle(machine.WAGGLE, settings, template),
+        "baseline": lambda: Waggle(baseline, settings, template),
         "nats": lambda: Nats(False, users, members),
         "jetstream": lambda: Nats(True, users, members),
     }
     with contextlib.ExitStack() as stack:
+        template = stack.enter_context(contextlib.closing(Template(users, members)))
         wanted = [*names, "baseline"] if baseline else names
         yield {name: stack.enter_context(contextlib.closing(makers[name]())) for name in wanted}
 
@@ -99,22 +99,29 @@ def small_channels(samples: Samples, repeats: int, scale: float) -> None:
 
 
 def connections(samples: Samples, repeats: int, scale: float) -> None:
-    """Each connection has its own user and 20 subscriptions. The first fifth use up what the start left free."""
-    users = int(10_000 * scale)
-    members = [list(range(channel % 10, users, 10)) for channel in range(180)]
+    """Each connection has its own user and 20 subscriptions. The first fifth use up what the start left free.
+
+    Memory is read only after the threads for store reads have ended, which takes 10 s. The servers wait together.
+    """
+    users = int(5000 * scale)
+    members = [list(range(channel % 50, users, 50)) for channel in range(18 * 50)]
     first, rest = range(users // 5), range(users // 5, users)
     settings = {"storage.cache_bytes": 4 << 20, "actors.channel_idle_ms": 2000}
     with subjects(["waggle", "nats"], users, members, settings) as all_subjects:
         for _ in range(repeats):
-            for name, subject in all_subjects.items():
-                with subject.start(0) as server, subject.watch(len(first), first, 1):
-                    time.sleep(8)
-                    before_kib, cpu_s = machine.rss_kib(server.pid), server.cpu_s()
-                    with subject.watch(len(rest), rest, 1):
-                        connect_us = 1e6 * (server.cpu_s() - cpu_s) / len(rest)
-                        time.sleep(12)
-                        idle_kib = (machine.rss_kib(server.pid) - before_kib) / len(rest)
-                    add(samples, name, idle_kib=idle_kib, connect_us=connect_us)
+            with contextlib.ExitStack() as stack:
+                servers = {name: stack.enter_context(subject.start(0)) for name, subject in all_subjects.items()}
+                for subject in all_subjects.values():
+                    stack.enter_context(subject.watch(len(first), first, 1))
+                time.sleep(20)
+                before_kib = {name: machine.rss_kib(server.pid) for name, server in servers.items()}
+                for name, subject in all_subjects.items():
+                    cpu_s = servers[name].cpu_s()
+                    stack.enter_context(subject.watch(len(rest), rest, 1))
+                    add(samples, name, connect_us=1e6 * (servers[name].cpu_s() - cpu_s) / len(rest))
+                time.sleep(15)
+                for name, server in servers.items():
+                    add(samples, name, idle_kib=(machine.rss_kib(server.pid) - before_kib[name]) / len(rest))
 
 
 def idle_cluster(samples: Samples, repeats: int, scale: float) -> None:

@@ -16,6 +16,7 @@ from node import PLAIN, Node, Town, write_lines
 NATS_VERSION = "2.15.2"
 SERVERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "waggle-servers" / "dist"
 START_SECONDS_MAX = 30
+UNINDEXED = {"search.enabled": "false"}
 
 # The members of each channel, by their numbers.
 Members = list[list[int]]
@@ -69,17 +70,29 @@ class Subject:
             del os.environ["LOAD_PROTOCOL"]
 
 
-class Waggle(Subject):
-    """A node of this binary. Its data is created once, and every start is a new process."""
+class Template:
+    """A data directory with users and channels, of which each Waggle subject gets a copy."""
 
-    def __init__(self, binary: str, settings: dict, users: int, members: Members) -> None:
-        self.binary, self.settings = binary, {**PLAIN, **settings}
+    def __init__(self, users: int, members: Members) -> None:
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
-        with self.start(None) as node:
+        with Node(None, {**PLAIN, **UNINDEXED}, self.data) as node:
             self.town = Town(node, users, members)
             node.child.terminate()
             node.child.wait(START_SECONDS_MAX)
-        self.channels = self.town.channels
+
+    def close(self) -> None:
+        shutil.rmtree(self.data, ignore_errors=True)
+
+
+class Waggle(Subject):
+    """A node of this binary. Every start is a new process on the same data."""
+
+    def __init__(self, binary: str, settings: dict, template: Template) -> None:
+        self.binary, self.settings = binary, {**PLAIN, **settings}
+        self.town, self.channels = template.town, template.town.channels
+        self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
+        shutil.copytree(template.data, self.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
+        os.sync()
 
     def start(self, core: int | None) -> Node:
         default, machine.WAGGLE = machine.WAGGLE, self.binary
