@@ -135,10 +135,11 @@ def report(samples: Samples) -> None:
     panels: dict[str, dict[str, float]] = {}
     for key, values in samples.items():
         figure, name = key.split(".")
-        if figure in FIGURES:
+        # Resident memory can fall while clients connect, if the server is still freeing what its start needed.
+        if figure in FIGURES and (name == "waggle" or statistics.median(values) > 0):
             panels.setdefault(FIGURES[figure], {})[name] = statistics.median(values)
     for title, medians in panels.items():
-        others = {name: value for name, value in medians.items() if name != "waggle" and value > 0}
+        others = {name: value for name, value in medians.items() if name != "waggle"}
         ratios = ", ".join(f"{medians['waggle'] / value:.2f} x {name}" for name, value in others.items())
         print(f"{title}: {medians['waggle']:.4g} = {ratios}")
     Path(machine.OUT, "compare.svg").write_text(chart.bars(panels, ours=("waggle", "indexing")))
