@@ -9,6 +9,8 @@ from rows import Samples
 from subjects import UNINDEXED, Template, Waggle
 
 USERS, SENDERS, WINDOW = 1000, 100, 4
+# Channels of 100 members overload one core, and the node would refuse the posts that are to be measured.
+SETTINGS = {**UNINDEXED, "actors.overload_delay_ms": 0}
 # Each case has its channels, the members of each, and the messages that are stored beforehand.
 CASES = {
     "base": (1000, 10, 100_000),
@@ -26,7 +28,7 @@ def targets(subject: Waggle) -> list[list[int]]:
 def prepare(channels: int, size: int, stored: int) -> Waggle:
     members = [[(channel + USERS // size * step) % USERS for step in range(size)] for channel in range(channels)]
     with contextlib.closing(Template(USERS, members)) as template:
-        subject = Waggle(machine.WAGGLE, UNINDEXED, template)
+        subject = Waggle(machine.WAGGLE, SETTINGS, template)
     with subject.start(None):
         subject.post(targets(subject), (32, 0, stored), None)
     return subject
