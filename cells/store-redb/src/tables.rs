@@ -8,6 +8,7 @@ use prost::Message;
 use proto::record::{Record, open_at, seal_at};
 use proto::v1::{BodyRow, Content, LogRow, MessageRow};
 use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
+use std::mem::ManuallyDrop;
 
 /// A redb table definition.
 pub type Definition = TableDefinition<'static, &'static [u8], &'static [u8]>;
@@ -28,7 +29,11 @@ macro_rules! tables {
         impl<'t> Tables<'t> {
             /// Opens all tables, creating them if necessary.
             pub fn open(transaction: &'t WriteTransaction) -> Result<Self, EngineError> {
-                Ok(Self { $($name: transaction.open_table(defs::$name)?,)+ })
+                // If redb panics here on a damaged file, dropping an open table would panic again and abort the
+                // process. The open tables are leaked in that case.
+                $(let $name = ManuallyDrop::new(transaction.open_table(defs::$name));)+
+                $(let $name = ManuallyDrop::into_inner($name);)+
+                Ok(Self { $($name: $name?,)+ })
             }
         }
 
