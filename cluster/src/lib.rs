@@ -21,6 +21,10 @@ pub mod transport;
 #[doc(hidden)]
 pub use compat::*;
 
+/// A hash map for lookups on the path of every message. Its order depends only on the insertions and removals, so
+/// simulations repeat.
+pub type FastMap<K, V> = indexmap::IndexMap<K, V, foldhash::fast::RandomState>;
+
 /// Evaluates to whether the given injected bug is enabled. Without `--cfg planted` it is `false`, and the bug's name
 /// does not appear in the build.
 #[cfg(not(planted))]

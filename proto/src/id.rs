@@ -6,7 +6,7 @@
 //! shorter ids, down to the letter and one character, because imported and manually created ids can be that short.
 
 use crate::ts::Micros;
-use std::{borrow::Cow, fmt, str::FromStr};
+use std::{borrow::Cow, cmp::Ordering, fmt, str::FromStr};
 
 /// Maximum length of an id from outside, in bytes.
 pub const ID_BYTES_MAX: usize = 64;
@@ -57,10 +57,21 @@ pub fn mint(letter: char, random: u64) -> String {
     id
 }
 
+/// Orders ids as text. Most have the same length of 8 to 16 bytes, and are compared as two numbers without a call.
+#[inline]
+fn compare(one: &[u8], other: &[u8]) -> Ordering {
+    let ends =
+        |id: &[u8]| Some((u64::from_be_bytes(*id.first_chunk()?), u64::from_be_bytes(*id.last_chunk()?)));
+    match (ends(one), ends(other)) {
+        (Some(own), Some(others)) if one.len() == other.len() && one.len() <= 16 => own.cmp(&others),
+        _ => one.cmp(other),
+    }
+}
+
 macro_rules! id_type {
     ($(#[$doc:meta])* $name:ident, $letters:literal, $expected:literal) => {
         $(#[$doc])*
-        #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+        #[derive(Clone, PartialEq, Eq, Hash)]
         pub struct $name(ecow::EcoString);
 
         impl $name {
@@ -72,6 +83,18 @@ macro_rules! id_type {
             /// Returns the id as text.
             pub fn as_str(&self) -> &str {
                 &self.0
+            }
+        }
+        impl Ord for $name {
+            #[inline]
+            fn cmp(&self, other: &Self) -> Ordering {
+                compare(self.0.as_bytes(), other.0.as_bytes())
+            }
+        }
+        impl PartialOrd for $name {
+            #[inline]
+            fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+                Some(self.cmp(other))
             }
         }
         impl FromStr for $name {

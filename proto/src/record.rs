@@ -76,9 +76,14 @@ pub fn seal<R: Record>(record: &R) -> Vec<u8> {
 /// Encodes a message and binds it to its storage key. It fails to open under any other key, so a damaged key is
 /// detected as reliably as a damaged value.
 pub fn seal_at<R: Record>(key: &[u8], record: &R) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(HEADER + record.encoded_len());
+    seal_with::<R>(key, record.encoded_len(), |bytes| record.encode_raw(bytes))
+}
+
+/// Like [`seal_at`], for a record of about `len` bytes whose encoding `encode` appends.
+pub fn seal_with<R: Record>(key: &[u8], len: usize, encode: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(HEADER + len);
     bytes.extend_from_slice(&[VERSION, R::KIND, 0, 0, 0, 0]);
-    record.encode_raw(&mut bytes);
+    encode(&mut bytes);
     let sum = checksum(R::KIND, key, &bytes[HEADER..]);
     bytes[2..HEADER].copy_from_slice(&sum);
     bytes

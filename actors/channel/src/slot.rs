@@ -229,9 +229,16 @@ impl Actor for SlotSupervisor {
 impl SlotState {
     /// Returns the channel's entry, creating it if necessary.
     fn entry(&mut self, log: &LogId) -> &mut ChannelEntry {
-        let Self { channels, idle_tails: quiet, generation, .. } = self;
-        let known =
-            || ChannelEntry { tail: quiet.take(log), generation: *generation, ..ChannelEntry::default() };
+        Self::entry_in(&mut self.channels, &mut self.idle_tails, self.generation, log)
+    }
+
+    fn entry_in<'a>(
+        channels: &'a mut BTreeMap<LogId, ChannelEntry>,
+        idle_tails: &mut IdleTailCache,
+        generation: u64,
+        log: &LogId,
+    ) -> &'a mut ChannelEntry {
+        let known = || ChannelEntry { tail: idle_tails.take(log), generation, ..ChannelEntry::default() };
         channels.entry(log.clone()).or_insert_with(known)
     }
 
@@ -246,8 +253,7 @@ impl SlotState {
 
     /// Returns the channel's actor, starting it if necessary.
     fn activate(&mut self, log: &LogId) -> Option<&mut RunningChannel> {
-        self.entry(log);
-        let entry = self.channels.get_mut(log)?;
+        let entry = Self::entry_in(&mut self.channels, &mut self.idle_tails, self.generation, log);
         // Replace a failed actor at once. Otherwise messages would be lost until its exit is noticed.
         entry.hot.take_if(|hot| hot.actor.get_status() > ActorStatus::Running);
         if entry.hot.is_none() {

@@ -17,12 +17,13 @@ use actors_channel::router::catch_up::CatchUp;
 use actors_channel::trace_buffer::{TraceSpan, TraceStage};
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
+use cluster::FastMap;
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use order::{OrderOutcome, ReorderBuffer};
 use proto::id::{ChannelId, UserId};
 use smallvec::SmallVec;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use thin_vec::ThinVec;
@@ -63,7 +64,7 @@ pub struct Relay {
     name: Arc<str>,
     myself: mpsc::Sender<RelayMessage>,
     shards: Vec<mpsc::Sender<ShardMessage>>,
-    logs: BTreeMap<LogId, Upstream>,
+    logs: FastMap<LogId, Upstream>,
     generations: u64,
     watches: PresenceWatches,
 }
@@ -86,7 +87,7 @@ impl Relay {
             name: name.into(),
             myself,
             shards,
-            logs: BTreeMap::new(),
+            logs: FastMap::default(),
             generations: 0,
             watches,
         }
@@ -232,7 +233,7 @@ impl Relay {
             return self.router.unsubscribe(log, self.name.clone());
         };
         let Some(tail) = tail else {
-            self.logs.remove(log);
+            self.remove(log);
             // The owner may have registered this gateway even though its response did not arrive.
             return self.router.unsubscribe(log, self.name.clone());
         };
@@ -276,11 +277,18 @@ impl Relay {
         }
     }
 
+    fn remove(&mut self, log: &LogId) {
+        self.logs.swap_remove(log);
+        if self.logs.capacity() > 4 * self.logs.len() {
+            self.logs.shrink_to(2 * self.logs.len());
+        }
+    }
+
     fn unfollow(&mut self, log: &LogId, shard: usize) {
         let Some(upstream) = self.logs.get_mut(log) else { return };
         upstream.shards.retain(|known| *known != shard);
         if upstream.shards.is_empty() && upstream.waiting.is_empty() {
-            self.logs.remove(log);
+            self.remove(log);
             if !cluster::planted!(NeverUnsubscribes) {
                 self.router.unsubscribe(log, self.name.clone());
             }

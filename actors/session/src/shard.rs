@@ -16,9 +16,9 @@ use actors_channel::relay_message::RelayMessage;
 use actors_channel::trace_buffer::{TraceBuffer, TraceSpan, TraceStage};
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
+use cluster::FastMap;
 use cluster::host::Host;
 use proto::id::UserId;
-use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use thin_vec::ThinVec;
@@ -110,9 +110,9 @@ pub struct Shard {
     relay: mpsc::Sender<RelayMessage>,
     trace_buffer: TraceBuffer,
     myself: mpsc::WeakSender<ShardMessage>,
-    sessions: BTreeMap<u32, MailboxSender>,
+    sessions: FastMap<u32, MailboxSender>,
     next: u32,
-    logs: HashMap<LogId, LogSubscription>,
+    logs: FastMap<LogId, LogSubscription>,
     tick: u32,
     /// The reason for the current drain, if there is one.
     drain_reason: Option<&'static str>,
@@ -135,9 +135,9 @@ impl Shard {
             relay,
             trace_buffer,
             myself: myself.downgrade(),
-            sessions: BTreeMap::new(),
+            sessions: FastMap::default(),
             next: 0,
-            logs: HashMap::new(),
+            logs: FastMap::default(),
             tick: 0,
             drain_reason: None,
             fan_outs: fan_out::FanOuts::new(),
@@ -174,6 +174,7 @@ impl Shard {
         self.tick = (self.tick + 1) % TICK_GROUPS;
         // Frees the capacity that the logs of dormant workspaces leave behind.
         self.logs.shrink_to(4 * self.logs.len());
+        self.sessions.shrink_to(4 * self.sessions.len());
         if self.tick == 0 && !cluster::planted!(EndNotTold) {
             self.reap_dead_sessions();
         }
@@ -320,7 +321,7 @@ impl Shard {
     /// Completes an unsubscription. If a session subscribed in the meantime, subscribes again only now, so that the
     /// relay gets both requests in order.
     fn on_unsubscribed(&mut self, log: &LogId) {
-        let Some(entry) = self.logs.remove(log) else { return };
+        let Some(entry) = self.logs.swap_remove(log) else { return };
         if !entry.subscribers.is_empty() || !entry.waiting.is_empty() {
             self.logs.insert(log.clone(), LogSubscription { state: SubscriptionState::Subscribing, ..entry });
             self.subscribe_at_relay(log.clone());
@@ -371,7 +372,7 @@ impl Shard {
     }
 
     fn close(&mut self, session: u32, logs: &[LogId]) {
-        self.sessions.remove(&session);
+        self.sessions.swap_remove(&session);
         if !cluster::planted!(ListenersLeak) {
             logs.iter().for_each(|log| self.unfollow(session, log));
         }

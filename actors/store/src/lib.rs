@@ -34,6 +34,7 @@ use proto::v1::{
 pub use snapshots::{ActivationSnapshot, AggregateRows, LoginSnapshot, MembershipSnapshot};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::sync::Arc;
 pub use view_write::ViewWrite;
 
 /// Number of rows after which a log's bucket is closed and the next one is opened.
@@ -268,6 +269,10 @@ impl<K, V> Default for ListPage<K, V> {
 pub trait Store: Send + Sync + 'static {
     /// Appends a batch conditionally. Completes only when the batch is durable or refused.
     fn append(&self, append: Append) -> StoreFuture<Appended>;
+    /// Like [`Self::append`], for a caller that keeps the batch for a resend. An engine may avoid the copy.
+    fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
+        self.append(Arc::unwrap_or_clone(append))
+    }
     /// Returns the newest bucket and its head, or `None` for an empty log.
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>>;
     /// Returns the newest head of each log, in the order given. Takes one read.

@@ -11,6 +11,7 @@ use crate::tables::{ReadTable, Tables, defs, put, read_table};
 use crate::{append, wal};
 use actors_store::fence::{self, BucketAction};
 use actors_store::{Append, INLINE_BODY_MAX, LogId, ViewWrite};
+use cluster::FastMap;
 use cluster::ownership::slots::Slot;
 use prost::Message;
 use proto::v1::Head;
@@ -49,7 +50,7 @@ pub struct PendingLog {
 /// The deferred appends of one database. An append leaves only after the database has committed it.
 #[derive(Debug, Default)]
 pub struct Pending {
-    logs: HashMap<LogId, PendingLog>,
+    logs: FastMap<LogId, PendingLog>,
     /// A cache of each slot's newest minute in the `active` table.
     minutes: HashMap<Slot, Option<u64>>,
 }
@@ -152,7 +153,7 @@ impl Pending {
             pending.encoded.drain(..bytes);
             pending.active.drain(..applied.active.len() - 1);
             if pending.sizes.is_empty() {
-                self.logs.remove(log);
+                self.logs.swap_remove(log);
             }
         }
         self.logs.shrink_to(4 * self.logs.len());

@@ -162,3 +162,11 @@ fn file_id_encodes_owner_and_time_and_sorts_newest_first() {
         assert_eq!((unusual.owner(), unusual.created_us()), (None, 0));
     }
 }
+
+proptest! {
+    #[test]
+    fn ids_are_ordered_as_text(start in "U[AB]{1,17}", one in "[AB]{0,3}", other in "[AB]{0,3}", end in "A{0,9}") {
+        let [one, other] = [one, other].map(|middle| format!("{start}{middle}{end}"));
+        prop_assert_eq!(users(&[&one]).cmp(&users(&[&other])), one.cmp(&other));
+    }
+}

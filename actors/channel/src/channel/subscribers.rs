@@ -12,6 +12,7 @@ use actors_slack::delivery::Delivery;
 use actors_store::LogId;
 use bridge::BridgeState;
 use bytes::Bytes;
+use cluster::FastMap;
 use proto::id::UserId;
 use proto::v1::{Presence, UserActivity};
 use std::cell::OnceCell;
@@ -23,7 +24,7 @@ use std::sync::{
 use tokio::sync::mpsc;
 
 /// The tails that have advanced since the last beacon, by log.
-type PendingTails = Mutex<BTreeMap<LogId, u64>>;
+type PendingTails = Mutex<FastMap<LogId, u64>>;
 
 /// Maximum number of logs in one beacon. The rest wait for the next one.
 const BEACON_LOGS_MAX: usize = 4096;
@@ -107,7 +108,7 @@ impl GatewaySink {
     pub fn is_closed(&self) -> bool {
         self.gateway.is_closed.load(Relaxed)
     }
-    fn lock_pending_tails(&self) -> std::sync::MutexGuard<'_, BTreeMap<LogId, u64>> {
+    fn lock_pending_tails(&self) -> std::sync::MutexGuard<'_, FastMap<LogId, u64>> {
         self.gateway.pending_tails.lock().unwrap_or_else(PoisonError::into_inner)
     }
     /// Records a tail for the next beacon. Keeps the maximum, because a previous owner's report may arrive late.
@@ -131,14 +132,12 @@ impl GatewaySink {
     pub fn beacon(&self) {
         let mut moved = self.lock_pending_tails();
         let mut tails = std::mem::take(&mut *moved);
-        if tails.len() > BEACON_LOGS_MAX
-            && let Some(split) = tails.keys().nth(BEACON_LOGS_MAX).cloned()
-        {
-            *moved = tails.split_off(&split);
+        if tails.len() > BEACON_LOGS_MAX {
+            *moved = tails.split_off(BEACON_LOGS_MAX);
         }
         drop(moved);
         if !tails.is_empty() && !cluster::planted!(NoTailBeacon) {
-            self.send_tails(tails);
+            self.send_tails(tails.into_iter().collect());
         }
     }
     /// Sends these tails to the relay. If its queue is full, they go with the next beacon.

@@ -1,6 +1,7 @@
 //! The logs that a consumer still has to read, in order of urgency.
 
 use actors_store::LogId;
+use cluster::FastMap;
 use cluster::host::Host;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
@@ -26,7 +27,7 @@ struct Entry {
 
 #[derive(Default)]
 struct State {
-    logs: BTreeMap<LogId, Entry>,
+    logs: FastMap<LogId, Entry>,
     demand: VecDeque<WorkspaceId>,
     is_sweep_due: bool,
     is_sweep_running: bool,
@@ -122,7 +123,10 @@ impl Backlog {
         match state.logs.get_mut(log) {
             Some(_) if is_unfinished => {}
             Some(Entry { since, changed_again: Some(at), .. }) => *since = *at,
-            _ => _ = state.logs.remove(log),
+            _ => _ = state.logs.swap_remove(log),
+        }
+        if state.logs.is_empty() {
+            state.logs.shrink_to_fit();
         }
     }
 

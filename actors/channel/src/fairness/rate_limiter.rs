@@ -12,6 +12,7 @@ use crate::mailbox_limiter::HighWaterMark;
 use crate::overload::{Backlog, Overload};
 use actors_model::command::{Command, Operation, ReplyTo};
 use actors_store::LogId;
+use cluster::FastMap;
 use prost::Message;
 use proto::id::{ChannelId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -71,7 +72,7 @@ struct Lane {
     released_at: Option<Duration>,
     backlog: Backlog,
     /// The member counts of conversations, as of their last append.
-    audiences: BTreeMap<ChannelId, u64>,
+    audiences: FastMap<ChannelId, u64>,
     /// The time at which the cached overrides were stored.
     overrides_us: Micros,
     /// When the overrides were last read, and the number of commands since.
@@ -87,7 +88,7 @@ impl Lane {
             is_releasing: false,
             released_at: None,
             backlog: Backlog::default(),
-            audiences: BTreeMap::new(),
+            audiences: FastMap::default(),
             overrides_us: 0,
             refreshed: None,
             is_used: true,

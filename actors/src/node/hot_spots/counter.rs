@@ -1,6 +1,7 @@
 //! Counts events by key in bounded memory.
 
-use std::collections::{BTreeMap, BTreeSet};
+use cluster::FastMap;
+use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use xxhash_rust::xxh3::Xxh3Default;
 
@@ -15,6 +16,9 @@ pub(super) struct KeySample(BTreeSet<u64>);
 
 impl KeySample {
     fn insert(&mut self, hash: u64) {
+        if self.0.len() == SAMPLE_MAX && self.0.last().is_some_and(|largest| hash > *largest) {
+            return;
+        }
         self.0.insert(hash);
         if self.0.len() > SAMPLE_MAX {
             self.0.pop_last();
@@ -40,18 +44,18 @@ impl KeySample {
 /// by at most `2 * total / KEYS_MAX`.
 #[derive(Debug)]
 pub(super) struct Counter<K> {
-    pub(super) counts: BTreeMap<K, u64>,
+    pub(super) counts: FastMap<K, u64>,
     pub(super) total: u64,
     pub(super) sample: KeySample,
 }
 
 impl<K> Default for Counter<K> {
     fn default() -> Self {
-        Self { counts: BTreeMap::new(), total: 0, sample: KeySample::default() }
+        Self { counts: FastMap::default(), total: 0, sample: KeySample::default() }
     }
 }
 
-impl<K: Ord + Hash + Clone> Counter<K> {
+impl<K: Eq + Hash + Clone> Counter<K> {
     pub(super) fn add(&mut self, key: &K, count: u64) {
         self.total += count;
         if let Some(known) = self.counts.get_mut(key) {

@@ -7,9 +7,9 @@ use crate::pending::{CheckedTables, Needs};
 use crate::tables::Tables;
 use crate::wal::{self, Position, Wal};
 use actors_store::{Append, Appended, LogId, StoreError};
+use cluster::FastMap;
 use prost::Message;
 use redb::{Database, ReadTransaction, ReadableDatabase};
-use std::collections::HashMap;
 
 /// A group of appends, encoded for the write-ahead log.
 struct Group<'a> {
@@ -40,7 +40,8 @@ impl<'a> Group<'a> {
     /// Decides which appends are deferred, and returns the minutes of their `active` rows. Prepares the database for
     /// the other appends.
     fn admit(&self, state: &State, database: &Database) -> Result<Vec<Option<u64>>, EngineError> {
-        let mut counts: HashMap<&LogId, usize> = HashMap::with_capacity(self.appends.len());
+        let mut counts: FastMap<&LogId, usize> = FastMap::default();
+        counts.reserve(self.appends.len());
         self.appends.iter().for_each(|append| *counts.entry(&append.log).or_default() += 1);
         let mut pending = state.pending();
         let tables = CheckedTables::open(&database.begin_read()?)?;
