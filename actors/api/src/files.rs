@@ -32,8 +32,7 @@ const SECRET_BYTES: usize = 16;
 /// Maximum number of bytes of a snippet that `files.info` returns.
 const CONTENT_BYTES_MAX: u64 = 128 * 1024;
 
-/// `files.getUploadURLExternal`: returns a single-use, expiring URL that accepts the content of one file without a
-/// token.
+/// `files.getUploadURLExternal`: returns an expiring URL that accepts the content of one file without a token.
 pub async fn get_upload_url_external(call: &Call) -> ApiResult {
     let length = args::required(&call.args, "length")?;
     let length: u64 = length.parse().map_err(|_| Failure::argument("length", "must be a number"))?;

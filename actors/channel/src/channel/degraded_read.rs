@@ -107,7 +107,7 @@ fn visible_after<'a>(
         Some(enters) => !enters,
         None => conversation.has(user),
     };
-    let entered = recent.newest_first().find(|event| membership_change(event, user) == Some(true));
+    let entered = recent.newest_changes_first().find(|event| membership_change(event, user) == Some(true));
     is_member.then(|| entered.map_or(0, |event| event.seq - 1))
 }
 

@@ -1,30 +1,57 @@
 //! A hot channel's most recent events, for replays that do not need the store.
+//!
+//! Most events are never replayed. A post is therefore kept encoded until its first replay, at a tenth of the memory.
 
 use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
-use actors_store::redact;
+use actors_store::{LogId, redact};
+use prost::Message;
 use proto::v1::Event;
+use proto::v1::event::Body;
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
+
+/// An event. It has a delivery, an encoding, or both.
+#[derive(Debug)]
+struct Entry {
+    encoded: Box<[u8]>,
+    /// Shared by all replays, so that its frames are built once.
+    delivery: OnceLock<Arc<Delivery>>,
+}
+
+impl Entry {
+    fn decoded(delivery: Arc<Delivery>) -> Self {
+        Self { encoded: Box::default(), delivery: delivery.into() }
+    }
+}
 
 /// A bounded, gap-free run of durable events that ends at the tail.
 #[derive(Debug)]
 pub struct RecentEvents {
     max: usize,
-    events: VecDeque<Arc<Delivery>>,
+    /// The log and the seq of the oldest entry.
+    first: Option<(LogId, u64)>,
+    events: VecDeque<Entry>,
 }
 
 impl RecentEvents {
     /// Creates an empty cache for at most `max` events.
     pub fn new(max: usize) -> Self {
-        Self { max, events: VecDeque::new() }
+        Self { max, first: None, events: VecDeque::new() }
     }
     /// Adds the next event, evicting the oldest if the cache is full.
     pub fn push(&mut self, delivery: Arc<Delivery>) {
         if self.events.len() == self.max {
             self.events.pop_front();
         }
-        self.events.push_back(delivery);
+        self.first = Some((delivery.log.clone(), delivery.event.seq - self.events.len() as u64));
+        // The frames of a post need no context, unless it is a reply.
+        let is_plain =
+            matches!(delivery.event.body, Some(Body::Posted(_))) && delivery.aside.parent.is_none();
+        self.events.push_back(match is_plain {
+            true => Entry { encoded: delivery.event.encode_to_vec().into(), delivery: OnceLock::new() },
+            false => Entry::decoded(delivery),
+        });
     }
     /// Erases an event's content, as the store did, so that later replays return the redacted event.
     pub fn redact(&mut self, seq: u64) {
@@ -32,23 +59,78 @@ impl RecentEvents {
     }
     /// Applies `change` to the cached event with this seq.
     pub(super) fn change(&mut self, seq: u64, change: impl FnOnce(&mut Event)) {
-        let Some(first) = self.events.front().map(|delivery| delivery.event.seq) else { return };
-        let index = seq.checked_sub(first).and_then(|index| usize::try_from(index).ok());
-        if let Some(delivery) = index.and_then(|index| self.events.get_mut(index)) {
-            let mut event = delivery.event.clone();
+        let Some((log, first)) = &self.first else { return };
+        let index = seq.checked_sub(*first).and_then(|index| usize::try_from(index).ok());
+        if let Some(entry) = index.and_then(|index| self.events.get_mut(index)) {
+            let mut event = delivery_of(log, entry).event.clone();
             change(&mut event);
-            *delivery = Arc::new(Delivery::new(delivery.log.clone(), event, EventContext::default()));
+            *entry = Entry::decoded(Arc::new(Delivery::new(log.clone(), event, EventContext::default())));
         }
     }
     /// Returns the events, newest first.
     pub fn newest_first(&self) -> impl Iterator<Item = &Event> {
-        self.events.iter().rev().map(|delivery| &delivery.event)
+        self.events.iter().rev().filter_map(|entry| Some(&delivery_of(&self.first.as_ref()?.0, entry).event))
+    }
+    /// Like [`Self::newest_first`], but may leave out posts.
+    pub(super) fn newest_changes_first(&self) -> impl Iterator<Item = &Event> {
+        self.events.iter().rev().filter_map(|entry| Some(&entry.delivery.get()?.event))
     }
     /// Returns up to `limit` events after `after`, or `None` if the cache does not reach back that far.
     pub fn after(&self, after: u64, limit: usize) -> Option<Vec<Arc<Delivery>>> {
-        let first = self.events.front()?.event.seq;
+        let (log, first) = self.first.as_ref()?;
         let off = u64::from(cluster::planted!(RecentOffByOne));
-        let skip = usize::try_from((after + 1 + off).checked_sub(first)?.saturating_sub(off)).ok()?;
-        Some(self.events.iter().skip(skip).take(limit).cloned().collect())
+        let skip = usize::try_from((after + 1 + off).checked_sub(*first)?.saturating_sub(off)).ok()?;
+        Some(self.events.iter().skip(skip).take(limit).map(|entry| delivery_of(log, entry).clone()).collect())
+    }
+}
+
+fn delivery_of<'a>(log: &LogId, entry: &'a Entry) -> &'a Arc<Delivery> {
+    entry.delivery.get_or_init(|| {
+        let event = Event::decode(&*entry.encoded).expect("the cache encoded this event");
+        Arc::new(Delivery::new(log.clone(), event, EventContext::default()))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto::frame::WireForm;
+    use proto::id::{ConversationId, WorkspaceId};
+    use proto::v1::{Content, MessageRow, Posted};
+
+    fn post(seq: u64, is_reply: bool) -> Arc<Delivery> {
+        let log = LogId::new(WorkspaceId::parse("T1").unwrap(), ConversationId::parse("C1").unwrap());
+        let content = Some(Content { text: format!("text {seq}"), ..Content::default() });
+        let body = Some(Body::Posted(Posted { content, thread_us: is_reply.into(), ..Posted::default() }));
+        let row = Some(Arc::new(MessageRow { us: 1, sender: "U2".into(), ..MessageRow::default() }));
+        let context = EventContext { message: row.clone(), parent: row.filter(|_| is_reply), previous: None };
+        let event = Event { seq, us: seq, sender: "U1".into(), body, ..Event::default() };
+        Arc::new(Delivery::new(log, event, context))
+    }
+
+    #[test]
+    fn replays_have_the_frames_of_the_live_events_and_share_them() {
+        let (mut recent, live) = (RecentEvents::new(3), [5, 6, 7, 8].map(|seq| post(seq, seq == 7)));
+        live.iter().for_each(|delivery| recent.push(delivery.clone()));
+        assert_eq!(live.each_ref().map(Arc::strong_count), [1, 1, 2, 1], "only the reply is held");
+        assert!(recent.after(4, 9).is_none());
+        let replayed = recent.after(5, 9).unwrap();
+        for form in [WireForm::Proto, WireForm::Json, WireForm::Rtm] {
+            let frames =
+                |all: &[Arc<Delivery>]| Vec::from_iter(all.iter().map(|one| one.frames(form).to_vec()));
+            assert_eq!(frames(&replayed), frames(&live[1..]));
+        }
+        assert!(Arc::ptr_eq(&recent.after(7, 1).unwrap()[0], &replayed[2]));
+        assert!(recent.newest_first().map(|event| event.seq).eq([8, 7, 6]));
+    }
+
+    #[test]
+    fn redaction_erases_the_encoded_text() {
+        let mut recent = RecentEvents::new(3);
+        (1..=2).for_each(|seq| recent.push(post(seq, false)));
+        recent.redact(1);
+        assert!(recent.events[0].encoded.is_empty());
+        let replayed = format!("{:?}", recent.after(0, 9).unwrap());
+        assert!(!replayed.contains("text 1") && replayed.contains("text 2"), "{replayed}");
     }
 }

@@ -80,7 +80,7 @@ impl Conversation {
             // Files in an imported archive are only links; their content is not stored here.
             views.extend(files::shared(event, &row));
         }
-        let message = Some(self.rows.put(row, event.seq));
+        let message = Some(self.rows.put_new(row, event.seq));
         EventEffects { views, aside: EventContext { message, parent, previous: None } }
     }
 

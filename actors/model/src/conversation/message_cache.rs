@@ -2,6 +2,7 @@
 
 use crate::aggregate::LoadedRow;
 use crate::row_cache::RowCache;
+use prost::Message;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
@@ -29,10 +30,29 @@ struct PreviousReply {
 /// The key of a reaction: message time, emoji name and user.
 type ReactionKey = (Micros, String, UserId);
 
+/// A cached message.
+#[derive(Debug)]
+enum CachedMessage {
+    Decoded(Arc<MessageRow>),
+    /// A message as it was posted. Most are never looked up, and the encoding takes a fifth of the memory.
+    Encoded(Box<[u8]>),
+}
+
+impl CachedMessage {
+    fn row(&self) -> Arc<MessageRow> {
+        match self {
+            Self::Decoded(row) => row.clone(),
+            Self::Encoded(bytes) => {
+                Arc::new(MessageRow::decode(&**bytes).expect("the cache encoded this row"))
+            }
+        }
+    }
+}
+
 /// The cached rows. `None` records that a message does not exist.
 #[derive(Debug)]
 pub(super) struct MessageCache {
-    messages: RowCache<Micros, Option<Arc<MessageRow>>>,
+    messages: RowCache<Micros, Option<CachedMessage>>,
     reactions: RowCache<ReactionKey, bool>,
     previous: Option<PreviousReply>,
 }
@@ -44,20 +64,25 @@ impl MessageCache {
         Self { messages: RowCache::new(max), reactions: RowCache::new(max), previous: None }
     }
     pub(super) fn get(&self, us: Micros) -> Option<Arc<MessageRow>> {
-        self.messages.get(&us).cloned().flatten()
+        self.messages.get(&us)?.as_ref().map(CachedMessage::row)
     }
     pub(super) fn find(&self, us: Micros) -> MessageLookup {
         match self.messages.get(&us) {
             None => MessageLookup::Unknown,
             Some(None) => MessageLookup::Absent,
-            Some(Some(row)) => MessageLookup::Row(row.clone()),
+            Some(Some(cached)) => MessageLookup::Row(cached.row()),
         }
     }
     /// Caches a message as changed by the event with seq `touched`.
     pub(super) fn put(&mut self, row: MessageRow, touched: u64) -> Arc<MessageRow> {
         let row = Arc::new(row);
-        self.messages.put(row.us, Some(row.clone()), touched);
+        self.messages.put(row.us, Some(CachedMessage::Decoded(row.clone())), touched);
         row
+    }
+    /// Like [`Self::put`], for a message that has just been posted.
+    pub(super) fn put_new(&mut self, row: MessageRow, touched: u64) -> Arc<MessageRow> {
+        self.messages.put(row.us, Some(CachedMessage::Encoded(row.encode_to_vec().into())), touched);
+        Arc::new(row)
     }
     /// Records that the event with seq `touched` deleted a message.
     pub(super) fn remove(&mut self, us: Micros, touched: u64) {
@@ -88,7 +113,7 @@ impl MessageCache {
                     // The parent was evicted in the meantime, so changes to its thread can no longer be detected.
                     self.previous = None;
                 }
-                self.messages.load(us, row.map(|row| Arc::new(*row)));
+                self.messages.load(us, row.map(|row| CachedMessage::Decoded(Arc::new(*row))));
             }
             LoadedRow::Reaction(us, name, user, is) => self.reactions.load((us, name, user), is),
             LoadedRow::LastReplies(parent_us, touched, replies) => {
