@@ -22,6 +22,7 @@ use proto::v1::{
 };
 use redb::ReadTransaction;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 impl RedbStore {
     /// Reads one log's rows, heads or messages.
@@ -86,8 +87,11 @@ impl Store for RedbStore {
         self.writer.is_full()
     }
     fn append(&self, append: Append) -> StoreFuture<Appended> {
+        self.append_shared(Arc::new(append))
+    }
+    fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         fence::assert_valid_append(&append);
-        let done = self.submit("append", WriteOp::Append(Box::new(append)));
+        let done = self.submit("append", WriteOp::Append(append));
         done.map(|done| match done? {
             WriteOutcome::Appended(outcome) => Ok(outcome),
             other => unreachable!("unexpected result for an append: {other:?}"),

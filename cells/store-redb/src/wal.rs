@@ -9,13 +9,15 @@
 //! generation, the checksum and the length of the payload as little-endian `u64`s, and the payload: length-delimited
 //! `StoreAppend` messages. An empty record ends a generation that has a successor.
 
+mod payload;
+
+pub use payload::{decode, encode};
+
 use crate::disk::{Disk, DiskFile};
 use crate::engine::EngineError;
 use crate::format;
 use crate::tables::{Definition, Tables};
-use actors_store::{Append, Appended};
-use prost::Message;
-use proto::v1::StoreAppend;
+use actors_store::Appended;
 use redb::{Database, Durability, ReadableDatabase, StorageBackend, TableError, WriteTransaction};
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -102,19 +104,6 @@ impl Position {
     pub fn could_fit(self, payload: &[u8]) -> bool {
         Self { offset: self.generation.start(), ..self }.fits(payload)
     }
-}
-
-/// Adds an append to the payload of a record.
-pub fn encode(append: &Append, payload: &mut Vec<u8>) {
-    StoreAppend::from(append.clone()).encode_length_delimited(payload).expect("a vector grows");
-}
-
-/// Decodes the appends of a payload. The caller must stop at the first error.
-pub fn decode(mut payload: &[u8]) -> impl Iterator<Item = Result<Append, EngineError>> {
-    std::iter::from_fn(move || {
-        let append = (!payload.is_empty()).then(|| StoreAppend::decode_length_delimited(&mut payload))?;
-        Some(append.map_err(damaged).and_then(|append| Append::try_from(append).map_err(damaged)))
-    })
 }
 
 fn record_len(payload_len: usize) -> usize {

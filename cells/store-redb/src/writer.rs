@@ -37,7 +37,7 @@ const RETAIN_WEIGHT: usize = 512;
 #[derive(Debug)]
 pub enum WriteOp {
     /// See [`actors_store::Store::append`].
-    Append(Box<Append>),
+    Append(Arc<Append>),
     /// See [`cluster::ownership::claims::Claims::claim`].
     Claim(Vec<Claim>),
     /// See [`cluster::ownership::claims::Claims::enrol`].

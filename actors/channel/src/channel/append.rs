@@ -71,6 +71,7 @@ impl ChannelState {
         // If the task fails, the outcome is unknown, so the channel reloads from the store.
         let guard = ReplyGuard::new(&self.myself, ChannelMessage::Landed(AppendOutcome::Reload));
         let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
+        let append = Arc::new(append);
         self.args.pilot.host.spawn("channel append", async move {
             let (log, tail) = (append.log.clone(), append.tail);
             let turn = router.fairness().commits.enter(&append).await;
@@ -79,7 +80,7 @@ impl ChannelState {
                 drop(turn);
                 stalled(error);
             };
-            match AssertUnwindSafe(appender.append(append, stalled)).catch_unwind().await {
+            match AssertUnwindSafe(appender.append_shared(append, stalled)).catch_unwind().await {
                 Ok(outcome) => {
                     if !guard.send(ChannelMessage::Landed(outcome)) {
                         router.watch_orphaned_append(log, tail);
@@ -97,6 +98,10 @@ impl ChannelState {
 impl Appender {
     /// Runs an append until its outcome is known. If the store stalls, calls `stalled` once with the cause.
     pub async fn append(&self, append: Append, stalled: impl FnOnce(StoreError)) -> AppendOutcome {
+        self.append_shared(Arc::new(append), stalled).await
+    }
+
+    async fn append_shared(&self, append: Arc<Append>, stalled: impl FnOnce(StoreError)) -> AppendOutcome {
         let slot = append.slot;
         let mut pending = PendingAppend::new(Attempt {
             tail: append.tail,
@@ -179,8 +184,8 @@ impl Appender {
         holds
     }
 
-    async fn send(&self, append: &Append) -> (TryOutcome, Option<StoreError>) {
-        match self.store.append(append.clone()).await {
+    async fn send(&self, append: &Arc<Append>) -> (TryOutcome, Option<StoreError>) {
+        match self.store.append_shared(append.clone()).await {
             Ok(Appended::Applied) => (TryOutcome::Applied, None),
             Ok(Appended::Already) => (TryOutcome::Already, None),
             Ok(Appended::Refused(head)) => (TryOutcome::Refused(head.as_ref().map(to_fence_head)), None),

@@ -35,6 +35,10 @@ macro_rules! counted {
 #[deny(clippy::missing_trait_methods)]
 impl Store for MeteredStore {
     fn append(&self, append: Append) -> StoreFuture<Appended> {
+        self.append_shared(Arc::new(append))
+    }
+
+    fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         self.meter.count_call("append");
         let (meter, log, events) = (self.meter.clone(), append.log.clone(), append.events.len() as u64);
         let count = move |outcome: &Appended| {
@@ -42,7 +46,7 @@ impl Store for MeteredStore {
                 meter.count_events(&log, events);
             }
         };
-        self.store.append(append).inspect_ok(count).boxed()
+        self.store.append_shared(append).inspect_ok(count).boxed()
     }
 
     fn is_disk_full(&self) -> bool {
