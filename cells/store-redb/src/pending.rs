@@ -4,11 +4,12 @@
 //! applied together. An append is *deferred* if it only adds new messages to the end of its log. It is applied by the
 //! next checkpoint, or earlier if a read or another write needs its rows. The log's size limits these appends.
 
-use crate::append::newest_minute;
+mod apply;
+
+use crate::append::{self, newest_minute};
 use crate::engine::EngineError;
 use crate::keys::Key;
-use crate::tables::{ReadTable, Tables, defs, put, read_table};
-use crate::{append, wal};
+use crate::tables::{ReadTable, defs, read_table};
 use actors_store::fence::{self, BucketAction};
 use actors_store::{Append, INLINE_BODY_MAX, LogId, ViewWrite};
 use cluster::FastMap;
@@ -203,27 +204,5 @@ impl Pending {
         if pending.active.last() != Some(&(append.slot, minute)) {
             pending.active.push((append.slot, minute));
         }
-    }
-}
-
-impl Tables<'_> {
-    /// Applies a log's deferred appends.
-    pub fn apply_pending(&mut self, id: &LogId, pending: &PendingLog) -> Result<(), EngineError> {
-        let log = Key::log(id);
-        put(&mut self.head, &log.clone().u32(pending.bucket), &pending.head)?;
-        for &(slot, minute) in &pending.active {
-            self.mark_active(slot, minute, id)?;
-        }
-        for append in wal::decode(&pending.encoded) {
-            let Append { events, views, batch, .. } = append?;
-            events.into_iter().try_for_each(|event| self.put_event(&log, event, batch))?;
-            for view in views {
-                match view {
-                    ViewWrite::Message(row) => self.put_message(&log, row)?,
-                    other => self.view(id, &log, &other)?,
-                }
-            }
-        }
-        Ok(())
     }
 }

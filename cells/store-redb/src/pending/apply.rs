@@ -1,0 +1,93 @@
+//! Writes deferred appends to the tables. Their events and messages are copied in encoded form.
+
+use super::PendingLog;
+use crate::engine::EngineError;
+use crate::keys::Key;
+use crate::tables::{Tables, damaged, put};
+use actors_store::{BatchId, INLINE_BODY_MAX, LogId};
+use prost::Message;
+use prost::bytes::Bytes;
+use proto::record::seal_with;
+use proto::v1::{LogRow, MessageRow};
+
+/// The rows of a `StoreAppend`.
+#[derive(Message)]
+struct EncodedAppend {
+    #[prost(bytes = "bytes", tag = 6)]
+    batch: Bytes,
+    #[prost(bytes = "bytes", repeated, tag = 8)]
+    events: Vec<Bytes>,
+    #[prost(message, repeated, tag = 9)]
+    views: Vec<EncodedView>,
+}
+
+/// A `StoreView` of a deferred append, which is always a small new message.
+#[derive(Message)]
+struct EncodedView {
+    #[prost(bytes = "bytes", tag = 1)]
+    message: Bytes,
+}
+
+/// A [`LogRow`].
+#[derive(Message)]
+struct EncodedLogRow {
+    #[prost(bytes = "bytes", tag = 1)]
+    event: Bytes,
+    #[prost(bytes = "bytes", tag = 2)]
+    batch: Bytes,
+}
+
+/// The seq of an event, or the time of a message.
+#[derive(Message)]
+struct RowNumber {
+    #[prost(uint64, tag = 1)]
+    number: u64,
+}
+
+fn malformed(why: impl std::fmt::Display) -> EngineError {
+    EngineError::Damaged(format!("a deferred append is malformed: {why}"))
+}
+
+fn key_of(log: &Key, row: &[u8]) -> Result<Key, EngineError> {
+    Ok(log.clone().u64(RowNumber::decode(row).map_err(malformed)?.number))
+}
+
+impl Tables<'_> {
+    /// Applies a log's deferred appends.
+    pub fn apply_pending(&mut self, id: &LogId, pending: &PendingLog) -> Result<(), EngineError> {
+        let log = Key::log(id);
+        put(&mut self.head, &log.clone().u32(pending.bucket), &pending.head)?;
+        for &(slot, minute) in &pending.active {
+            self.mark_active(slot, minute, id)?;
+        }
+        let mut rest = Bytes::copy_from_slice(&pending.encoded);
+        while !rest.is_empty() {
+            let EncodedAppend { batch, events, views } =
+                EncodedAppend::decode_length_delimited(&mut rest).map_err(malformed)?;
+            for event in events {
+                self.put_encoded_event(&log, EncodedLogRow { event, batch: batch.clone() })?;
+            }
+            for EncodedView { message } in views {
+                let key = key_of(&log, &message)?;
+                let copy = |bytes: &mut Vec<u8>| bytes.extend_from_slice(&message);
+                self.message
+                    .insert(key.bytes(), &*seal_with::<MessageRow>(key.bytes(), message.len(), copy))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn put_encoded_event(&mut self, log: &Key, row: EncodedLogRow) -> Result<(), EngineError> {
+        if row.event.len() > INLINE_BODY_MAX {
+            // Its content may belong in the "body" table.
+            let batch = BatchId(row.batch[..].try_into().map_err(malformed)?);
+            return self.put_event(log, Message::decode(row.event).map_err(malformed)?, batch);
+        }
+        let key = key_of(log, &row.event)?;
+        let sealed = seal_with::<LogRow>(key.bytes(), row.encoded_len(), |bytes| row.encode_raw(bytes));
+        if self.log.insert(key.bytes(), &*sealed)?.is_some() && !cluster::planted!(TailUnchecked) {
+            return Err(damaged("log", key.bytes(), "it lies beyond the tail"));
+        }
+        Ok(())
+    }
+}
