@@ -236,7 +236,9 @@ fn timestamped_key(name: &str, event: &Event) -> String {
 
 /// Returns the users that a text mentions as `<@U…>` or `<@U…|name>`.
 fn mentioned(text: &str) -> BTreeSet<&str> {
-    text.split("<@")
+    let from_first_reference = &text[memchr::memchr(b'<', text.as_bytes()).unwrap_or(text.len())..];
+    from_first_reference
+        .split("<@")
         .skip(1)
         .filter_map(|rest| rest.split_once('>'))
         .map(|(inside, _)| inside.split('|').next().unwrap_or(inside))

@@ -17,7 +17,7 @@ const SPECIAL_PREFIXES: [&str; 6] = ["here", "channel", "everyone", "group", "su
 pub fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
-    while let Some(at) = rest.find(['&', '<', '>']) {
+    while let Some(at) = memchr::memchr3(b'&', b'<', b'>', rest.as_bytes()) {
         out.push_str(&rest[..at]);
         rest = &rest[at..];
         let (more, taken) = match rest.as_bytes()[0] {
