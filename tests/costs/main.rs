@@ -18,6 +18,7 @@ static ALLOCATOR: dhat::Alloc = dhat::Alloc;
 
 const ALLOCATIONS_PER_POST_MAX: f64 = 180.0;
 const ALLOCATIONS_PER_DELIVERY_MAX: f64 = 0.5;
+const BYTES_KEPT_PER_POST_MAX: f64 = 2560.0;
 const BYTES_PER_IDLE_SESSION_MAX: f64 = 4096.0;
 const IDLE_WAKE_UPS_PER_S_MAX: f64 = 20.0;
 
@@ -78,7 +79,9 @@ fn posts_deliveries_and_idle_sessions_stay_within_their_costs() -> Result<()> {
     let to_many = allocations_per_post(&mut sender, &mut clients, &channels[0])?;
     clients.truncate(1);
     allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+    let before = heap_bytes(&node);
     let to_one = allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+    let post_bytes = (heap_bytes(&node) - before) / POSTS as f64;
 
     let failures = [
         check("allocations per post", to_one, ALLOCATIONS_PER_POST_MAX),
@@ -87,6 +90,7 @@ fn posts_deliveries_and_idle_sessions_stay_within_their_costs() -> Result<()> {
             (to_many - to_one) / LISTENERS as f64,
             ALLOCATIONS_PER_DELIVERY_MAX,
         ),
+        check("bytes kept per post", post_bytes, BYTES_KEPT_PER_POST_MAX),
         check("bytes per idle session", session_bytes, BYTES_PER_IDLE_SESSION_MAX),
         check("wake-ups per second with idle sessions", wake_ups, IDLE_WAKE_UPS_PER_S_MAX),
     ];

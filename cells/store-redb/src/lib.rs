@@ -87,7 +87,7 @@ impl Default for StorageConfig {
             queue_bytes_max: 64 * 1024 * 1024,
             commit_rows_max: 1024,
             commit_bytes_max: 8 * 1024 * 1024,
-            wal_bytes: 16 * 1024 * 1024,
+            wal_bytes: 32 * 1024 * 1024,
         }
     }
 }

@@ -9,7 +9,7 @@ mod apply;
 use crate::append::{self, newest_minute};
 use crate::engine::EngineError;
 use crate::keys::Key;
-use crate::tables::{ReadTable, defs, read_table};
+use crate::tables::{ReadTable, Tables, WriteTable, defs, read_table};
 use actors_store::fence::{self, BucketAction};
 use actors_store::{Append, INLINE_BODY_MAX, LogId, ViewWrite};
 use cluster::FastMap;
@@ -57,33 +57,43 @@ pub struct Pending {
 }
 
 /// The tables that decide whether an append can be deferred.
-pub struct CheckedTables {
-    head: ReadTable,
-    log: ReadTable,
-    message: ReadTable,
-    active: ReadTable,
+pub struct CheckedTables<'a, T> {
+    head: &'a T,
+    log: &'a T,
+    message: &'a T,
+    active: &'a T,
 }
 
-impl CheckedTables {
-    /// Opens the tables in a snapshot.
-    pub fn open(snapshot: &ReadTransaction) -> Result<Self, EngineError> {
-        let [head, log, message, active] =
-            [defs::head, defs::log, defs::message, defs::active].map(|table| read_table(snapshot, table));
-        Ok(Self { head: head?, log: log?, message: message?, active: active? })
-    }
+/// Runs `check` on the tables of a snapshot.
+pub fn check_snapshot<R>(
+    snapshot: &ReadTransaction,
+    check: impl FnOnce(&CheckedTables<'_, ReadTable>) -> Result<R, EngineError>,
+) -> Result<R, EngineError> {
+    let [head, log, message, active] =
+        [defs::head, defs::log, defs::message, defs::active].map(|table| read_table(snapshot, table));
+    check(&CheckedTables { head: &head?, log: &log?, message: &message?, active: &active? })
+}
 
+impl<'t> Tables<'t> {
+    /// Returns the tables that decide whether an append can be deferred.
+    pub fn checked(&self) -> CheckedTables<'_, WriteTable<'t>> {
+        CheckedTables { head: &self.head, log: &self.log, message: &self.message, active: &self.active }
+    }
+}
+
+impl<T: ReadableTable<&'static [u8], &'static [u8]>> CheckedTables<'_, T> {
     /// Returns a log's head, unless the place of the append's rows is taken. This reads the pages that will get the
     /// rows, so that damage there is found before the append is acknowledged.
     fn head_if_free(&self, append: &Append) -> Result<Option<(u32, Head)>, EngineError> {
         let (log, first_us) = (Key::log(&append.log), fence::first_us(append));
         let end = log.end();
-        for (table, first) in [(&self.log, append.tail + 1), (&self.message, first_us)] {
+        for (table, first) in [(self.log, append.tail + 1), (self.message, first_us)] {
             let first = log.clone().u64(first);
             if ReadableTable::range::<&[u8]>(table, first.bytes()..end.as_slice())?.next().is_some() {
                 return Ok(None);
             }
         }
-        append::newest_head(&self.head, &log)
+        append::newest_head(self.head, &log)
     }
 }
 
@@ -167,7 +177,11 @@ impl Pending {
 
     /// Checks that an append's condition holds and that it can be deferred. If so, returns the minute of its `active`
     /// row. An append that starts a bucket or a new minute of its slot is not deferred.
-    pub fn admit(&mut self, tables: &CheckedTables, append: &Append) -> Result<Option<u64>, EngineError> {
+    pub fn admit(
+        &mut self,
+        tables: &CheckedTables<'_, impl ReadableTable<&'static [u8], &'static [u8]>>,
+        append: &Append,
+    ) -> Result<Option<u64>, EngineError> {
         if !only_posts(append) || self.bytes(&append.log) >= LOG_BYTES_MAX {
             return Ok(None);
         }
@@ -182,7 +196,7 @@ impl Pending {
         }
         let minute = match self.minutes.entry(append.slot) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(unknown) => *unknown.insert(newest_minute(&tables.active, append.slot)?),
+            Entry::Vacant(unknown) => *unknown.insert(newest_minute(tables.active, append.slot)?),
         };
         Ok(minute.filter(|newest| fence::minutes(append).iter().all(|minute| minute <= newest)))
     }

@@ -17,7 +17,6 @@ use crate::disk::{Disk, DiskFile};
 use crate::engine::EngineError;
 use crate::format;
 use crate::tables::{Definition, Tables};
-use actors_store::Appended;
 use redb::{Database, Durability, ReadableDatabase, StorageBackend, TableError, WriteTransaction};
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -202,7 +201,7 @@ impl Wal {
         records.extend(later);
         let mut transaction = database.begin_write()?;
         let mut tables = Tables::open(&transaction)?;
-        records.iter().try_for_each(|(_, payload)| apply(&mut tables, payload))?;
+        payload::replay(&mut tables, records.iter().map(|(_, payload)| *payload))?;
         drop(tables);
         if let Some(&(offset, payload)) = records.last().filter(|_| make_durable) {
             self.disk
@@ -284,24 +283,6 @@ fn record_at(bytes: &[u8], offset: usize, generation: u64) -> Option<&[u8]> {
     let [own_generation, checksum, len] = [0, 1, 2].map(|word| u64::from_le_bytes(words[word]));
     let payload = rest.get(..usize::try_from(len).ok()?).filter(|_| own_generation == generation)?;
     (xxh3_64_with_seed(payload, generation ^ offset as u64) == checksum).then_some(payload)
-}
-
-fn apply(tables: &mut Tables, payload: &[u8]) -> Result<(), EngineError> {
-    for append in decode(payload) {
-        let append = append?;
-        match tables.append(&append)? {
-            Appended::Applied | Appended::Already => {}
-            // A durable commit since the generation began has written this append.
-            Appended::Refused(Some(head)) if head.tail > append.tail => {}
-            Appended::Refused(_) => {
-                return Err(damaged(format_args!(
-                    "does not continue {:?} at seq {}",
-                    append.log, append.tail
-                )));
-            }
-        }
-    }
-    Ok(())
 }
 
 /// The log's file, which is removed when it is released empty.

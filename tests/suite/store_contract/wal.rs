@@ -108,6 +108,17 @@ async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStor
 }
 
 #[test]
+fn a_large_event_without_a_view_is_recovered_whole() {
+    let (machine, disks) = (InlineRuntime::new(), (SimDisk::new(), SimDisk::new()));
+    let (store, mut log) = (open(&machine, &disks).unwrap(), LogBuilder::new("C1"));
+    post(&machine, &store, &mut log, 2);
+    let append = log.clone().posts(&[&"x".repeat(2 * actors_store::INLINE_BODY_MAX)]);
+    machine.run(log.apply(&store, append.clone()));
+    let recovered = open(&machine, &(SimDisk::holding(disks.0.bytes()), SimDisk::holding(disks.1.bytes())));
+    assert_eq!(machine.run(recovered.unwrap().log(&log.id, 2, 9)).unwrap().events, append.events);
+}
+
+#[test]
 fn posts_to_a_channel_share_their_writes_to_the_database() {
     let (machine, disks) = (InlineRuntime::new(), (SimDisk::recording(), SimDisk::recording()));
     let config = StorageConfig { wal_bytes: 128 * 1024, ..config() };

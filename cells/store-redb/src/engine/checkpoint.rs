@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::sync::{MutexGuard, PoisonError};
 
 /// Maximum number of logs in one step. Each changes about four pages.
-const STEP_LOGS_MAX: usize = 64;
+const STEP_LOGS_MAX: usize = 256;
 /// A step takes no further log once their appends have this size.
 const STEP_BYTES_MAX: usize = 512 * 1024;
 /// After this many appends that were committed only in memory, a step writes their pages.

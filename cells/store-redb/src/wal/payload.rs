@@ -2,7 +2,9 @@
 
 use super::damaged;
 use crate::engine::EngineError;
-use actors_store::{Append, ViewWrite};
+use crate::pending::{Needs, Pending};
+use crate::tables::Tables;
+use actors_store::{Append, Appended, ViewWrite};
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint, message};
 use proto::v1::{StoreAppend, StoreView};
@@ -35,10 +37,51 @@ pub fn encode(append: &Append, payload: &mut Vec<u8>) {
 
 /// Decodes the appends of a payload. The caller must stop at the first error.
 pub fn decode(mut payload: &[u8]) -> impl Iterator<Item = Result<Append, EngineError>> {
-    std::iter::from_fn(move || {
-        let append = (!payload.is_empty()).then(|| StoreAppend::decode_length_delimited(&mut payload))?;
-        Some(append.map_err(damaged).and_then(|append| Append::try_from(append).map_err(damaged)))
-    })
+    std::iter::from_fn(move || (!payload.is_empty()).then(|| decode_next(&mut payload)))
+}
+
+fn decode_next(payload: &mut &[u8]) -> Result<Append, EngineError> {
+    StoreAppend::decode_length_delimited(payload).map_err(damaged)?.try_into().map_err(damaged)
+}
+
+/// Repeats the appends of these payloads, except those that the database has. Posts are deferred as they were at first,
+/// which is several times faster.
+pub(super) fn replay<'a>(
+    tables: &mut Tables,
+    payloads: impl Iterator<Item = &'a [u8]>,
+) -> Result<(), EngineError> {
+    let mut pending = Pending::default();
+    for mut rest in payloads {
+        while !rest.is_empty() {
+            let (start, append) = (rest, decode_next(&mut rest)?);
+            if let Some(minute) = pending.admit(&tables.checked(), &append)? {
+                pending.insert(&append, minute, &start[..start.len() - rest.len()]);
+                continue;
+            }
+            pending.forget_minute(Some(append.slot));
+            apply_deferred(tables, &mut pending, &Needs::Logs(vec![append.log.clone()]))?;
+            apply(tables, &append)?;
+        }
+    }
+    apply_deferred(tables, &mut pending, &Needs::All)
+}
+
+fn apply_deferred(tables: &mut Tables, pending: &mut Pending, needs: &Needs) -> Result<(), EngineError> {
+    let logs = pending.copy(needs);
+    logs.iter().try_for_each(|(log, deferred)| tables.apply_pending(log, deferred))?;
+    pending.remove(&logs);
+    Ok(())
+}
+
+fn apply(tables: &mut Tables, append: &Append) -> Result<(), EngineError> {
+    match tables.append(append)? {
+        Appended::Applied | Appended::Already => Ok(()),
+        // A durable commit since the generation began has written this append.
+        Appended::Refused(Some(head)) if head.tail > append.tail => Ok(()),
+        Appended::Refused(_) => {
+            Err(damaged(format_args!("does not continue {:?} at seq {}", append.log, append.tail)))
+        }
+    }
 }
 
 #[cfg(test)]
