@@ -1,7 +1,8 @@
 //! Bounds on the work of a node that do not depend on the machine: allocations, memory and wake-ups.
 //!
 //! The node runs in this process, under an allocator that counts. The counts cover all threads, so there is one test,
-//! and its clients allocate nothing while they are measured.
+//! and its clients allocate nothing while they are measured. Each count is a median, because periodic work, closing
+//! sessions and growing tables add to a few samples, and timing decides which.
 //! `cargo test --workspace --test costs -- --nocapture` prints the values.
 
 mod client;
@@ -16,14 +17,17 @@ use std::time::Duration;
 #[global_allocator]
 static ALLOCATOR: dhat::Alloc = dhat::Alloc;
 
-const ALLOCATIONS_PER_POST_MAX: f64 = 180.0;
-const ALLOCATIONS_PER_DELIVERY_MAX: f64 = 0.5;
-const BYTES_KEPT_PER_POST_MAX: f64 = 2560.0;
-const BYTES_PER_IDLE_SESSION_MAX: f64 = 4096.0;
+const ALLOCATIONS_PER_POST_MAX: f64 = 160.0;
+const ALLOCATIONS_PER_DELIVERY_MAX: f64 = 0.1;
+const BYTES_KEPT_PER_POST_MAX: f64 = 640.0;
+/// Leaves 256 bytes of 4 KiB for the growth of the node's tables, which the median omits.
+const BYTES_PER_IDLE_SESSION_MAX: f64 = 3840.0;
 const IDLE_WAKE_UPS_PER_S_MAX: f64 = 20.0;
 
 /// The sessions whose memory is measured. Each has its own user.
 const SESSIONS: usize = 200;
+/// The sessions of one sample.
+const GROUP: usize = 10;
 /// Earlier sessions, which make the allocations that a node needs only once.
 const FIRST_SESSIONS: usize = 100;
 /// They reconnect this often, until the slots' mailboxes have all their blocks.
@@ -44,15 +48,29 @@ fn heap_bytes(node: &CountedNode) -> f64 {
     HeapStats::get().curr_bytes as f64
 }
 
-/// Posts one message at a time, each after all listeners have the previous one. Returns the allocations per post.
-fn allocations_per_post(sender: &mut Client, listeners: &mut [Client], channel: &str) -> Result<f64> {
-    let frames: Vec<Vec<u8>> = (0..POSTS).map(|_| client::post(channel)).collect();
-    let before = HeapStats::get().total_blocks;
-    for frame in &frames {
-        sender.request(frame)?;
+fn median(mut samples: Vec<f64>) -> f64 {
+    samples.sort_by(f64::total_cmp);
+    samples[samples.len() / 2]
+}
+
+struct PostCost {
+    allocations: f64,
+    bytes_kept: f64,
+}
+
+/// Posts one message at a time, each after all listeners have the previous one.
+fn post_cost(sender: &mut Client, listeners: &mut [Client], channel: &str) -> Result<PostCost> {
+    let (mut allocations, mut bytes_kept) = (Vec::new(), Vec::new());
+    for _ in 0..POSTS {
+        let frame = client::post(channel);
+        let before = HeapStats::get();
+        sender.request(&frame)?;
         listeners.iter_mut().try_for_each(Client::receive_post)?;
+        let after = HeapStats::get();
+        allocations.push((after.total_blocks - before.total_blocks) as f64);
+        bytes_kept.push(after.curr_bytes as f64 - before.curr_bytes as f64);
     }
-    Ok((HeapStats::get().total_blocks - before) as f64 / POSTS as f64)
+    Ok(PostCost { allocations: median(allocations), bytes_kept: median(bytes_kept) })
 }
 
 #[test]
@@ -68,30 +86,26 @@ fn posts_deliveries_and_idle_sessions_stay_within_their_costs() -> Result<()> {
     let (first, others) = tokens.split_at(FIRST_SESSIONS);
     (0..FIRST_ROUNDS).try_for_each(|_| connect(first).map(drop))?;
     let mut clients = connect(first)?;
-    let before = heap_bytes(&node);
-    let idle = connect(others)?;
-    let session_bytes = (heap_bytes(&node) - before) / SESSIONS as f64;
+    let (mut idle, mut session_bytes) = (Vec::new(), Vec::new());
+    for group in others.chunks(GROUP) {
+        let before = heap_bytes(&node);
+        idle.extend(connect(group)?);
+        session_bytes.push((heap_bytes(&node) - before) / GROUP as f64);
+    }
     let wake_ups = node.polls_per_s(IDLE_TIME);
 
     drop(idle);
     clients.truncate(1 + LISTENERS);
-    allocations_per_post(&mut sender, &mut clients, &channels[0])?;
-    let to_many = allocations_per_post(&mut sender, &mut clients, &channels[0])?;
+    let to_many = post_cost(&mut sender, &mut clients, &channels[0])?;
     clients.truncate(1);
-    allocations_per_post(&mut sender, &mut clients, &channels[0])?;
-    let before = heap_bytes(&node);
-    let to_one = allocations_per_post(&mut sender, &mut clients, &channels[0])?;
-    let post_bytes = (heap_bytes(&node) - before) / POSTS as f64;
+    let to_one = post_cost(&mut sender, &mut clients, &channels[0])?;
+    let per_delivery = (to_many.allocations - to_one.allocations) / LISTENERS as f64;
 
     let failures = [
-        check("allocations per post", to_one, ALLOCATIONS_PER_POST_MAX),
-        check(
-            "allocations per delivery",
-            (to_many - to_one) / LISTENERS as f64,
-            ALLOCATIONS_PER_DELIVERY_MAX,
-        ),
-        check("bytes kept per post", post_bytes, BYTES_KEPT_PER_POST_MAX),
-        check("bytes per idle session", session_bytes, BYTES_PER_IDLE_SESSION_MAX),
+        check("allocations per post", to_one.allocations, ALLOCATIONS_PER_POST_MAX),
+        check("allocations per delivery", per_delivery, ALLOCATIONS_PER_DELIVERY_MAX),
+        check("bytes kept per post", to_one.bytes_kept, BYTES_KEPT_PER_POST_MAX),
+        check("bytes per idle session", median(session_bytes), BYTES_PER_IDLE_SESSION_MAX),
         check("wake-ups per second with idle sessions", wake_ups, IDLE_WAKE_UPS_PER_S_MAX),
     ];
     assert_eq!(failures.into_iter().flatten().collect::<Vec<_>>(), [""; 0]);
