@@ -31,8 +31,8 @@ unit_costs! {
     EMBEDDED_APPEND_US = 34.0 "µs", "embedded append", "P11";
     EMBEDDED_APPENDS_PER_S = 29466.0 "/s", "embedded store's limit", "P11";
     CASSANDRA_APPEND_US = 2281.0 "µs", "Cassandra append", "cassandra: 2 cores at 877/s, on one replica";
-    CONNECTION_KIB = 4.96 "KiB", "connection's memory", "P1";
+    CONNECTION_KIB = 2.66 "KiB", "connection's memory", "P1";
     CHANNEL_MIB = 4.0 "MiB", "active channel's memory", "archive: with a full cache of 1,000 messages";
-    PROCESS_MIB = 110.0 "MiB", "process's memory", "plan: under load; 85 MiB when idle";
+    PROCESS_MIB = 80.0 "MiB", "process's memory", "plan: under load; 51 MiB when idle";
     STORE_CACHE_FACTOR = 1.5 "times", "store cache's memory", "archive: over storage.cache_bytes";
 }
