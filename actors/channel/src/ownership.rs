@@ -162,6 +162,12 @@ impl OwnershipCheck {
         Ok(rows.into_iter().find(|(row, _)| *row == slot).map(|(_, row)| row))
     }
 
+    /// Returns whether a successful read of the slot's row began within this time.
+    pub(crate) fn was_read_within(&self, slot: Slot, age: Duration) -> bool {
+        let last = Duration::from_micros(self.confirmed_us(slot).load(Relaxed));
+        !last.is_zero() && self.0.host.monotonic().saturating_sub(last) < age
+    }
+
     fn confirmed_us(&self, slot: Slot) -> &AtomicU64 {
         &self.0.confirmed_us[usize::from(partition(slot))]
     }

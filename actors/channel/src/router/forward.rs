@@ -34,6 +34,9 @@ const REDIRECTS_MAX: u32 = 3;
 /// Time within which a briefly lost link reconnects.
 const RECONNECT_DELAY: Duration = Duration::from_millis(300);
 
+/// Waiting commands share a read of the slot's row for this long, instead of each reading it on every attempt.
+const SHARED_READ_AGE: Duration = Duration::from_millis(250);
+
 /// The outcome of one attempt.
 enum AttemptOutcome {
     /// The final result.
@@ -252,8 +255,9 @@ impl Router {
     /// A failed read is retried once, because a node reconnects quickly after a process pause or a brief network
     /// outage.
     async fn reaches_store(&self, log: &LogId) -> bool {
-        let reached = async || self.0.appender.tenure.read(Self::slot(log)).await.is_ok();
-        if reached().await {
+        let (tenure, slot) = (&self.0.appender.tenure, Self::slot(log));
+        let reached = async || tenure.read(slot).await.is_ok();
+        if tenure.was_read_within(slot, SHARED_READ_AGE) || reached().await {
             return true;
         }
         self.host().sleep(RECONNECT_DELAY).await;
@@ -271,7 +275,8 @@ impl Router {
     /// Waits before the next attempt; a dead owner is replaced within one or two seconds. Periodically reads the slot's
     /// row, which is authoritative if routing tables disagree.
     async fn wait_before_retry(&self, slot: Slot, tries: u32) {
-        if (tries + 1).is_multiple_of(REDIRECTS_MAX) {
+        let is_due = (tries + 1).is_multiple_of(REDIRECTS_MAX);
+        if is_due && !self.0.appender.tenure.was_read_within(slot, SHARED_READ_AGE) {
             self.look_up_owner(slot).await;
         }
         // At most a quarter of a second, so that parked commands proceed soon after a node has claimed the slot.
