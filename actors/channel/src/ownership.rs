@@ -34,7 +34,9 @@ struct Shared {
     host: Host,
     claims: Arc<dyn Claims>,
     routes: Router,
-    /// Per partition, the monotonic time in microseconds at which the last successful read began.
+    /// The monotonic time in microseconds at which the check was created.
+    created_us: u64,
+    /// Per partition, the time at which the last successful read began, or `created_us` before the first read.
     confirmed_us: Vec<AtomicU64>,
     /// The view of the other owners, in cluster mode.
     cell: OnceLock<CellViewHandle>,
@@ -57,10 +59,10 @@ pub enum ReadMode {
 impl OwnershipCheck {
     /// Creates the check with all claims confirmed. Call it right after the slots were claimed.
     pub fn new(host: Host, claims: Arc<dyn Claims>, routes: Router) -> Self {
-        let now = micros(host.monotonic());
-        let confirmed_us = (0..PARTITIONS).map(|_| AtomicU64::new(now)).collect();
+        let created_us = micros(host.monotonic());
+        let confirmed_us = (0..PARTITIONS).map(|_| AtomicU64::new(created_us)).collect();
         let (cell, replaced) = (OnceLock::new(), Notify::new());
-        Self(Arc::new(Shared { host, claims, routes, confirmed_us, cell, replaced }))
+        Self(Arc::new(Shared { host, claims, routes, created_us, confirmed_us, cell, replaced }))
     }
 
     /// Sets the view of the cell, which shows whether other nodes reach the store.
@@ -164,8 +166,9 @@ impl OwnershipCheck {
 
     /// Returns whether a successful read of the slot's row began within this time.
     pub(crate) fn was_read_within(&self, slot: Slot, age: Duration) -> bool {
-        let last = Duration::from_micros(self.confirmed_us(slot).load(Relaxed));
-        !last.is_zero() && self.0.host.monotonic().saturating_sub(last) < age
+        let last_us = self.confirmed_us(slot).load(Relaxed);
+        let elapsed = self.0.host.monotonic().saturating_sub(Duration::from_micros(last_us));
+        last_us > self.0.created_us && elapsed < age
     }
 
     fn confirmed_us(&self, slot: Slot) -> &AtomicU64 {
