@@ -52,6 +52,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     pin::pin,
     sync::Arc,
+    sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 use stuck_members::StuckMembers;
@@ -92,6 +93,7 @@ pub struct Charm {
     store_health: StoreHealth,
     /// The view of the last tick.
     view: Arc<ArcSwap<ClusterView>>,
+    has_ticked: Arc<AtomicBool>,
     layout: LayoutSync,
     cell_map: CellMap,
     moves: MoveHistory,
@@ -200,6 +202,7 @@ impl Charm {
             last_report,
             store_health,
             view: Arc::new(ArcSwap::from_pointee(view)),
+            has_ticked: Arc::default(),
             layout,
             cell_map: CellMap::default(),
             moves: MoveHistory::default(),
@@ -229,6 +232,7 @@ impl Charm {
     pub fn view_handle(&self) -> CellViewHandle {
         CellViewHandle {
             view: self.view.clone(),
+            has_ticked: self.has_ticked.clone(),
             moves: self.moves.clone(),
             layout: Some(self.layout.clone()),
         }
@@ -266,6 +270,7 @@ impl Charm {
             let view = Arc::new(view);
             self.moves.record_in_cluster(&self.routes.table().now(), &view, self.host.now_us());
             self.view.store(view.clone());
+            self.has_ticked.store(true, Ordering::Release);
             self.send_layout(&view);
             self.send_report(report);
             match self.is_leaving {

@@ -19,11 +19,13 @@ const LAYOUT_TIMEOUT: Duration = Duration::from_secs(2);
 const LAYOUT_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Node {
-    /// Waits until a starting node has read the stored drains, so that a drained one does not report itself ready.
+    /// Waits until a starting node has read the stored drains and knows the cells of the other nodes. A drained node
+    /// then does not report itself ready, and a ready one plans with the right ring.
     pub async fn learn_drains(&self) {
         let (host, placement) = (&self.context.host, &self.context.placement);
         let deadline = host.monotonic() + LAYOUT_TIMEOUT;
-        while placement.is_clustered() && placement.layout_version() == 0 && host.monotonic() < deadline {
+        let is_unknown = |view: &CellViewHandle| !view.has_ticked() || placement.layout_version() == 0;
+        while self.view().is_ok_and(is_unknown) && host.monotonic() < deadline {
             host.sleep(LAYOUT_POLL_INTERVAL).await;
         }
         review_placement(&self.gateway, &self.endpoint);

@@ -7,11 +7,13 @@ use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::layout::{Order, OrderError, OrderRefused};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// A handle to the manager's latest view. Cheap to clone.
 #[derive(Clone)]
 pub struct CellViewHandle {
     pub(super) view: Arc<ArcSwap<ClusterView>>,
+    pub(super) has_ticked: Arc<AtomicBool>,
     pub(super) moves: MoveHistory,
     /// `None` if the view never changes.
     pub(super) layout: Option<LayoutSync>,
@@ -27,11 +29,17 @@ impl From<CellView> for CellViewHandle {
 impl From<ClusterView> for CellViewHandle {
     /// Wraps a cluster view that never changes.
     fn from(view: ClusterView) -> Self {
-        Self { view: Arc::new(ArcSwap::from_pointee(view)), moves: MoveHistory::default(), layout: None }
+        let (view, has_ticked) = (Arc::new(ArcSwap::from_pointee(view)), Arc::new(AtomicBool::new(true)));
+        Self { view, has_ticked, moves: MoveHistory::default(), layout: None }
     }
 }
 
 impl CellViewHandle {
+    /// Returns whether the manager has run its first tick. Until then, the view has no links and only this node's cell.
+    pub fn has_ticked(&self) -> bool {
+        self.has_ticked.load(Ordering::Acquire)
+    }
+
     /// Returns the state of the nodes at the last tick.
     pub fn now(&self) -> Arc<CellView> {
         self.view.load().nodes().clone()

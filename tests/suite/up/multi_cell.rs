@@ -56,6 +56,22 @@ async fn cells_appear_in_every_view_and_a_workspace_stays_in_one() -> Result<()>
 }
 
 #[tokio::test]
+async fn restarted_node_knows_every_cell_as_soon_as_it_is_ready() -> Result<()> {
+    // A node's start falls at a random point between two ticks of its ring manager, so it is repeated.
+    const RESTARTS: usize = 5;
+    let mut cells = CellsFixture::start(3, 1).await?;
+    for _ in 0..RESTARTS {
+        cells.kill("cell-3").await?;
+        cells.restart("cell-3").await?;
+        let operator = cells.members_of("cell-3").remove(0).operator;
+        let output = waggle(&["cluster", "--node", &operator, "ring", "--json"], &[]).await?;
+        let ring: Value = serde_json::from_slice(&output.stdout).with_context(|| text(&output.stderr))?;
+        assert_eq!(column(&ring["cells"], "cell"), ["cell-1", "cell-2", "cell-3"], "{ring}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn up_refuses_an_impossible_number_of_cells() -> Result<()> {
     for (cells, expected) in [("0", "--cells"), ("11", "cannot start 33 nodes")] {
         let output = waggle(&["up", "--cells", cells, "--nodes", "3"], &[]).await?;
