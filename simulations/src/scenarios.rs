@@ -146,6 +146,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),
     },
     Scenario {
+        name: "in-flight",
+        about: "slow appends are not announced early, and a post whose response is lost has an unknown outcome",
+        run: |world, settings| Box::pin(failover::in_flight::run(world, settings)),
+    },
+    Scenario {
         name: "presence",
         about: "users who flap, become idle and change gateways, while gateways and owners fail",
         run: |world, settings| Box::pin(failover::activity::run(world, settings)),

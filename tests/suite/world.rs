@@ -117,6 +117,12 @@ fn gateway_without_the_channels_role_is_drained_within_the_limits() {
     assert!(lines[0].contains("\"gateway_drain.checks\":7"), "{lines:?}");
 }
 
+#[test]
+fn posts_in_flight_are_neither_announced_nor_refused_as_not_applied() {
+    let lines = printed(start(&simulator_path(), "in-flight", "", "1..1", &[]));
+    assert!(lines[0].contains("\"ok\":true") && lines[0].contains("\"messages\":31"), "{lines:?}");
+}
+
 /// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.
 #[test]
 fn normal_builds_contain_no_injected_bugs() {

@@ -27,6 +27,7 @@ pub mod files;
 mod fixture;
 pub mod gateway_drain;
 mod gray_cells;
+pub mod in_flight;
 mod nemesis;
 pub mod notifications;
 mod owners;

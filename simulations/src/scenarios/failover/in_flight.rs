@@ -1,0 +1,102 @@
+//! Holds posts in flight, which random faults rarely do for long enough: first between the owner and the store, and
+//! then between the owner and the gateway.
+
+use super::fixture::{FailoverCluster, NODES_MIN, user};
+use super::{CLIENT_TIMEOUT, SharedHistory, post, subscriber, text_of};
+use crate::invariants::{convergence, fan_out, idempotency, refusal_not_applied};
+use crate::scenarios::Settings;
+use crate::world::{World, machine::Hardware, report::Violation};
+use actors_model::command::{Command, Operation};
+use actors_store::LogId;
+use cluster::host::Entropy;
+use futures::future::join;
+use proto::refusal::Refusal;
+use proto::v1::Content;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The first gateway-only node. It owns nothing, so its faults move no slots.
+const GATEWAY: usize = NODES_MIN;
+/// Time within which all links are up, a session has subscribed, and all beacons have been sent.
+const SETTLED_WITHIN: Duration = Duration::from_secs(4);
+/// The one-way delay of a slow path.
+const SLOW: Duration = Duration::from_millis(150);
+/// The number of slow appends. Together they span several beacons.
+const SLOW_POSTS: usize = 30;
+
+/// Runs the scenario.
+pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+    let (fixture, history) = (Arc::new(FailoverCluster::new(&world, NODES_MIN)), SharedHistory::default());
+    let (clients, rng) = (world.boot(world.machine("people", Hardware::default())), world.entropy("posts"));
+    for number in 0..fixture.node_count() {
+        let fixture = fixture.clone();
+        clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    let log = fixture.populate(1).await.remove(0);
+    world.sleep(SETTLED_WITHIN).await;
+    let (incarnation, node) = fixture.node(GATEWAY).expect("no fault has ended this node");
+    let (subscribes_in, notes) = (fixture.clone(), history.clone());
+    clients.spawn("listens", async move {
+        subscriber::run_session(&subscribes_in, &notes, 0, incarnation, &node).await;
+    });
+    world.sleep(SETTLED_WITHIN).await;
+    check_slow_appends(&fixture, &history, &log, &rng).await?;
+    check_lost_response(&fixture, &log, &rng).await
+}
+
+/// Checks that a pending append is not announced: the gateway would ask for an event that does not exist yet.
+async fn check_slow_appends(
+    fixture: &FailoverCluster,
+    history: &SharedHistory,
+    log: &LogId,
+    rng: &Entropy,
+) -> Result<(), Violation> {
+    let world = &fixture.world;
+    let repairs = || world.metrics().sum("waggle_relay_gaps_total");
+    let (repairs_before, mut tail) = (repairs(), 0);
+    for owner in 0..NODES_MIN {
+        world.set_stream_delay(fixture.machine(owner), fixture.store_machine, Some((SLOW, SLOW)));
+    }
+    for number in 0..SLOW_POSTS {
+        tail = post(fixture, log, 0, &format!("slow-{number}"), rng).await.seq;
+        world.count("messages", 1);
+    }
+    world.heal_all();
+    world.sleep(SETTLED_WITHIN).await;
+    let (last, repairs) = (history.lock().last_delivered(0, log), repairs() - repairs_before);
+    convergence::INVARIANT.check(last == tail, || format!("the subscriber is at seq {last} of {tail}"))?;
+    fan_out::INVARIANT
+        .check(repairs == 0, || format!("{repairs} repairs asked for events, although none was lost"))
+}
+
+/// Cuts the gateway off after the owner has stored a post and before its response arrives. The gateway must report an
+/// unknown outcome, and the client's retry must not store the post again.
+async fn check_lost_response(fixture: &FailoverCluster, log: &LogId, rng: &Entropy) -> Result<(), Violation> {
+    const TEXT: &str = "cut";
+    let (world, gateway) = (&fixture.world, fixture.machine(GATEWAY));
+    let owners = || (0..NODES_MIN).map(|owner| fixture.machine(owner));
+    let copies = async || fixture.read_log(log).await.iter().filter(|event| text_of(event) == TEXT).count();
+    owners().for_each(|owner| world.set_stream_delay(owner, gateway, Some((SLOW, SLOW))));
+
+    let content = Content { text: TEXT.to_owned(), ..Content::default() };
+    let verb =
+        Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+    let command = Command::by(&user(0), verb).keyed(TEXT);
+    let (incarnation, node) = fixture.node(GATEWAY).expect("no fault has ended this node");
+    let posting = node.context.execute(log.clone(), command.clone());
+    let cutting = async {
+        world.sleep(SLOW / 2).await;
+        owners().for_each(|owner| world.partition(owner, gateway));
+    };
+    let (result, ()) = join(fixture.with_timeout(incarnation, CLIENT_TIMEOUT, posting), cutting).await;
+    let (result, stored) = (result.map(|result| result.map(|done| done.seq)), copies().await);
+    refusal_not_applied::INVARIANT.check(stored == 1 && result == Some(Err(Refusal::Unknown)), || {
+        format!("a post whose response was lost is in the log {stored} times and ended with {result:?}")
+    })?;
+
+    world.heal_all();
+    super::retry_until_acked(fixture, log, Command { attempt: 1, ..command }, TEXT, rng).await;
+    world.count("messages", 1);
+    let stored = copies().await;
+    idempotency::INVARIANT.check(stored == 1, || format!("a retried post is in the log {stored} times"))
+}
