@@ -291,11 +291,30 @@ pub async fn wait_for_exit(pids: &[u32]) -> Result<()> {
 
 /// Sends a signal to a [`Node`] or to a process in its ready line. Runs `kill(1)`, because this crate has no unsafe
 /// code and one process per signal is cheap enough.
+///
+/// After `SIGSTOP` it blocks until the process has stopped. On a busy machine, its threads run on for a moment.
 pub fn send_signal(pid: u32, signal: i32) -> Result<()> {
     let status =
         std::process::Command::new("kill").arg(format!("-{signal}")).arg(pid.to_string()).status()?;
     if !status.success() {
         bail!("kill -{signal} {pid} exited with {status}");
     }
-    Ok(())
+    if signal == libc::SIGSTOP { wait_until_stopped(pid) } else { Ok(()) }
+}
+
+/// Blocks until every thread of a process has stopped or exited.
+#[allow(clippy::disallowed_methods, reason = "signals are sent from synchronous code, which has no Host")]
+fn wait_until_stopped(pid: u32) -> Result<()> {
+    let is_running = |thread: std::fs::DirEntry| {
+        // The state follows the thread's name, which is in parentheses.
+        let stat = std::fs::read_to_string(thread.path().join("stat")).unwrap_or_default();
+        stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with(['T', 'Z', 'X']))
+    };
+    for _ in 0..STEP_MAX.as_millis() / POLL_INTERVAL.as_millis() {
+        if !std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten().any(is_running) {
+            return Ok(());
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    bail!("process {pid} has not stopped after SIGSTOP")
 }
