@@ -1,6 +1,7 @@
 //! Slack compatibility: the behaviour and errors of Web API methods, and RTM events. The tests check responses against
 //! Slack's field names and types. `tests/sdk` runs Slack's own SDKs against a real node.
 
+mod access;
 mod access_matrix;
 mod admin;
 mod apps;

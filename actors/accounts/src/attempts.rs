@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// Wrong passwords per minute for one name, whether or not it has an account.
 const PER_NAME_PER_MINUTE: u64 = 5;
-/// Attempts per minute from one address.
+/// Wrong passwords per minute from one address.
 const PER_ADDRESS_PER_MINUTE: u64 = 60;
 /// Maximum number of buckets in a generation. Each new name costs its sender a hash, so filling a generation takes
 /// longer than the minute in which a bucket refills.
@@ -35,34 +35,51 @@ struct Buckets {
 #[derive(Default)]
 pub(crate) struct Attempts(Mutex<Buckets>);
 
-impl Attempts {
-    /// Counts an attempt, or fails with `ratelimited`.
-    pub(crate) fn take(&self, name: &str, address: Option<IpAddr>, now: Duration) -> Result<(), Failure> {
-        if let Some(address) = address {
-            self.take_from(Key::Address(address), ("address", PER_ADDRESS_PER_MINUTE), now)?;
-        }
-        self.take_from(Key::Name(auth::hash(name)), ("name", PER_NAME_PER_MINUTE), now)
-    }
-
-    /// Forgets the attempts for a name, because the last one had the right password.
-    pub(crate) fn succeeded(&self, name: &str) {
-        let (key, mut buckets) = (Key::Name(auth::hash(name)), self.buckets());
-        buckets.newer.remove(&key);
-        buckets.older.remove(&key);
-    }
-
-    fn take_from(&self, key: Key, (limit, rate): (&'static str, u64), now: Duration) -> Result<(), Failure> {
-        let mut buckets = self.buckets();
-        let Buckets { newer, older } = &mut *buckets;
-        if newer.len() >= GENERATION_MAX && !newer.contains_key(&key) {
-            *older = std::mem::take(newer);
-        }
-        let full = TokenBucket::per_minute(rate, now);
-        let bucket = newer.entry(key).or_insert_with_key(|key| older.remove(key).unwrap_or(full));
-        bucket.take(now).map_err(|retry_after_ms| {
+impl Buckets {
+    /// Returns a copy of a key's bucket with one more attempt counted, or fails with `ratelimited`.
+    fn counted(&self, key: &Key, now: Duration) -> Result<TokenBucket, Failure> {
+        let (limit, rate) = match key {
+            Key::Name(_) => ("name", PER_NAME_PER_MINUTE),
+            Key::Address(_) => ("address", PER_ADDRESS_PER_MINUTE),
+        };
+        let known = self.newer.get(key).or_else(|| self.older.get(key));
+        let mut bucket = known.copied().unwrap_or_else(|| TokenBucket::per_minute(rate, now));
+        bucket.take(now).map(|()| bucket).map_err(|retry_after_ms| {
             metrics::counter!("waggle_password_refusals_total", "limit" => limit).increment(1);
             Refusal::Busy { retry_after_ms }.into()
         })
+    }
+
+    fn put(&mut self, key: Key, bucket: TokenBucket) {
+        if self.newer.len() >= GENERATION_MAX && !self.newer.contains_key(&key) {
+            self.older = std::mem::take(&mut self.newer);
+        }
+        self.older.remove(&key);
+        self.newer.insert(key, bucket);
+    }
+}
+
+impl Attempts {
+    /// Counts an attempt, or fails with `ratelimited`. A refused attempt counts towards neither limit, so guesses at
+    /// one name cannot use up the allowance of the people who share its sender's address.
+    pub(crate) fn take(&self, name: &str, address: Option<IpAddr>, now: Duration) -> Result<(), Failure> {
+        let mut buckets = self.buckets();
+        let keys = [Key::Name(auth::hash(name))].into_iter().chain(address.map(Key::Address));
+        let counted = keys.map(|key| Ok((buckets.counted(&key, now)?, key)));
+        for (bucket, key) in counted.collect::<Result<Vec<_>, Failure>>()? {
+            buckets.put(key, bucket);
+        }
+        Ok(())
+    }
+
+    /// Forgets the attempts for a name, and the last one from its address, because that had the right password.
+    pub(crate) fn succeeded(&self, name: &str, address: Option<IpAddr>) {
+        let (key, mut buckets) = (Key::Name(auth::hash(name)), self.buckets());
+        buckets.newer.remove(&key);
+        buckets.older.remove(&key);
+        if let Some(bucket) = address.and_then(|address| buckets.newer.get_mut(&Key::Address(address))) {
+            bucket.give_back();
+        }
     }
 
     fn buckets(&self) -> MutexGuard<'_, Buckets> {
@@ -80,8 +97,18 @@ mod tests {
         let from = |last: u8, now| attempts.take("ann", Some([192, 0, 2, last].into()), now).is_ok();
         assert_eq!((0..20).filter(|last| from(*last, Duration::ZERO)).count(), 5);
         assert_eq!((0..20).filter(|last| from(*last, Duration::from_secs(12))).count(), 1);
-        attempts.succeeded("ann");
+        attempts.succeeded("ann", None);
         assert_eq!((0..20).filter(|last| from(*last, Duration::from_secs(12))).count(), 5);
+    }
+
+    #[test]
+    fn neither_guesses_at_one_name_nor_right_passwords_lock_out_an_address() {
+        let (attempts, office) = (Attempts::default(), Some([192, 0, 2, 1].into()));
+        assert_eq!((0..200).filter(|_| attempts.take("ann", office, Duration::ZERO).is_ok()).count(), 5);
+        for name in (0..200).map(|name| name.to_string()) {
+            assert_eq!(attempts.take(&name, office, Duration::ZERO), Ok(()));
+            attempts.succeeded(&name, office);
+        }
     }
 
     #[test]

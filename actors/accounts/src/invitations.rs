@@ -2,8 +2,9 @@
 //! adds an id only once, so an invitation cannot be used twice, and a refused name does not use it up.
 
 use crate::credentials::{Credentials, SECRET_BYTES, Stored, expiry};
-use crate::{Accounts, Request, active_person, passwords, person_json, sessions, team_json};
+use crate::{Accounts, Request, active_person, after_change, passwords, person_json, sessions, team_json};
 use actors_api::{ApiResult, Call, account, args, provision};
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::names;
@@ -46,9 +47,7 @@ fn invitations<'a>(context: &'a Context, workspace: &WorkspaceId) -> Credentials
 
 /// Creates an invitation. Only a hash of its secret is stored.
 pub(crate) async fn create(call: &Call) -> ApiResult {
-    if call.me.login.is_guest {
-        return Err(Failure::named("not_allowed"));
-    }
+    call.require(InWorkspace::InvitePeople)?;
     let (context, note) = (&call.context, args::text(&call.args, "note").unwrap_or_default());
     if note.chars().count() > NOTE_CHARS_MAX {
         return Err(Failure::named("note_too_long"));
@@ -75,7 +74,8 @@ pub(crate) async fn create(call: &Call) -> ApiResult {
 /// Returns the open invitations that the caller made, or all of them for an administrator.
 async fn managed_by(call: &Call) -> Result<Vec<Stored>, Failure> {
     let mut all = invitations(&call.context, call.workspace()).all().await?;
-    all.retain(|stored| call.me.user.admin || stored.credential.inviter == call.user().as_str());
+    let manages_all = call.require(InWorkspace::Administer).is_ok();
+    all.retain(|stored| manages_all || stored.credential.inviter == call.user().as_str());
     all.retain(|stored| !stored.is_expired(&call.context));
     Ok(all)
 }
@@ -114,7 +114,8 @@ async fn find(context: &Context, code: &str) -> Result<OpenInvitation, Failure> 
     let (Ok(inviter), Ok(invitee)) = (UserId::parse(&stored.inviter), UserId::parse(&stored.invitee)) else {
         return Err(invalid());
     };
-    let row = active_person(context, &workspace, &inviter).await?.filter(|row| !row.guest);
+    let row = context.store.user(&workspace, &inviter).await?;
+    let row = row.filter(|row| Actor::of(row).may(InWorkspace::InvitePeople).is_ok());
     Ok(OpenInvitation { workspace, hash, invitee, inviter: (inviter, row.ok_or_else(invalid)?) })
 }
 
@@ -139,15 +140,21 @@ pub(crate) async fn accept(
     let (user, email, bot_id) = (invitee.clone(), String::new(), String::new());
     let add = Operation::AddUser { user, name: name.clone(), real_name, email, bot_id, admin: false };
     context.execute(Context::workspace(&workspace), Command::system("", add)).await?;
-    // Of concurrent calls with different names, one adds the user. Of those with its name, one stores the password.
-    active_person(context, &workspace, &invitee).await?.filter(|row| row.name == name).ok_or_else(invalid)?;
-    Box::pin(join_default_channel(context, &workspace, &invitee)).await?;
-    match passwords::store(context, (&workspace, &invitee), password_hash, PutCondition::Absent).await {
-        Err(Refusal::Named("item_exists")) => return Err(invalid()),
-        stored => stored?,
-    }
-    invitations(context, &workspace).remove(&hash).await?;
-    Box::pin(sessions::start(context, (&workspace, &invitee), "invitation", request.user_agent)).await
+    let rest = async {
+        // Of concurrent calls with different names, one adds the user. Of those with its name, one stores the password.
+        active_person(context, &workspace, &invitee)
+            .await?
+            .filter(|row| row.name == name)
+            .ok_or_else(invalid)?;
+        Box::pin(join_default_channel(context, &workspace, &invitee)).await?;
+        match passwords::store(context, (&workspace, &invitee), password_hash, PutCondition::Absent).await {
+            Err(Refusal::Named("item_exists")) => return Err(invalid()),
+            stored => stored?,
+        }
+        invitations(context, &workspace).remove(&hash).await?;
+        Box::pin(sessions::start(context, (&workspace, &invitee), "invitation", request.user_agent)).await
+    };
+    rest.await.map_err(after_change)
 }
 
 /// Returns the user name in lower case and the full name, which defaults to the user name.

@@ -16,6 +16,7 @@ pub mod passwords;
 pub mod sessions;
 
 use actors_api::{ApiResult, Call, account, args};
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
 use actors_services::context::Context;
 use actors_services::session_key::SessionKey;
@@ -89,8 +90,11 @@ impl Accounts {
         if let Err(failure) = Box::pin(sessions::sign_out(context, request.key.as_ref())).await {
             tracing::warn!(%failure, "cannot end the session that a new sign-in replaces");
         }
-        let call = Call::new(context, sessions::identify(context, Some(&key)).await?, Args::new());
-        Ok((sessions::describe(&call, &key).await?, CookieChange::Set(key.cookie())))
+        let described = async {
+            let call = Call::new(context, sessions::identify(context, Some(&key)).await?, Args::new());
+            sessions::describe(&call, &key).await
+        };
+        Ok((described.await.map_err(after_change)?, CookieChange::Set(key.cookie())))
     }
 
     async fn call_keeping_cookie(&self, context: &Context, request: &Request<'_>) -> ApiResult {
@@ -122,6 +126,12 @@ impl Accounts {
     }
 }
 
+/// Converts the failure of a step that follows a change. It must not claim that nothing was changed.
+fn after_change(failure: impl Into<Failure>) -> Failure {
+    let failure = failure.into();
+    if failure.is_retryable() { proto::refusal::Refusal::Unknown.into() } else { failure }
+}
+
 /// Authenticates a request by its cookie, and counts it towards the user's rate limit.
 async fn signed_in(context: &Context, request: &Request<'_>) -> Result<Call, Failure> {
     let me = sessions::identify(context, request.key.as_ref()).await?;
@@ -148,7 +158,7 @@ async fn active_person(
 }
 
 fn is_active_person(row: &UserRow) -> bool {
-    !row.bot && !row.deactivated
+    Actor::of(row).may(InWorkspace::SignIn).is_ok()
 }
 
 async fn team_json(context: &Context, workspace: &WorkspaceId) -> Result<Value, Failure> {

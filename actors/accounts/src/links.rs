@@ -68,11 +68,28 @@ pub(crate) async fn check(context: &Context, code: &str) -> ApiResult {
     Ok(json::object(json!({ "team": team, "user": person_json(&link.user, &link.row) })))
 }
 
-/// Uses up a link and starts a session. The link is removed first, so a failure can lose it but never use it twice.
+/// Starts a session and uses up the link. The browser gets the session's key only if this call removed the link, so a
+/// link signs in at most once. The session comes first, so a change of password either finds it or has ended the link.
 pub(crate) async fn confirm(context: &Context, request: &Request<'_>) -> Result<SessionKey, Failure> {
     let ValidLink { workspace, user, hash, .. } = find(context, &request.text("code")).await?;
-    if !links(context, &workspace, &user).remove(&hash).await? {
-        return Err(invalid());
+    let key = sessions::start(context, (&workspace, &user), sessions::BY_LINK, request.user_agent).await?;
+    let failure = match links(context, &workspace, &user).remove(&hash).await {
+        Ok(true) => return Ok(key),
+        Ok(false) => invalid(),
+        Err(refusal) => refusal.into(),
+    };
+    sessions::discard(context, (&workspace, &user), &key).await;
+    Err(failure)
+}
+
+/// Ends all of a user's links.
+pub(crate) async fn end_all(
+    context: &Context,
+    (workspace, user): sessions::Person<'_>,
+) -> Result<(), Failure> {
+    let links = links(context, workspace, user);
+    for link in links.all().await? {
+        links.remove(&link.name).await?;
     }
-    sessions::start(context, (&workspace, &user), sessions::BY_LINK, request.user_agent).await
+    Ok(())
 }

@@ -34,8 +34,28 @@ pub fn message(code: &str) -> &'static str {
         "ratelimited" => "There were too many attempts. Wait a moment and try again.",
         "service_unavailable" => "The server cannot complete this right now. Try again in a moment.",
         "internal_error" => {
-            "The server did not finish in time, and the change may have been made. Check, then retry."
+            "The server did not finish, and the change may have been made. Check, then retry."
         }
-        _ => "The request is malformed. Nothing was changed.",
+        "invalid_json" | "json_not_object" | "invalid_post_type" | "missing_post_type"
+        | "invalid_charset" | "invalid_form_data" | "invalid_arguments" | "request_timeout" => {
+            "The request is malformed. Nothing was changed."
+        }
+        _ => {
+            "The request failed, and part of it may have taken effect. Reload the page and check, then retry."
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::message;
+    use proto::refusal::Refusal;
+
+    #[test]
+    fn only_a_failure_before_any_step_says_that_nothing_was_changed() {
+        for code in Refusal::CODES.into_iter().chain(["item_exists", "team_not_found", "a_later_code"]) {
+            assert!(!message(code).contains("Nothing was changed"), "{code}");
+        }
+        assert!(message("invalid_json").contains("Nothing was changed"));
     }
 }

@@ -42,6 +42,7 @@ async fn info(call: &Call) -> ApiResult {
 /// Returns whether the caller follows a thread.
 async fn thread(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
+    access::require_readable(call, &conversation)?;
     let thread_us = args::time(&call.args, "thread_ts", "thread_not_found")?.unwrap_or(0);
     let followers = threads::followers(&call.context, &call.log(&conversation.id), thread_us).await?;
     Ok(json::object(json!({ "following": followers.contains(call.user()) })))

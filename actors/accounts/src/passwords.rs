@@ -2,7 +2,7 @@
 
 use crate::credentials::Credentials;
 use crate::sessions::{self, Person};
-use crate::{Accounts, Request, is_active_person};
+use crate::{Accounts, Request, after_change, is_active_person, links};
 use actors_api::{ApiResult, Call, args};
 use actors_model::item_table::PutCondition;
 use actors_model::names;
@@ -73,12 +73,12 @@ pub(crate) async fn sign_in(
     }
     let is_right = permit.verify(&context.host, &request.text("password"), hash.clone()).await?;
     let (workspace, user) = workspace.zip(user).filter(|_| is_right).ok_or_else(invalid)?;
-    accounts.attempts.succeeded(&counted);
+    accounts.attempts.succeeded(&counted, request.address);
     let person = (&workspace, &user);
     let key = sessions::start(context, person, "password", request.user_agent).await?;
     // A change of password ends the sessions that exist at that time, which may not have included this one.
     if stored_hash(context, person).await? != hash {
-        sessions::end(context, person, &key.hash()).await?;
+        sessions::discard(context, person, &key).await;
         return Err(invalid());
     }
     Ok(key)
@@ -107,7 +107,7 @@ async fn find_user(
     }))
 }
 
-/// Sets or changes the caller's password, and ends the caller's other sessions.
+/// Sets or changes the caller's password, and ends the caller's sign-in links and other sessions.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
     let text = |name| args::text(&call.args, name).unwrap_or_default();
@@ -123,11 +123,11 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
         if !is_known {
             return Err(Failure::named("wrong_password"));
         }
-        accounts.attempts.succeeded(&counted);
+        accounts.attempts.succeeded(&counted, None);
     }
     let hash = accounts.hasher.admit()?.hash(&context.host, &text("password")).await?;
     store(context, person, hash, PutCondition::Either).await?;
-    call.mark_applied();
-    sessions::end_others(call).await.map_err(|failure| call.adjust_failure(failure))?;
+    Box::pin(links::end_all(context, person)).await.map_err(after_change)?;
+    sessions::end_others(call).await.map_err(after_change)?;
     Ok(Object::new())
 }

@@ -88,8 +88,17 @@ pub(crate) async fn end(context: &Context, person: Person<'_>, hash: &str) -> Re
     let sessions = sessions(context, person);
     let revoke = Command::system("", Operation::RevokeToken { hash: hash.to_owned() });
     match context.execute(sessions.log.clone(), revoke).await {
-        Ok(_) | Err(Refusal::Named("token_not_found")) => sessions.remove(hash).await.map(drop),
+        Ok(_) | Err(Refusal::Named("token_not_found")) => {
+            sessions.remove(hash).await.map(drop).map_err(|_| Refusal::Unknown)
+        }
         Err(refusal) => Err(refusal),
+    }
+}
+
+/// Ends a session whose key no browser has got. If that fails, the session is listed until it expires, but is unusable.
+pub(crate) async fn discard(context: &Context, person: Person<'_>, key: &SessionKey) {
+    if let Err(refusal) = end(context, person, &key.hash()).await {
+        tracing::warn!(%refusal, "cannot end the session of a sign-in that failed");
     }
 }
 

@@ -20,10 +20,10 @@ use actors_channel::channel::load;
 use actors_model::command::{Command, Operation};
 use actors_model::login::refusal;
 use actors_model::scopes::Scopes;
-use actors_model::workspace_log::profile::{DEACTIVATED, GUEST};
+use actors_model::workspace_log::profile::GUEST;
 use actors_services::context::Context;
 use actors_services::create_conversation::NewConversation;
-use actors_services::{auth, create_conversation};
+use actors_services::{auth, create_conversation, deactivation};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 pub use archive::convert_archive_message;
 pub use bootstrap::{Bootstrap, bootstrap};
@@ -31,7 +31,7 @@ use cluster::ownership::slots::BLOCKS;
 
 use proto::id::{ChannelId, ConversationId, Spread, UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::v1::{ConversationKind, ItemKind, TokenKind};
+use proto::v1::{ConversationKind, TokenKind};
 use serde_json::{Value, json};
 
 /// The reason an admin command failed.
@@ -185,7 +185,9 @@ impl AdminRequest<'_> {
         };
         let id = create_user(self.context, &workspace, &user).await?;
         if self.flag("guest")? {
-            self.set_user_flag(&workspace, &id, GUEST, true).await?;
+            let fields = vec![(GUEST.to_owned(), "true".to_owned())];
+            let change = Command::system("", Operation::ChangeUser { user: id.clone(), fields });
+            self.context.execute(Context::workspace(&workspace), change).await?;
         }
         Ok(json!({ "id": id.as_str(), "name": user.name, "workspace": workspace.as_str() }))
     }
@@ -194,38 +196,24 @@ impl AdminRequest<'_> {
     async fn deactivate_user(&self, deactivate: bool) -> Result<Value, AdminError> {
         let workspace = self.workspace().await?;
         let user = find::user(self.context, &workspace, &self.required("user")?).await?;
-        self.set_user_flag(&workspace, &user, DEACTIVATED, deactivate).await?;
         if deactivate {
-            let end = Operation::RevokeToken { hash: String::new() };
-            let log = Context::user(&workspace, &user);
-            self.context.execute(log.clone(), Command::system("", end)).await?;
-            // Cancel the user's scheduled messages.
-            let kind = ItemKind::Scheduled;
-            let items =
-                load::all_pages(|after| self.context.store.items(&log, kind, after, READ_ROWS_MAX)).await?;
-            for (id, _) in items {
-                self.context.execute(log.clone(), Command::system("", Operation::Drop { kind, id })).await?;
-            }
+            Box::pin(deactivation::deactivate(self.context, &workspace, &user)).await?;
+        } else {
+            Box::pin(deactivation::reactivate(self.context, &workspace, &user)).await?;
         }
         Ok(json!({ "id": user.as_str(), "deactivated": deactivate }))
-    }
-
-    async fn set_user_flag(
-        &self,
-        workspace: &WorkspaceId,
-        user: &UserId,
-        name: &str,
-        is: bool,
-    ) -> Result<(), Refusal> {
-        let fields = vec![(name.to_owned(), is.to_string())];
-        let change = Command::system("", Operation::ChangeUser { user: user.clone(), fields });
-        self.context.execute(Context::workspace(workspace), change).await.map(drop)
     }
 
     async fn create_token(&self) -> Result<Value, AdminError> {
         let workspace = self.workspace().await?;
         let user = find::user(self.context, &workspace, &self.required("user")?).await?;
         let row = self.context.store.user(&workspace, &user).await?.unwrap_or_default();
+        if row.deactivated {
+            return Err(AdminError::Usage(format!(
+                "{:?} is deactivated; run `user reactivate` first",
+                row.name
+            )));
+        }
         let kind = match self.optional("kind")?.as_str() {
             "" if row.bot => TokenKind::Bot,
             "" | "user" => TokenKind::User,

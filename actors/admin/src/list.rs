@@ -2,6 +2,7 @@
 //! for the next request's `after`.
 
 use crate::{AdminError, AdminRequest, find};
+use actors_model::access::may_use_credential;
 use actors_model::scopes::Scopes;
 use actors_store::ListPage;
 use proto::id::UserId;
@@ -71,11 +72,13 @@ pub(super) async fn tokens(admin: &AdminRequest<'_>) -> Result<Value, AdminError
             TokenKind::App => "app",
             _ => "user",
         };
+        let owner = store.user(&workspace, &user).await?.unwrap_or_default();
+        let is_revoked = row.revoked || may_use_credential(&owner, row.created_us).is_err();
         rows.push(json!({
             "id": token_id(hash),
-            "name": store.user(&workspace, &user).await?.unwrap_or_default().name,
+            "name": owner.name,
             "user": user.as_str(), "kind": kind, "scopes": scopes,
-            "created": row.created_us / 1_000_000, "revoked": row.revoked,
+            "created": row.created_us / 1_000_000, "revoked": is_revoked,
         }));
     }
     Ok(response("tokens", rows, &page))

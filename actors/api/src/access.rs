@@ -1,6 +1,7 @@
-//! Access checks for conversations, and resolution of the arguments that name them.
+//! Resolves the arguments that name conversations, checks scopes, and asks the access policy.
 
 use crate::{Call, args};
+use actors_model::access::{InConversation, InWorkspace};
 use actors_services::{create_conversation, edge_cache};
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
@@ -26,15 +27,14 @@ pub async fn visible_with_scope(call: &Call, right: &str) -> Result<VisibleConve
     Ok(conversation)
 }
 
-/// Fails with `not_in_channel` if the caller is a bot that is not a member. Users may read any public channel, but a
-/// bot may read the content only of conversations that it was added to.
+/// Fails with `not_in_channel` if the caller may see the conversation but not its content.
 pub fn require_readable(call: &Call, conversation: &VisibleConversation) -> Result<(), Failure> {
-    if is_readable(call, conversation) { Ok(()) } else { Err(Failure::named("not_in_channel")) }
+    call.require_in(conversation, InConversation::Read)
 }
 
 /// Returns whether [`require_readable`] succeeds.
 pub fn is_readable(call: &Call, conversation: &VisibleConversation) -> bool {
-    conversation.member || !call.is_bot()
+    require_readable(call, conversation).is_ok()
 }
 
 /// Returns the scope that grants a right in this kind of conversation.
@@ -79,10 +79,9 @@ pub async fn visible_for_change(call: &Call, part: ChangeKind) -> Result<Visible
     Ok(conversation)
 }
 
-/// Rejects guests. They see only conversations that they were invited to, and may not change anything shared by the
-/// workspace.
+/// Rejects callers who may not manage channels, as guests may not.
 pub fn reject_guest(call: &Call) -> Result<(), Failure> {
-    if call.me.login.is_guest { Err(Failure::named("user_is_restricted")) } else { Ok(()) }
+    call.require(InWorkspace::ManageChannels)
 }
 
 /// Resolves the destination of a message: a conversation id, `#name`, a bare name or a user id. For a user id, opens
@@ -107,12 +106,7 @@ pub async fn destination(call: &Call, text: &str) -> Result<ConversationId, Fail
 pub async fn writable_conversation(call: &Call, text: &str) -> Result<VisibleConversation, Failure> {
     let channel = destination(call, text).await?;
     let conversation = call.visible(channel).await?.ok_or_else(Failure::channel_not_found)?;
-    if !conversation.member {
-        return Err(Failure::named("not_in_channel"));
-    }
-    if conversation.row.archived {
-        return Err(Failure::named("is_archived"));
-    }
+    call.require_in(&conversation, InConversation::Change)?;
     Ok(conversation)
 }
 

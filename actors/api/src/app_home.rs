@@ -1,6 +1,7 @@
 //! Reads an app's Home tab and renders its views. Both `conversations.info` and `actors-apps` need them.
 
 use crate::Call;
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::login;
 use actors_services::context::Context;
 use actors_services::{app_registry, visibility};
@@ -43,7 +44,9 @@ pub async fn active_bot(call: &Call, id: &str) -> Result<(UserId, UserRow), Fail
     let app_not_found = || Failure::named("app_not_found");
     let id = UserId::parse(id).map_err(|_| app_not_found())?;
     let row = call.context.store.user(call.workspace(), &id).await?;
-    let row = row.filter(|row| row.bot && !row.deactivated).ok_or_else(app_not_found)?;
+    let row = row
+        .filter(|row| row.bot && Actor::of(row).may(InWorkspace::Act).is_ok())
+        .ok_or_else(app_not_found)?;
     if app_registry::is_uninstalled(&call.context, &Context::user(call.workspace(), &id)).await? {
         return Err(app_not_found());
     }

@@ -2,8 +2,8 @@
 
 use crate::access::ChangeKind;
 use crate::conversations::conversation_json;
-use crate::membership::WRONG_KIND;
 use crate::{ApiResult, Call, access, args, users};
+use actors_model::access::{InConversation, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::names;
 use actors_services::context::Context;
@@ -11,21 +11,19 @@ use actors_services::create_conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
-use actors_slack::json::conversation::{GENERAL, VisibleConversation};
-use proto::v1::ConversationKind;
+use actors_slack::json::conversation::VisibleConversation;
 use serde_json::json;
 
 /// `conversations.archive`.
 pub async fn archive(call: &Call) -> ApiResult {
-    let conversation = changeable_channel(call, "cant_archive_general").await?;
+    let conversation = managed_channel(call, InConversation::Archive).await?;
     call.execute_in(&conversation.id, Operation::Archive).await?;
     Ok(Object::new())
 }
 
 /// `conversations.unarchive`.
 pub async fn unarchive(call: &Call) -> ApiResult {
-    access::reject_guest(call)?;
-    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let conversation = managed_channel(call, InConversation::Attend).await?;
     call.execute_in(&conversation.id, Operation::Unarchive).await?;
     Ok(Object::new())
 }
@@ -34,10 +32,7 @@ pub async fn unarchive(call: &Call) -> ApiResult {
 pub async fn rename(call: &Call) -> ApiResult {
     let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
     let name = names::compose(&name);
-    let conversation = changeable_channel(call, "not_authorized").await?;
-    if !conversation.member {
-        return Err(Failure::named("not_in_channel"));
-    }
+    let conversation = managed_channel(call, InConversation::Rename).await?;
     let verb = Operation::RenameConversation { channel: conversation.id.clone(), name: name.clone() };
     let log = Context::workspace(call.workspace());
     let done = call.execute(log.clone(), Command::by(call.user(), verb)).await?;
@@ -62,25 +57,26 @@ pub async fn set_purpose(call: &Call) -> ApiResult {
 
 /// `conversations.kick`.
 pub async fn kick(call: &Call) -> ApiResult {
-    let conversation = changeable_channel(call, "cant_kick_from_general").await?;
+    let conversation = managed_channel(call, InConversation::Kick).await?;
     let (user, _) = users::require_user(call, &args::required(&call.args, "user")?).await?;
     if user == *call.user() {
         return Err(Failure::named("cant_kick_self"));
     }
     let done = call.execute_in(&conversation.id, Operation::Kick { user }).await?;
-    if done.seq == 0 { Err(Failure::named("not_in_channel")) } else { Ok(Object::new()) }
+    if done.seq == 0 {
+        return Err(Failure::named("not_in_channel"));
+    }
+    // A gateway resumes a session from its cache until the user's log shows the removal.
+    create_conversation::run_follow_ups(&call.context, call.log(&conversation.id), done).await?;
+    Ok(Object::new())
 }
 
-/// Returns a visible channel that the caller may change. Rejects guests and direct conversations, and rejects #general
-/// with the given error code.
-async fn changeable_channel(call: &Call, general: &'static str) -> Result<VisibleConversation, Failure> {
-    access::reject_guest(call)?;
+/// Returns the requested channel if the caller may manage it in this way.
+async fn managed_channel(call: &Call, action: InConversation) -> Result<VisibleConversation, Failure> {
+    call.require(InWorkspace::ManageChannels)?;
     let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
-    match conversation.row.kind() {
-        ConversationKind::Im | ConversationKind::Mpim => Err(Failure::named(WRONG_KIND)),
-        ConversationKind::Public if conversation.row.name == GENERAL => Err(Failure::named(general)),
-        _ => Ok(conversation),
-    }
+    call.require_in(&conversation, action)?;
+    Ok(conversation)
 }
 
 async fn set_description(call: &Call, verb: Operation) -> ApiResult {

@@ -121,6 +121,7 @@ pub async fn delete(call: &Call) -> ApiResult {
 /// `chat.getPermalink`.
 pub async fn get_permalink(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
+    access::require_readable(call, &conversation)?;
     let us = args::time(&call.args, "message_ts", "message_not_found")?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;

@@ -92,7 +92,9 @@ pub async fn list(call: &Call) -> ApiResult {
         let listed = call.context.store.joined(workspace, call.user(), after, page.rows()).await?;
         walk.take(&listed, |_, row| !row.left);
     }
-    page_response(call, &page, walk).await
+    // The page may be short, because hidden and unrequested conversations are removed after the merge.
+    let (ids, next) = walk.finish();
+    page_response(call, &matching(call, &page, ids).await?, next).await
 }
 
 /// `users.conversations`: returns those of a user's conversations that the caller can also see.
@@ -105,10 +107,21 @@ pub async fn of_user(call: &Call) -> ApiResult {
     if user != *call.user() && call.context.store.user(call.workspace(), &user).await?.is_none() {
         return Err(Failure::named("user_not_found"));
     }
-    let mut walk = PageMerger::new(page.limit);
-    let listed = call.context.store.joined(call.workspace(), &user, page.after.clone(), page.rows()).await?;
-    walk.take(&listed, |_, row| !row.left);
-    page_response(call, &page, walk).await
+    // The cursor names a conversation, so the page must end at one that the caller can see.
+    let (mut wanted, mut after) = (Vec::new(), page.after.clone());
+    loop {
+        let listed = call.context.store.joined(call.workspace(), &user, after, page.rows()).await?;
+        after = listed.rows.last().filter(|_| listed.more).map(|(id, _)| id.clone());
+        let ids = listed.rows.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id);
+        wanted.extend(matching(call, &page, ids.collect()).await?);
+        if after.is_none() || wanted.len() >= page.limit {
+            break;
+        }
+    }
+    let has_more = after.is_some() || wanted.len() > page.limit;
+    wanted.truncate(page.limit);
+    let next = wanted.last().filter(|_| has_more).map(|last| last.id.clone());
+    page_response(call, &wanted, next).await
 }
 
 /// `conversations.info`.
@@ -190,12 +203,21 @@ impl PageMerger {
     }
 }
 
-/// Builds the response. Pages may be short, because hidden and unrequested conversations are removed after the merge.
-async fn page_response(call: &Call, page: &ListQuery, walk: PageMerger) -> ApiResult {
-    let (ids, next) = walk.finish();
+/// Returns those of the conversations that the caller can see and has asked for.
+async fn matching(
+    call: &Call,
+    page: &ListQuery,
+    ids: Vec<ConversationId>,
+) -> Result<Vec<VisibleConversation>, Failure> {
     let visible = try_join_all(ids.into_iter().map(|id| call.visible(id))).await?;
-    let wanted: Vec<VisibleConversation> =
-        visible.into_iter().flatten().filter(|visible| page.matches(&visible.row)).collect();
+    Ok(visible.into_iter().flatten().filter(|visible| page.matches(&visible.row)).collect())
+}
+
+async fn page_response(
+    call: &Call,
+    wanted: &[VisibleConversation],
+    next: Option<ConversationId>,
+) -> ApiResult {
     let shapes = try_join_all(wanted.iter().map(|visible| conversation_json(call, visible))).await?;
     let channels: Vec<Value> = shapes.into_iter().map(Value::Object).collect();
     let next = page::next(next.map(|id| page::token("team", id)));

@@ -9,6 +9,7 @@ pub use share::{complete_upload_external, upload};
 
 use crate::items::ItemErrors as ItemNames;
 use crate::{ApiResult, Call, account, args};
+use actors_model::access::OnFile;
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::share_id;
 use actors_model::item_table::PutCondition;
@@ -71,10 +72,7 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `files.delete`: only the owner may delete a file. Messages that contained it then show it as deleted.
 pub async fn delete(call: &Call) -> ApiResult {
-    let (id, found) = requested_file(call).await?;
-    if found.owner != *call.user() {
-        return Err(Failure::named("cant_delete_file"));
-    }
+    let (id, found) = file_for(call, OnFile::Delete).await?;
     let (store, names) = (store(call)?, BlobNames::new(call.workspace(), &id));
     // Write the deletion record first. If a later step fails, the sweep finds the record and removes the orphaned
     // blobs.
@@ -96,9 +94,9 @@ pub async fn delete(call: &Call) -> ApiResult {
     Ok(Object::new())
 }
 
-/// `files.sharedPublicURL`: creates a URL that serves the file without a token. Only the owner may call it.
+/// `files.sharedPublicURL`: creates a URL that serves the file without a token.
 pub async fn shared_public_url(call: &Call) -> ApiResult {
-    let (id, found) = requested_file(call).await?;
+    let (id, found) = file_for(call, OnFile::Publish).await?;
     if !found.public.is_empty() {
         return Err(Failure::named("already_public"));
     }
@@ -107,14 +105,11 @@ pub async fn shared_public_url(call: &Call) -> ApiResult {
 
 /// `files.revokePublicURL`: invalidates the public URL.
 pub async fn revoke_public_url(call: &Call) -> ApiResult {
-    let (id, found) = requested_file(call).await?;
+    let (id, found) = file_for(call, OnFile::Unpublish).await?;
     publish(call, &id, found, String::new()).await
 }
 
 async fn publish(call: &Call, id: &FileId, found: AccessibleFile, public: String) -> ApiResult {
-    if found.owner != *call.user() {
-        return Err(Failure::named("not_allowed"));
-    }
     let channels = found.channels.iter().map(ToString::to_string).collect();
     let stored = KeptFile { file: Some(found.file.clone()), channels, public: public.clone() };
     let log = Context::user(call.workspace(), call.user());
@@ -143,6 +138,13 @@ async fn requested_file(call: &Call) -> Result<(FileId, AccessibleFile), Failure
     let not_found = || Failure::named(ITEM_ERRORS.missing);
     let id = FileId::parse(&args::required(&call.args, "file")?).map_err(|_| not_found())?;
     let found = access::find(&call.context, &call.me.login, &id).await?.ok_or_else(not_found)?;
+    Ok((id, found))
+}
+
+/// Returns the requested file if the caller may do this to it.
+async fn file_for(call: &Call, action: OnFile) -> Result<(FileId, AccessibleFile), Failure> {
+    let (id, found) = requested_file(call).await?;
+    call.me.actor().may_with_file(found.owner == *call.user(), action)?;
     Ok((id, found))
 }
 

@@ -41,6 +41,7 @@ pub mod usergroups;
 pub mod users;
 pub mod webhook;
 
+use actors_model::access::{InConversation, InWorkspace};
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::idempotency::Args;
 use actors_services::auth::Identity;
@@ -135,7 +136,8 @@ pub struct Call {
 impl Call {
     /// Creates a call for an authenticated caller.
     pub fn new(context: &Context, me: Identity, args: Args) -> Self {
-        let is_public = !me.login.is_guest && me.login.scopes.has("chat:write.public");
+        let is_public =
+            me.actor().may(InWorkspace::Explore).is_ok() && me.login.scopes.has("chat:write.public");
         let reach = if is_public { Reach::Public } else { Reach::Unknown };
         Self {
             context: context.clone(),
@@ -164,7 +166,7 @@ impl Call {
     }
     /// Returns the caller's visibility settings and the current time, for rendering responses.
     pub fn viewer(&self) -> Viewer {
-        Viewer { email: self.has("users:read.email"), now_us: self.context.host.now_us() }
+        Viewer { email: self.me.login.may_see_email(), now_us: self.context.host.now_us() }
     }
     /// Fails with `missing_scope` if the token lacks this scope.
     pub fn require_scope(&self, scope: &str) -> Result<(), Failure> {
@@ -177,6 +179,26 @@ impl Call {
     /// Returns the conversation if the caller can see it.
     pub async fn visible(&self, id: ConversationId) -> Result<Option<VisibleConversation>, Failure> {
         Ok(visibility::visible(&self.context, &self.me.login, id).await?)
+    }
+    /// Returns the conversation if the caller may do the action there.
+    pub async fn allowing(
+        &self,
+        id: ConversationId,
+        action: InConversation,
+    ) -> Result<Option<VisibleConversation>, Failure> {
+        Ok(visibility::allowing(&self.context, &self.me.login, id, action).await?)
+    }
+    /// Fails unless the access policy lets the caller do this.
+    pub fn require(&self, action: InWorkspace) -> Result<(), Failure> {
+        Ok(self.me.actor().may(action)?)
+    }
+    /// Fails unless the access policy lets the caller do this in a conversation.
+    pub fn require_in(
+        &self,
+        conversation: &VisibleConversation,
+        action: InConversation,
+    ) -> Result<(), Failure> {
+        Ok(conversation.allows(self.me.actor(), action)?)
     }
     /// Executes an operation on a conversation on behalf of the caller.
     pub async fn execute_in(

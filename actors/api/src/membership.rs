@@ -1,9 +1,10 @@
 //! Creating, joining and leaving conversations: `conversations.create|open|close|join|invite|leave|mark`.
 
-use crate::access::{ChangeKind, reject_guest};
+use crate::access::ChangeKind;
 use crate::conversations::conversation_json;
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, access, args};
+use actors_model::access::{InConversation, InWorkspace};
 use actors_model::command::Operation;
 use actors_model::item_table::PutCondition;
 use actors_services::context::Context;
@@ -24,11 +25,11 @@ use serde_json::json;
 const INVITED_MAX: usize = 1000;
 const CLOSED_ERRORS: ItemErrors = ItemErrors { exists: "already_closed", missing: "already_open" };
 /// The error code for a method that does not apply to this kind of conversation.
-pub(super) const WRONG_KIND: &str = "method_not_supported_for_channel_type";
+const WRONG_KIND: &str = "method_not_supported_for_channel_type";
 
 /// `conversations.create`.
 pub async fn create(call: &Call) -> ApiResult {
-    reject_guest(call)?;
+    call.require(InWorkspace::ManageChannels)?;
     let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
     let private = args::flag(&call.args, "is_private", false)?;
     let kind = if private { ConversationKind::Private } else { ConversationKind::Public };
@@ -136,7 +137,7 @@ async fn open_response(
 
 /// `conversations.join`: public channels only. An existing member gets success with a warning.
 pub async fn join(call: &Call) -> ApiResult {
-    reject_guest(call)?;
+    call.require(InWorkspace::Explore)?;
     let channel = access::id(&args::required(&call.args, "channel")?)?;
     let done = call.execute_in(&channel, Operation::Join).await?;
     create_conversation::record_membership(
@@ -158,7 +159,7 @@ pub async fn join(call: &Call) -> ApiResult {
 
 /// `conversations.invite`: invites the users in order. If one invitation fails, the earlier ones remain.
 pub async fn invite(call: &Call) -> ApiResult {
-    reject_guest(call)?;
+    call.require(InWorkspace::ManageChannels)?;
     let users = users(call)?;
     if users.is_empty() {
         return Err(Failure::named("no_user"));
@@ -171,8 +172,9 @@ pub async fn invite(call: &Call) -> ApiResult {
     }
     let channel = access::visible_for_change(call, ChangeKind::Invites).await?.id;
     for user in &users {
-        if call.context.store.user(call.workspace(), user).await?.is_none() {
-            return Err(Failure::named("user_not_found"));
+        match create_conversation::check_addable(&call.context, call.workspace(), user).await {
+            Err(refusal) if refusal.code() == "user_disabled" => return Err(Failure::named("cant_invite")),
+            checked => checked?,
         }
     }
     let mut new = false;
@@ -192,11 +194,6 @@ pub async fn invite(call: &Call) -> ApiResult {
 /// `conversations.leave`: succeeds even if the caller is not a member.
 pub async fn leave(call: &Call) -> ApiResult {
     let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
-    if conversation.row.kind() == ConversationKind::Public
-        && conversation.row.name == json::conversation::GENERAL
-    {
-        return Err(Failure::named("cant_leave_general"));
-    }
     let done = call.execute_in(&conversation.id, Operation::Leave).await?;
     let answer = if done.seq == 0 { json!({ "not_in_channel": true }) } else { json!({}) };
     Ok(json::object(answer))
@@ -206,9 +203,7 @@ pub async fn leave(call: &Call) -> ApiResult {
 pub async fn mark(call: &Call) -> ApiResult {
     let us = args::time(&call.args, "ts", "invalid_timestamp")?.unwrap_or(0).min(call.context.host.now_us());
     let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
-    if !conversation.member {
-        return Err(Failure::named("not_in_channel"));
-    }
+    call.require_in(&conversation, InConversation::Attend)?;
     let last = last_us(call, &conversation, us).await?;
     if last != 0 {
         read_marks::mark(&call.context, &call.me.login, &conversation.id, String::new(), last).await?;

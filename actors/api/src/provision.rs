@@ -27,13 +27,14 @@ pub async fn find_channel(
         .map(|(id, _)| id))
 }
 
-/// Adds a user to a conversation with system authority. Returns false if they were already a member.
+/// Adds an active user to a conversation with system authority. Returns false if they were already a member.
 pub async fn invite(
     context: &Context,
     workspace: &WorkspaceId,
     channel: &ConversationId,
     user: &UserId,
 ) -> Result<bool, Refusal> {
+    create_conversation::check_addable(context, workspace, user).await?;
     let log = Context::conversation(workspace, channel);
     let command = Command::system("", Operation::Invite { user: user.clone() });
     let done = context.execute(log.clone(), command).await?;

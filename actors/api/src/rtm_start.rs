@@ -1,9 +1,8 @@
 //! `rtm.start`: returns a connection URL like `rtm.connect`, plus the workspace state that older clients cache.
 
 use crate::conversations::conversation_json;
-use crate::{ApiResult, Call, account, args, dnd, items, prefs, unread};
+use crate::{ApiResult, Call, account, args, dnd, prefs, unread, usergroups};
 use actors_channel::channel::load;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;
@@ -13,7 +12,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::ConversationId;
 use proto::ts;
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, ItemKind, MarkRow};
+use proto::v1::{ConversationKind, MarkRow};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -69,8 +68,7 @@ async fn lists(call: &Call) -> Result<ConversationLists, Failure> {
     let marks = store.marks(call.workspace(), call.user()).await?;
     let options = DetailOptions::read(call, marks.into_iter().collect())?;
     let conversation = all.into_iter().zip(members).filter_map(|((id, row), member)| {
-        VisibleConversation::if_visible(member.is_some(), id, row)
-            .filter(|conversation| conversation.member || !call.me.login.is_guest)
+        VisibleConversation::seen_by(call.me.actor(), member.is_some(), id, row)
     });
     let shapes = stream::iter(conversation).map(async |conversation: VisibleConversation| {
         let mut shape: Object = conversation_json(call, &conversation).await?;
@@ -141,7 +139,7 @@ impl DetailOptions {
 /// Returns all enabled user groups, and the ids of those that the caller is in.
 async fn subteams(call: &Call) -> Result<Value, Failure> {
     let (mut all, mut own) = (Vec::new(), Vec::new());
-    for (id, row) in items::all(call, &Context::workspace(call.workspace()), ItemKind::Usergroup).await? {
+    for (id, row) in usergroups::visible(call).await? {
         let Some(What::Usergroup(group)) = &row.what else { continue };
         if group.disabled_us != 0 {
             continue;

@@ -3,7 +3,7 @@
 
 use crate::Call;
 use actors_channel::channel::load;
-use actors_services::visibility;
+use actors_model::access::InConversation;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{MessageRange, READ_ROWS_MAX};
@@ -44,12 +44,11 @@ impl MessageScan {
         while self.remaining > 0 {
             let Some((conversation, to_us, budget)) = self.current.take() else {
                 let Some(id) = self.conversations.pop() else { break };
-                let conversation = visibility::visible(&call.context, &call.me.login, id).await?;
+                let conversation = call.allowing(id, InConversation::Attend).await?;
                 // Divide the budget so that a long conversation does not starve the others.
                 let budget = self.remaining.div_ceil(self.conversations.len() + 1);
-                self.current = conversation
-                    .filter(|conversation| conversation.member && wants(conversation))
-                    .map(|conversation| (conversation, Micros::MAX, budget));
+                self.current =
+                    conversation.filter(&wants).map(|conversation| (conversation, Micros::MAX, budget));
                 continue;
             };
             let limit = budget.min(READ_ROWS_MAX);

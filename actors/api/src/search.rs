@@ -4,6 +4,7 @@ mod files;
 
 use crate::page::NumberedPage;
 use crate::{ApiResult, Call, args, chat};
+use actors_model::access::InConversation;
 use actors_search::highlight::highlight;
 use actors_search::index::{HITS_MAX, Hit, Order};
 use actors_search::query::resolve::{Resolved, resolve};
@@ -129,7 +130,7 @@ fn is_ascending(call: &Call) -> bool {
 async fn match_json(call: &Call, Hit { channel, us, .. }: Hit) -> Result<Option<Object>, Failure> {
     let row = call.context.store.message(&call.log(&channel), us).await?;
     let Some(row) = row.filter(|row| row.kind() == MessageKind::Plain) else { return Ok(None) };
-    let Some(visible) = visibility::visible(&call.context, &call.me.login, channel).await? else {
+    let Some(visible) = call.allowing(channel, InConversation::Read).await? else {
         return Ok(None);
     };
     let mut shape = message::message(call.workspace(), visible.id.as_str(), &row);

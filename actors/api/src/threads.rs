@@ -35,6 +35,7 @@ pub async fn remove(call: &Call) -> ApiResult {
 async fn record_step(call: &Call, step: ThreadStep, read: &str) -> ApiResult {
     let missing = || Failure::named(MISSING);
     let conversation = access::visible_with_scope(call, "history").await?;
+    access::require_readable(call, &conversation)?;
     let thread_us = args::time(&call.args, "thread_ts", MISSING)?.ok_or_else(missing)?;
     let read_us = args::time(&call.args, read, "invalid_timestamp")?.unwrap_or(thread_us);
     let read_us = read_us.min(call.context.host.now_us());

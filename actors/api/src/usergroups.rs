@@ -1,10 +1,12 @@
 //! `usergroups.*`: named groups of users for mentions.
 
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access, args, items};
+use crate::{ApiResult, Call, args, items};
+use actors_model::access::InWorkspace;
 use actors_model::item_table::PutCondition;
 use actors_model::names;
 use actors_services::context::Context;
+use actors_services::create_conversation::check_addable;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
@@ -20,6 +22,7 @@ const USERS_MAX: usize = 1000;
 
 /// `usergroups.create`.
 pub async fn create(call: &Call) -> ApiResult {
+    call.require(InWorkspace::UseUsergroups)?;
     let mut group = Usergroup::default();
     apply_arguments(call, &mut group)?;
     let log = Context::workspace(call.workspace());
@@ -61,6 +64,7 @@ pub async fn disable(call: &Call) -> ApiResult {
 
 /// `usergroups.list`.
 pub async fn list(call: &Call) -> ApiResult {
+    call.require(InWorkspace::UseUsergroups)?;
     let disabled = args::flag(&call.args, "include_disabled", false)?;
     let rows = items::all(call, &Context::workspace(call.workspace()), ItemKind::Usergroup).await?;
     let shapes: Result<Vec<Option<Object>>, Failure> =
@@ -89,16 +93,29 @@ pub async fn users_update(call: &Call) -> ApiResult {
         return Err(Failure::named("too_many_users"));
     }
     let invalid = || Failure::named("invalid_users");
-    for user in &users {
+    // Clients send the whole list, so a member who has been deactivated may stay in it.
+    for user in users.iter().filter(|user| !group.users.contains(user)) {
         let user = UserId::parse(user).map_err(|_| invalid())?;
-        call.context.store.user(call.workspace(), &user).await?.ok_or_else(invalid)?;
+        match check_addable(&call.context, call.workspace(), &user).await {
+            Err(proto::refusal::Refusal::Named(_)) => return Err(invalid()),
+            checked => checked?,
+        }
     }
     group.users = users;
     store_group(call, id, group, PutCondition::Present).await
 }
 
+/// Returns the user groups, disabled ones included, or none if the caller may not see them.
+pub(crate) async fn visible(call: &Call) -> Result<Vec<(String, ItemRow)>, Failure> {
+    if call.require(InWorkspace::UseUsergroups).is_err() {
+        return Ok(Vec::new());
+    }
+    Ok(items::all(call, &Context::workspace(call.workspace()), ItemKind::Usergroup).await?)
+}
+
 /// Returns the group named by the `usergroup` argument.
 async fn requested_group(call: &Call) -> Result<(String, Usergroup), Failure> {
+    call.require(InWorkspace::UseUsergroups)?;
     let id = args::required(&call.args, "usergroup")?;
     let log = Context::workspace(call.workspace());
     match ITEM_ERRORS.get(call, &log, ItemKind::Usergroup, &id).await?.what {
@@ -139,7 +156,6 @@ async fn check_unique(call: &Call, log: &LogId, own: &str, group: &Usergroup) ->
 }
 
 async fn store_group(call: &Call, id: String, group: Usergroup, when: PutCondition) -> ApiResult {
-    access::reject_guest(call)?;
     let log = Context::workspace(call.workspace());
     ITEM_ERRORS.put(call, log.clone(), (id.clone(), What::Usergroup(group)), when).await?;
     let row = ITEM_ERRORS.get(call, &log, ItemKind::Usergroup, &id).await?;

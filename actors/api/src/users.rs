@@ -1,6 +1,7 @@
 //! `users.list|info|lookupByEmail|identity|setActive`, `users.profile.get`, `bots.info`.
 
 use crate::{ApiResult, Call, args, page, profile};
+use actors_model::access::InWorkspace;
 use actors_services::edge_cache;
 use actors_services::edge_cache::directory::{Directory, User};
 use actors_slack::failure::Failure;
@@ -39,6 +40,7 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `users.lookupByEmail`.
 pub async fn lookup_by_email(call: &Call) -> ApiResult {
+    call.require(InWorkspace::SeeEmail)?;
     let email = args::required(&call.args, "email")?.to_lowercase();
     let found = find(call, |directory| {
         directory.users_by_email(&email).into_iter().find(|(_, row)| row.email.to_lowercase() == email)

@@ -11,6 +11,7 @@ use crate::failure_rate::{FAILURE_WINDOW, FailureRate};
 use crate::outbox::{Envelope, Lane, PENDING_MAX, RetryInfo};
 use crate::socket_mode::ToAppConnection;
 use actors_channel::router::Router;
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::login::Login;
 use actors_model::schedule::uses_http;
 use actors_services::app_registry::app_settings;
@@ -115,7 +116,7 @@ impl HttpDelivery {
         let bot = self.context.store.user(&self.login.workspace, &self.login.user);
         let is_changed = try_join(app_settings(&self.context, log), bot)
             .await
-            .is_ok_and(|(now, bot)| now.as_ref() != Some(app) || bot.is_some_and(|row| row.deactivated));
+            .is_ok_and(|(now, bot)| now.as_ref() != Some(app) || bot.as_ref().is_some_and(is_stopped));
         !is_changed && self.context.router.is_local(Router::slot(log))
     }
 
@@ -125,7 +126,7 @@ impl HttpDelivery {
             let bot = self.context.store.user(&self.login.workspace, &self.login.user);
             match try_join(app_settings(&self.context, log), bot).await {
                 // The bot may be reactivated.
-                Ok((_, Some(row))) if row.deactivated => self.context.host.sleep(POLL_INTERVAL).await,
+                Ok((_, Some(row))) if is_stopped(&row) => self.context.host.sleep(POLL_INTERVAL).await,
                 Ok((app, _)) => return app.filter(uses_http),
                 Err(_) => self.context.host.sleep(BACKOFF_INITIAL).await,
             }
@@ -306,6 +307,11 @@ fn response_payload(envelope: &Envelope, reply: &WebhookResponse) -> Option<Valu
         _ if text.is_empty() || envelope.kind != "slash_commands" => None,
         _ => Some(json!({ "text": text })),
     }
+}
+
+/// Returns whether a bot's app must receive nothing.
+fn is_stopped(bot: &proto::v1::UserRow) -> bool {
+    Actor::of(bot).may(InWorkspace::Act).is_err()
 }
 
 #[cfg(test)]

@@ -7,6 +7,7 @@ use crate::outbox::{ACK_TIMEOUT, Envelope};
 use crate::response;
 use actors_api::app_home::active_bot;
 use actors_api::{ApiResult, Call, access, account, args};
+use actors_model::access::InConversation;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::login;
 use actors_model::login::Login;
@@ -36,9 +37,7 @@ pub async fn command(call: &Call) -> ApiResult {
     let (word, text) =
         (names::compose(&args::required(&call.args, "command")?), args::text(&call.args, "text"));
     let conversation = access::visible_channel(call).await?;
-    if !conversation.member {
-        return Err(Failure::named("not_in_channel"));
-    }
+    call.require_in(&conversation, InConversation::Attend)?;
     let known = call.context.store.item(&Context::workspace(call.workspace()), ItemKind::Command, &word);
     let known = match known.await?.and_then(|row| row.what) {
         Some(What::Command(known)) if known.callback_id.is_empty() => known,

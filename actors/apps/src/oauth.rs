@@ -8,6 +8,7 @@ use crate::install::{Installation, put_item, remove_expired};
 use crate::{other_workspaces, uninstall};
 use actors_api::{args, provision, webhook};
 use actors_channel::channel::load;
+use actors_model::access::{Actor, InConversation, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
@@ -60,7 +61,11 @@ impl OauthClient {
         let ids = (WorkspaceId::parse(workspace), UserId::parse(bot));
         let (Ok(workspace), Ok(bot)) = ids else { return Err(unknown()) };
         let app = app_settings(context, &Context::user(&workspace, &bot)).await?;
-        let row = context.store.user(&workspace, &bot).await?.filter(|row| !row.deactivated);
+        let row = context
+            .store
+            .user(&workspace, &bot)
+            .await?
+            .filter(|row| Actor::of(row).may(InWorkspace::Act).is_ok());
         let (app, row) = app.zip(row).ok_or_else(unknown)?;
         Ok(Self { workspace, bot, row, app })
     }
@@ -71,8 +76,8 @@ impl OauthClient {
         let log = Context::user(workspace, &self.bot);
         let is_installed =
             app_settings(context, &log).await?.is_some() && !is_uninstalled(context, &log).await?;
-        if !is_installed && !me.user.admin {
-            return Err(Failure::named("not_admin"));
+        if !is_installed {
+            me.actor().may(InWorkspace::Administer)?;
         }
         Ok(Box::pin(self.install_with_scopes(context, workspace, scopes)).await?)
     }
@@ -244,8 +249,7 @@ async fn channel(context: &Context, me: &Identity, name: &str) -> Result<String,
     let found = provision::find_channel(context, &me.login.workspace, name)
         .await?
         .ok_or_else(Failure::channel_not_found)?;
-    let conversation =
-        visibility::visible(context, &me.login, found).await?.filter(|conversation| conversation.member);
+    let conversation = visibility::allowing(context, &me.login, found, InConversation::Attend).await?;
     Ok(conversation.ok_or_else(Failure::channel_not_found)?.id.to_string())
 }
 

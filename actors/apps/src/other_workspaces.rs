@@ -10,6 +10,7 @@ use crate::event_filter::is_from_workspace;
 use crate::install::put_item;
 use crate::registration::{ConnectionRegistration, EnvelopeAck};
 use crate::socket_mode::ToAppConnection;
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::item_table::PutCondition;
 use actors_model::login::Login;
 use actors_services::app_registry::app_settings;
@@ -91,7 +92,8 @@ impl OtherWorkspaces {
             if registrations.contains_key(&other) {
                 continue;
             }
-            let Some(row) = store.user(&other, user).await?.filter(|row| !row.deactivated) else { continue };
+            let row = store.user(&other, user).await?;
+            let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::Act).is_ok()) else { continue };
             // An unfinished installation has a bot, but no settings that limit its events.
             if app_settings(gateway.context(), &Context::user(&other, user)).await?.is_none() {
                 continue;

@@ -5,6 +5,7 @@ use crate::install::remove_expired;
 use crate::interaction::StoredInteraction;
 use crate::{ephemeral, interaction, options, view};
 use actors_api::{Call, Response, args, chat};
+use actors_model::access;
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
@@ -19,7 +20,7 @@ use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts;
 use proto::v1::item_row::What;
-use proto::v1::{Answered, Asked, AskedKind, ItemKind, ItemRow, Reach, TokenKind};
+use proto::v1::{Answered, Asked, AskedKind, ItemKind, ItemRow, Reach, TokenKind, UserRow};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -51,8 +52,11 @@ pub(super) async fn respond(
         return Err(expired());
     };
     let stored = interaction::find_interaction(context, &workspace, &bot, seq, secret).await?;
-    let StoredInteraction { asked, .. } =
+    let StoredInteraction { asked, age, .. } =
         stored.filter(|stored| stored.age <= RESPONSE_URL_TTL).ok_or_else(expired)?;
+    let user = context.store.user(&workspace, &bot).await?.ok_or_else(expired)?;
+    let issued_us = context.host.now_us().saturating_sub(age.as_micros() as u64);
+    access::may_use_credential(&user, issued_us).map_err(|_| expired())?;
     match asked.kind() {
         AskedKind::View => return view::handle_response(context, &workspace, &bot, &asked, args).await,
         AskedKind::Options => {
@@ -72,7 +76,7 @@ pub(super) async fn respond(
     if is_counted {
         count_response(context, &log, seq).await?;
     }
-    post_response(context, &workspace, &bot, &asked, args).await
+    post_response(context, &workspace, (&bot, user), &asked, args).await
 }
 
 /// Returns the id of the item that marks a command as acknowledged or abandoned. In both cases its user needs no
@@ -111,17 +115,15 @@ async fn count_response(context: &Context, log: &LogId, seq: u64) -> Result<(), 
 async fn post_response(
     context: &Context,
     workspace: &WorkspaceId,
-    bot: &UserId,
+    (bot, user): (&UserId, UserRow),
     asked: &Asked,
     mut args: Args,
 ) -> Result<(), Failure> {
-    let user_not_found = || Failure::named("user_not_found");
-    let user = context.store.user(workspace, bot).await?.ok_or_else(user_not_found)?;
     let mut login = Login::of_bot(workspace, bot, &user);
     if let Some(app) = app_settings(context, &Context::user(workspace, bot)).await? {
         login.scopes = Scopes::of(TokenKind::Bot, app.scopes);
     }
-    let asker = UserId::parse(&asked.user).map_err(|_| user_not_found())?;
+    let asker = UserId::parse(&asked.user).map_err(|_| Failure::named("user_not_found"))?;
     let flag = |name| args::flag(&args, name, false);
     let (deletes, replaces) = (flag("delete_original")?, flag("replace_original")?);
     let to_all = args::text(&args, "response_type").is_some_and(|kind| kind == "in_channel");

@@ -3,6 +3,7 @@
 
 use crate::interaction;
 use actors_api::{ApiResult, Call, access, app_home, args, history, items};
+use actors_model::access::InConversation;
 use actors_model::login;
 use actors_services::context::Context;
 use actors_slack::failure::Failure;
@@ -93,9 +94,7 @@ async fn message(call: &Call) -> Result<(String, Object), Failure> {
     let text = |key: &str| context[key].as_str().unwrap_or_default();
     let conversation =
         call.visible(access::id(text("channel_id"))?).await?.ok_or_else(Failure::channel_not_found)?;
-    if !conversation.member {
-        return Err(Failure::named("not_in_channel"));
-    }
+    call.require_in(&conversation, InConversation::Attend)?;
     call.require_scope(&access::scope(conversation.row.kind(), "history"))?;
     let us = ts::parse(text("message_ts")).ok_or_else(|| Failure::named("message_not_found"))?;
     let (_, message) = history::single_message(call, &conversation, us).await?;

@@ -11,6 +11,7 @@ pub mod stream;
 mod unfurl;
 mod write;
 
+use crate::access::{Actor, InConversation, Place, Verdict};
 use crate::aggregate::{Decision, EventDraft, LoadedRow, MissingRow};
 use crate::command::{Command, Operation};
 use crate::item_table::ItemTable;
@@ -20,7 +21,7 @@ use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{self, Content, ConversationKind, ConversationRow, ItemKind, MessageRow, Reach};
+use proto::v1::{self, Content, ConversationKind, ConversationRow, ItemKind, MessageRow};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -122,8 +123,8 @@ impl Conversation {
         }
         let Some(row) = &self.row else { return Decision::refuse("channel_not_found") };
         let kind = row.kind();
-        if let Some(refused) = self.check_access(command, kind, row.archived) {
-            return refused;
+        if let Err(refusal) = self.check_access(command, row) {
+            return Decision::Refuse(refusal);
         }
         if !self.created {
             // The creating event, a follow-up, is still in flight. It must be the log's first event.
@@ -166,26 +167,21 @@ impl Conversation {
         }
     }
 
-    /// Returns a refusal if the sender may not issue the command. Private conversations are hidden from non-members,
-    /// and archived ones reject changes.
-    fn check_access(&self, command: &Command, kind: ConversationKind, archived: bool) -> Option<Decision> {
-        let Some(sender) = &command.sender else { return None };
-        let member = self.members.contains(sender);
-        let writes_message = matches!(
-            *command.verb,
-            Operation::Post { .. } | Operation::Edit { .. } | Operation::Delete { .. }
-        );
-        let reach = if writes_message { command.reach } else { Reach::Unknown };
-        if !member && kind != ConversationKind::Public && reach != Reach::Anywhere {
-            return Some(Decision::refuse("channel_not_found"));
-        }
-        if !member && reach == Reach::Unknown && !matches!(*command.verb, Operation::Join | Operation::Leave)
-        {
-            return Some(Decision::refuse("not_in_channel"));
-        }
-        let closed = archived
-            && !matches!(*command.verb, Operation::Unarchive | Operation::Archive | Operation::Leave);
-        closed.then(|| Decision::refuse("is_archived"))
+    /// Asks the policy whether the sender may issue the command. The system may issue any.
+    fn check_access(&self, command: &Command, row: &ConversationRow) -> Verdict {
+        let Some(sender) = &command.sender else { return Ok(()) };
+        let action = match *command.verb {
+            Operation::Post { .. } | Operation::Edit { .. } | Operation::Delete { .. } => {
+                InConversation::Write(command.reach)
+            }
+            Operation::Join => InConversation::Join,
+            Operation::Leave => InConversation::Leave,
+            Operation::Kick { .. } => InConversation::Kick,
+            Operation::Archive => InConversation::Archive,
+            Operation::Unarchive => InConversation::Attend,
+            _ => InConversation::Change,
+        };
+        Actor::MEMBER.may_in(Place::new(row, self.members.contains(sender)), action)
     }
 
     fn create(&self, name: &str, kind: ConversationKind, members: &[UserId]) -> Decision {

@@ -2,6 +2,7 @@
 //!
 //! This crate does no I/O and runs no tasks.
 
+pub mod access;
 pub mod aggregate;
 pub mod archive;
 pub mod calendar;

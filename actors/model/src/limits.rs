@@ -28,6 +28,10 @@ impl TokenBucket {
         let burst = burst.max(1).saturating_mul(TOKEN);
         Self { per_minute: per_minute.max(1), burst, held: burst, at: now }
     }
+    /// Returns a token that was taken.
+    pub fn give_back(&mut self) {
+        self.held = self.held.saturating_add(TOKEN).min(self.burst);
+    }
     /// Takes one token, or returns the number of milliseconds until one is available.
     pub fn take(&mut self, now: Duration) -> Result<(), u32> {
         let passed = u64::try_from(now.saturating_sub(self.at).as_nanos()).unwrap_or(u64::MAX);

@@ -1,5 +1,6 @@
 //! The identity that a token grants, and the refusal that a user gets when a store read fails.
 
+use crate::access::{Actor, InWorkspace};
 use crate::scopes::Scopes;
 use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
@@ -28,6 +29,16 @@ pub struct Login {
 }
 
 impl Login {
+    /// Returns the user as the access policy sees them.
+    pub fn actor(&self) -> Actor {
+        Actor::of_login(self)
+    }
+
+    /// Returns whether both the user and the token may read other users' email addresses.
+    pub fn may_see_email(&self) -> bool {
+        self.actor().may(InWorkspace::SeeEmail).is_ok() && self.scopes.has("users:read.email")
+    }
+
     /// Returns a login without a token, for actions that the server takes on a bot's behalf.
     pub fn of_bot(workspace: &WorkspaceId, user: &UserId, row: &UserRow) -> Self {
         Self {

@@ -5,6 +5,7 @@
 
 pub mod profile;
 
+use crate::access::{Actor, InWorkspace};
 use crate::aggregate::{Decision, EventDraft, EventEffects, LoadedRow};
 use crate::command::{Command, Operation};
 use crate::item_table;
@@ -135,8 +136,11 @@ impl WorkspaceLog {
                 }
             }
             Body::UserChanged(changed) => {
-                let known = UserId::parse(&changed.user).is_ok_and(|user| self.users.contains_key(&user));
-                if known { append(what.clone()) } else { Decision::refuse("user_not_found") }
+                let known = UserId::parse(&changed.user).ok().and_then(|user| self.users.get(&user));
+                let Some(row) = known else { return Decision::refuse("user_not_found") };
+                // A repeated import must not undo a deactivation, which would revive the user's tokens.
+                let deactivated = changed.deactivated || row.deactivated;
+                append(Body::UserChanged(v1::UserChanged { deactivated, ..changed.clone() }))
             }
             _ => self.items.decide(command),
         }
@@ -153,9 +157,10 @@ impl WorkspaceLog {
         let row = self.users.get(user).ok_or("user_not_found")?;
         let next = profile::with_fields(row, fields)?;
         let requester = command.sender.as_ref().map(|sender| self.users.get(sender));
-        let is_admin = requester.is_none_or(|requester| requester.is_some_and(|row| row.admin));
+        let may_administer = |row: &UserRow| Actor::of(row).may(InWorkspace::Administer).is_ok();
+        let is_admin = requester.is_none_or(|requester| requester.is_some_and(may_administer));
         let is_own = command.sender.as_ref() == Some(user) && next.email == row.email;
-        let access = |row: &UserRow| (row.deactivated, row.guest);
+        let access = |row: &UserRow| (row.deactivated, row.guest, row.credentials_since_us);
         let access_change_allowed = access(&next) == access(row) || command.sender.is_none();
         if !access_change_allowed || (!is_admin && !is_own) {
             return Err("not_admin");

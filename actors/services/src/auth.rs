@@ -4,6 +4,7 @@ use crate::context::Context;
 use crate::dormancy::Dormancy;
 use crate::resume_cache::{ResumePosition, ResumeState};
 use crate::session_key;
+use actors_model::access;
 use actors_model::login::{Login, app_id, refusal};
 use actors_model::scopes::Scopes;
 use actors_store::{LoginSnapshot, MembershipSnapshot};
@@ -33,6 +34,13 @@ pub struct Identity {
     pub kind: TokenKind,
     /// The user's current row in the workspace.
     pub user: UserRow,
+}
+
+impl Identity {
+    /// Returns the caller as the access policy sees them.
+    pub fn actor(&self) -> access::Actor {
+        access::Actor::of(&self.user)
+    }
 }
 
 /// Returns a new token and its hash. Show the token only to its owner; commands carry only the hash.
@@ -100,9 +108,7 @@ fn bearer(row: &TokenRow) -> Result<(WorkspaceId, UserId), Refusal> {
 /// Builds an identity from the rows of a token and its user.
 fn identity(hash: String, row: TokenRow, found: Option<UserRow>) -> Result<Identity, Refusal> {
     let ((workspace, user), found) = (bearer(&row)?, found.ok_or(INVALID_AUTH)?);
-    if found.deactivated {
-        return Err(Refusal::Named("account_inactive"));
-    }
+    access::may_use_credential(&found, row.created_us)?;
     let kind = row.kind();
     let (bot_id, app_id) = (found.bot_id.clone(), app_id(&found));
     let (scopes, batches_presence, is_guest) = (Scopes::of(kind, row.scopes), false, found.guest);
@@ -153,29 +159,44 @@ pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login,
     Ok((login, LoginSource::Store))
 }
 
-/// Checks that a login's token has not been revoked. A session that only now subscribes to the user's log would miss an
-/// earlier revocation. Refusals: `token_revoked`, and store errors.
+/// Checks that a login's token is still valid and its user not deactivated. A session that only now subscribes to the
+/// user's log would miss an earlier revocation. Refusals: `token_revoked`, and store errors.
 pub async fn check_token(context: &Context, login: &Login) -> Result<(), Refusal> {
     if login.token_hash.is_empty() {
         return Ok(());
     }
-    let row = context.store.token(&login.token_hash).await.map_err(refusal)?;
-    if row.as_ref().is_some_and(is_revoked) { Err(REVOKED) } else { Ok(()) }
+    let (token, user) =
+        (context.store.token(&login.token_hash), context.store.user(&login.workspace, &login.user));
+    let (token, user) = futures::future::try_join(token, user).await.map_err(refusal)?;
+    check_rows(token, user)
 }
 
-/// Checks that a login's token is not revoked and its user not deactivated. The read is batched with other login
-/// lookups, because all of a node's sessions may need it at once. Refusals: those of [`check_token`].
+/// Like [`check_token`], and also for a login without a token. The read is batched with other login lookups, because
+/// all of a node's sessions may need it at once.
 pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<(), Refusal> {
     let arrival = match login.token_hash.as_str() {
         "" => None,
         hash => context.arrivals.look_up(hash.to_owned()).await.map_err(refusal)?,
     };
-    let (token, user) = match arrival {
-        Some(LoginSnapshot { token, user, .. }) => (Some(token), user),
-        None => (None, context.store.user(&login.workspace, &login.user).await.map_err(refusal)?),
-    };
-    let is_invalid = token.as_ref().is_some_and(is_revoked) || user.is_some_and(|user| user.deactivated);
-    if is_invalid { Err(REVOKED) } else { Ok(()) }
+    match arrival {
+        Some(LoginSnapshot { token, user, .. }) => check_rows(Some(token), user),
+        None => check_rows(None, context.store.user(&login.workspace, &login.user).await.map_err(refusal)?),
+    }
+}
+
+fn check_rows(token: Option<TokenRow>, user: Option<UserRow>) -> Result<(), Refusal> {
+    let issued_us = token.as_ref().map_or(u64::MAX, |token| token.created_us);
+    let is_withdrawn = user.is_some_and(|user| access::may_use_credential(&user, issued_us).is_err());
+    if is_withdrawn || token.as_ref().is_some_and(is_revoked) { Err(REVOKED) } else { Ok(()) }
+}
+
+/// Returns a user as the access policy sees them now, or `None` if there is no such user.
+pub async fn actor(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<Option<access::Actor>, actors_store::StoreError> {
+    Ok(context.store.user(workspace, user).await?.as_ref().map(access::Actor::of))
 }
 
 fn is_revoked(row: &TokenRow) -> bool {

@@ -4,8 +4,10 @@
 //! The follow-up dispatchers perform the last two steps too. They also run here, because the creator wants to use the
 //! conversation immediately. Every step is idempotent.
 
+use crate::auth;
 use crate::context::Context;
 use actors_channel::channel::load;
+use actors_model::access::InWorkspace;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::follow_ups;
 use actors_model::login::{Login, refusal};
@@ -111,17 +113,19 @@ pub async fn open_direct(
         };
     }
     for user in members.iter().filter(|user| *user != me) {
-        match context.store.user(workspace, user).await.map_err(refusal)? {
-            None => return Err(Refusal::Named("user_not_found")),
-            Some(row) if row.deactivated => return Err(Refusal::Named("user_disabled")),
-            Some(_) => {}
-        }
+        check_addable(context, workspace, user).await?;
     }
-    if login.is_guest {
+    if login.actor().may(InWorkspace::Explore).is_err() {
         check_shared_conversations(context, login, others).await?;
     }
     let kind = direct_kind(me, others);
     open(context, workspace, Some(me), NewConversation { channel, name: String::new(), kind, members }).await
+}
+
+/// Checks that a user may be added to a conversation or a user group. Refusals: `user_not_found`, `user_disabled`.
+pub async fn check_addable(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
+    let actor = auth::actor(context, workspace, user).await.map_err(refusal)?;
+    actor.ok_or(Refusal::Named("user_not_found"))?.may(InWorkspace::BeAdded)
 }
 
 /// Refuses unless each of these users shares a conversation with the guest.

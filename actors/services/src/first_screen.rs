@@ -5,6 +5,7 @@ use crate::create_conversation::DIRECT_MEMBERS_MAX;
 use crate::edge_cache::{EdgeCache, query};
 use crate::{mentions, visibility, workspaces};
 use actors_channel::channel::load;
+use actors_model::access::InConversation;
 use actors_model::login::Login;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, StoreError};
@@ -137,8 +138,7 @@ async fn entry(
     let (store, log) = (&context.store, Context::conversation(&login.workspace, &id));
     // The head is read before the conversation's row, so a client that resumes from it misses no change.
     let head = store.head(&log).await?.map(|(_, head)| head).unwrap_or_default();
-    let Some(conversation) = visibility::visible(context, login, id).await?.filter(|visible| visible.member)
-    else {
+    let Some(conversation) = visibility::allowing(context, login, id, InConversation::Attend).await? else {
         return Ok(None);
     };
     let mut members = Vec::new();

@@ -5,6 +5,7 @@ pub mod auth;
 mod compat;
 pub mod context;
 pub mod create_conversation;
+pub mod deactivation;
 pub mod dormancy;
 pub mod edge_cache;
 pub mod files;

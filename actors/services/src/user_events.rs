@@ -3,9 +3,10 @@
 
 use crate::context::Context;
 use crate::visibility;
+use actors_model::access::InWorkspace;
 use actors_model::login;
 use actors_model::login::Login;
-use actors_slack::delivery::Delivery;
+use actors_slack::delivery::{Delivery, is_about_usergroup};
 use actors_slack::json;
 use actors_slack::json::conversation::{VisibleConversation, conversation};
 use actors_slack::json::message::message;
@@ -53,6 +54,7 @@ pub async fn own_event(context: &Context, login: &Login, event: &Event) -> Resul
         Some(Body::UserAdded(added)) => return Ok(user_added(context, login, event, added)),
         Some(Body::UserChanged(changed)) => return user_changed(context, login, event, changed).await,
         Some(Body::Whispered(ephemeral)) => Some(ephemeral_frame(login, event, ephemeral)),
+        _ if is_about_usergroup(event) && login.actor().may(InWorkspace::UseUsergroups).is_err() => None,
         _ => {
             let frame = items::frame(&login.workspace, "", event);
             return Ok(frame.into_iter().chain(subteam::membership_frames(login, event)).collect());
@@ -134,7 +136,7 @@ async fn marked_frame(
 /// ones are not announced.
 fn created_frame(login: &Login, event: &Event, added: &v1::ConversationAdded) -> Option<Object> {
     let public = added.kind() == ConversationKind::Public;
-    let is_news = public && !login.is_guest && added.created_us == 0;
+    let is_news = public && login.actor().may(InWorkspace::Explore).is_ok() && added.created_us == 0;
     is_news.then(|| {
         object(json!({
             "type": "channel_created",
@@ -248,7 +250,7 @@ fn bot(event_type: &str, row: &UserRow) -> Option<Object> {
 }
 
 fn viewer(context: &Context, login: &Login) -> Viewer {
-    Viewer { email: login.scopes.has("users:read.email"), now_us: context.host.now_us() }
+    Viewer { email: login.may_see_email(), now_us: context.host.now_us() }
 }
 
 /// Returns Slack's name for a conversation kind, as used in event types.

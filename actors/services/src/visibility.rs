@@ -1,6 +1,7 @@
-//! Decides which conversations a login can see.
+//! Reads the facts about a conversation that the access policy needs, and asks it.
 
 use crate::context::Context;
+use actors_model::access::InConversation;
 use actors_model::login::Login;
 use actors_slack::json::conversation::{ViewerMembership, VisibleConversation};
 use actors_store::StoreError;
@@ -19,8 +20,18 @@ pub async fn visible(
     let log = Context::conversation(&login.workspace, &id);
     let row = context.store.conversation(&login.workspace, &id);
     let (row, member) = futures::future::try_join(row, context.store.member(&log, &login.user)).await?;
-    let conversation = row.and_then(|row| VisibleConversation::if_visible(member.is_some(), id, row));
-    Ok(conversation.filter(|conversation| conversation.member || !login.is_guest))
+    Ok(row.and_then(|row| VisibleConversation::seen_by(login.actor(), member.is_some(), id, row)))
+}
+
+/// Returns the conversation if this login may do the action there.
+pub async fn allowing(
+    context: &Context,
+    login: &Login,
+    id: ConversationId,
+    action: InConversation,
+) -> Result<Option<VisibleConversation>, StoreError> {
+    let conversation = visible(context, login, id).await?;
+    Ok(conversation.filter(|conversation| conversation.allows(login.actor(), action).is_ok()))
 }
 
 /// Returns a login's relation to a visible conversation, as needed to render it as JSON.

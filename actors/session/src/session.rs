@@ -12,6 +12,7 @@ pub mod mailbox;
 pub mod socket;
 
 mod admission;
+mod candidates;
 mod degraded_read;
 mod edge;
 mod events;

@@ -1,11 +1,13 @@
 //! An event in delivery to a channel's subscribers. It is shared by all of them and encoded once per wire form.
 
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::EventContext;
 use actors_model::login::Login;
 use actors_store::LogId;
 use actors_store::row_keys::kind_of;
 use bytes::Bytes;
 use proto::frame::WireForm;
+use proto::id::ChannelId;
 use proto::v1::event::Body;
 use proto::v1::{self, ConversationKind, Event, ItemKind};
 use std::sync::OnceLock;
@@ -31,31 +33,20 @@ impl Delivery {
         redact_conversation(&mut event, |kind| kind != ConversationKind::Public);
         Self { log, event, aside: event_context, frames: Default::default() }
     }
-    /// Returns the event as guests see it, if that differs. Guests must not learn of the workspace's conversations.
+    /// Returns the event as guests see it, if that differs, apart from email addresses.
     pub fn for_guest(&self) -> Option<Self> {
-        let mut event = self.event.clone();
-        let (log, event_context) = (self.log.clone(), self.aside.clone());
-        redact_conversation(&mut event, |_| true).then(|| Self {
-            log,
-            event,
-            aside: event_context,
-            frames: Default::default(),
-        })
+        self.restricted(Actor::GUEST, true)
     }
-    /// Returns the event as this login may see it, if that differs. E-mail addresses need their own scope.
+    /// Returns the event as this login may see it, if that differs.
     pub fn for_login(&self, login: &Login) -> Option<Self> {
-        if !matches!(self.event.body, Some(Body::UserAdded(_) | Body::UserChanged(_))) {
-            return if login.is_guest { self.for_guest() } else { None };
-        }
-        if login.scopes.has("users:read.email") {
+        // Only the workspace's log differs between its subscribers.
+        if !matches!(self.log.channel, ChannelId::Workspace(_)) {
             return None;
         }
-        let mut event = self.event.clone();
-        match &mut event.body {
-            Some(Body::UserAdded(added)) => added.email.clear(),
-            Some(Body::UserChanged(changed)) => changed.email.clear(),
-            _ => {}
-        }
+        self.restricted(login.actor(), login.may_see_email())
+    }
+    fn restricted(&self, actor: Actor, sees_email: bool) -> Option<Self> {
+        let event = restricted_event(&self.event, actor, sees_email)?;
         Some(Self { log: self.log.clone(), event, aside: self.aside.clone(), frames: Default::default() })
     }
     /// Returns the event's complete WebSocket frames in a wire form. They are encoded on first use and then shared.
@@ -67,6 +58,35 @@ impl Delivery {
         };
         self.frames[slot].get_or_init(|| crate::native::frames_of(self, form))
     }
+}
+
+/// Returns an event of the workspace's log without what an actor may not see, if it has any such part.
+fn restricted_event(event: &Event, actor: Actor, sees_email: bool) -> Option<Event> {
+    let may = |action| actor.may(action).is_ok();
+    let body = match event.body.as_ref()? {
+        Body::UserAdded(added) if !sees_email => {
+            Body::UserAdded(v1::UserAdded { email: String::new(), ..added.clone() })
+        }
+        Body::UserChanged(changed) if !sees_email => {
+            Body::UserChanged(v1::UserChanged { email: String::new(), ..changed.clone() })
+        }
+        Body::ItemKept(_) if is_about_usergroup(event) && !may(InWorkspace::UseUsergroups) => {
+            Body::ItemKept(v1::ItemKept::default())
+        }
+        Body::ConversationAdded(_) | Body::ConversationRenamed(_) if !may(InWorkspace::Explore) => {
+            let mut event = event.clone();
+            redact_conversation(&mut event, |_| true);
+            return Some(event);
+        }
+        _ => return None,
+    };
+    Some(Event { body: Some(body), ..event.clone() })
+}
+
+/// Returns whether an event creates or changes a user group.
+pub fn is_about_usergroup(event: &Event) -> bool {
+    let Some(Body::ItemKept(kept)) = &event.body else { return false };
+    kept.item.as_ref().map(kind_of) == Some(ItemKind::Usergroup)
 }
 
 /// Blanks an event that stores or removes a credential. Only its position remains, so that cursors stay dense.
@@ -92,8 +112,8 @@ fn redact_file(kept: &mut v1::ItemKept) {
     }
 }
 
-/// Blanks a workspace event about a conversation whose kind matches the predicate. Returns whether the event matched.
-fn redact_conversation(event: &mut Event, is_hidden: impl Fn(ConversationKind) -> bool) -> bool {
+/// Blanks a workspace event about a conversation whose kind matches the predicate.
+fn redact_conversation(event: &mut Event, is_hidden: impl Fn(ConversationKind) -> bool) {
     match &mut event.body {
         Some(Body::ConversationAdded(added)) if is_hidden(added.kind()) => {
             *added = v1::ConversationAdded { kind: added.kind, ..v1::ConversationAdded::default() };
@@ -101,11 +121,10 @@ fn redact_conversation(event: &mut Event, is_hidden: impl Fn(ConversationKind) -
         Some(Body::ConversationRenamed(renamed)) if is_hidden(renamed.kind()) => {
             *renamed = v1::ConversationRenamed { kind: renamed.kind, ..v1::ConversationRenamed::default() };
         }
-        _ => return false,
+        _ => return,
     }
     event.sender.clear();
     event.key.clear();
-    true
 }
 
 #[cfg(test)]

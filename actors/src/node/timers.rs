@@ -7,6 +7,7 @@ use actors_channel::timers::{KEEP_ACTIVE_INTERVAL, RETRY_DELAY, fire_times};
 use actors_model::command::{Command, Operation};
 use actors_model::schedule;
 use actors_services::context::Context;
+use actors_services::deactivation;
 use actors_services::notifications::Notifier;
 use actors_session::gateway::Gateway;
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, StoreError};
@@ -54,7 +55,10 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
         return context.router.timers().schedule(&log, [FireTime::After(RETRY_DELAY)], &context.host);
     }
     metrics::counter!("waggle_rings_total").increment(1);
-    let fired = context.execute(log.clone(), Command::system("", Operation::Ring)).await;
+    let fired = match Box::pin(deactivation::cancel_forbidden_timers(context, &log)).await {
+        Ok(()) => context.execute(log.clone(), Command::system("", Operation::Ring)).await,
+        Err(refusal) => Err(refusal),
+    };
     fired.iter().for_each(|done| Notifier::timer_fired(context, &log, done));
     let (row, now) = (context.store.due(&log).await, context.host.now_us());
     let is_app_started = !row.as_ref().is_ok_and(schedule::has_http_app)

@@ -139,9 +139,9 @@ enum User {
     },
     /// Print a link that signs a user in to the web client. It works once, within 24 hours.
     Link(UserArgs),
-    /// Revoke a user's access. Their messages are kept.
+    /// Revoke a user's credentials and cancel their reminders and scheduled messages. Their messages are kept.
     Deactivate(UserArgs),
-    /// Restore a user's access, with both old and new tokens.
+    /// Restore a user's account. Old tokens, sessions and the password stay revoked, so issue a new token or link.
     Reactivate(UserArgs),
     /// List a workspace's users and bots.
     List(list::Filter),

@@ -112,6 +112,7 @@ impl WorkspaceFold {
             updated_us: event.us,
             profile: None,
             guest: false,
+            credentials_since_us: 0,
         };
         self.users.insert(who, row);
         Ok(())
@@ -123,6 +124,7 @@ impl WorkspaceFold {
         let mut row =
             known.cloned().ok_or_else(|| invalid_event(event, format!("changes unknown user {who}")))?;
         (row.real_name, row.display_name) = (changed.real_name.clone(), changed.display_name.clone());
+        row.credentials_since_us = row.credentials_since_us.max(changed.credentials_since_us);
         (row.deactivated, row.guest, row.updated_us) = (changed.deactivated, changed.guest, event.us);
         if let Some(profile) = &changed.profile {
             (row.profile, row.email) = (Some(profile.clone()), changed.email.clone());

@@ -1,6 +1,6 @@
 //! Passwords: signing in, changing one, the limit on guesses, and where hashes must not appear.
 
-use super::browser::{Browser, PASSWORD, code, member, text};
+use super::browser::{Browser, PASSWORD, code, link, member, text};
 use anyhow::{Context, Result};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
@@ -129,5 +129,27 @@ async fn no_credential_reaches_an_event_stream_an_export_or_the_log() -> Result<
     for nowhere in [PASSWORD, secret, cookie, &text(&session["token"])] {
         assert!(!stored.contains(nowhere) && !seen.contains(nowhere), "{nowhere}");
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_password_ends_older_links_and_reactivation_revives_no_credential() -> Result<()> {
+    let node = Node::start().await?;
+    let mut ann = member(&node, "ann").await?;
+    let (older, mut other) = (link(&node, "ann").await?, Browser::at(&node.base_url));
+    ann.ok("password", json!({ "password": PASSWORD })).await?;
+    assert_eq!(other.error("link/confirm", json!({ "code": code(&older) })).await?, "400 invalid_link");
+
+    let (unused, invitation) = (link(&node, "ann").await?, ann.ok("invitations/create", json!({})).await?);
+    for verb in ["deactivate", "reactivate"] {
+        node.admin(&["user", verb, "--workspace", "demo", "ann"]).await?;
+    }
+    assert_eq!(ann.error("token", json!({})).await?, "401 not_signed_in");
+    assert_eq!(other.error("signin", credentials("ann", PASSWORD)).await?, "400 invalid_credentials");
+    assert_eq!(other.error("link/confirm", json!({ "code": code(&unused) })).await?, "400 invalid_link");
+    let invitation = json!({ "code": code(&text(&invitation["url"])) });
+    assert_eq!(other.error("invitation/check", invitation).await?, "400 invalid_invitation");
+    let mut back = Browser::signed_in(&node, "ann").await?;
+    assert_eq!(back.ok("sessions/list", json!({})).await?["sessions"].as_array().map(Vec::len), Some(1));
     Ok(())
 }

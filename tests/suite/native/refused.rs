@@ -199,7 +199,7 @@ async fn a_revoked_token_ends_its_live_sessions_and_opens_no_more() -> Result<()
 }
 
 #[tokio::test]
-async fn deactivation_closes_all_sessions_and_blocks_login_until_reactivation() -> Result<()> {
+async fn deactivation_closes_all_sessions_and_a_reactivated_user_needs_a_new_token() -> Result<()> {
     let fixture = NodeFixture::start().await?;
     let ada = fixture.person("ada").await?;
     let (mut first, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
@@ -211,6 +211,9 @@ async fn deactivation_closes_all_sessions_and_blocks_login_until_reactivation() 
     let again = step("a refusal", Client::connect(fixture.options(&ada))).await?;
     assert_eq!(again.err(), Some(ClientError::Handshake(401)));
     fixture.node.admin(&["user", "reactivate", "ada", "--workspace", WORKSPACE]).await?;
+    let again = step("a refusal", Client::connect(fixture.options(&ada))).await?;
+    assert_eq!(again.err(), Some(ClientError::Handshake(401)));
+    let ada = super::fixture::TestUser { token: fixture.another_token(&ada).await?, ..ada };
     let back = step("a welcome", Client::connect(fixture.options(&ada))).await??;
     assert_eq!(step("a pong", back.ping("I am back")).await??, "I am back");
     Ok(())

@@ -200,6 +200,15 @@ impl SlackFixture {
         rtm
     }
 
+    /// Opens a native connection in JSON, which waits for its `hello`.
+    pub(super) fn native(&self) -> SlackSocket<'_> {
+        let (client, wire) = self.wire();
+        let permit = self.node.gateway.try_admit().unwrap();
+        let shard = permit.shard();
+        self.context.host.spawn_on(shard, "native", session::run(permit, wire, WireForm::Json, None));
+        client
+    }
+
     /// Opens a Socket Mode connection through `apps.connections.open`.
     pub(super) async fn app(&self, app: &SlackUser) -> SlackSocket<'_> {
         let answer = self.ok(app, "apps.connections.open", json!({})).await;

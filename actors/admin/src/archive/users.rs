@@ -196,6 +196,7 @@ async fn import_profile(
         }),
         email,
         guest: user["is_restricted"] == true,
+        credentials_since_us: 0,
     };
     execute_with_retry(context, &log, import_command(None, 0, 0, Body::UserChanged(changed))).await?;
     Ok(())

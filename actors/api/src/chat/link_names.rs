@@ -1,12 +1,11 @@
 //! Implements `link_names` and `parse=full`, which turn names in a text into references.
 
-use crate::{Call, args, items};
+use crate::{Call, args, usergroups};
 use actors_model::names;
-use actors_services::context::Context;
 use actors_services::edge_cache;
 use actors_slack::failure::Failure;
+use proto::v1::Usergroup;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, Usergroup};
 use std::collections::BTreeMap;
 
 /// Maximum number of distinct names looked up per text. Further names are left unchanged.
@@ -70,7 +69,7 @@ async fn look_up(call: &Call, known: &mut BTreeMap<(char, String), Option<String
         }
     }
     if known.iter().any(|((sigil, _), found)| *sigil == '@' && found.is_none()) {
-        for (id, row) in items::all(call, &Context::workspace(call.workspace()), ItemKind::Usergroup).await? {
+        for (id, row) in usergroups::visible(call).await? {
             if let Some(What::Usergroup(Usergroup { handle, disabled_us: 0, .. })) = &row.what
                 && let Some(found) = known.get_mut(&('@', names::fold(handle)))
             {

@@ -2,6 +2,7 @@
 
 use super::{draft, target_message};
 use crate::{ApiResult, Call, args};
+use actors_model::access::InConversation;
 use actors_model::command::Operation;
 use actors_model::idempotency::Args;
 use actors_services::app_registry::{app_settings, domain_of};
@@ -20,8 +21,7 @@ pub async fn unfurl(call: &Call) -> ApiResult {
     let Value::Object(unfurls) = unfurls else { return Err(malformed()) };
     let cannot = || Failure::named("cannot_unfurl_url");
     let (channel, us) = target_message(call, "ts")?;
-    let conversation =
-        call.visible(channel.clone()).await?.filter(|conversation| conversation.member).ok_or_else(cannot)?;
+    let conversation = call.allowing(channel.clone(), InConversation::Attend).await?.ok_or_else(cannot)?;
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let message_content = row.and_then(|row| row.content).ok_or_else(cannot)?;
     let app = app_settings(&call.context, &Context::user(call.workspace(), call.user())).await?;

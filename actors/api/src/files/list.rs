@@ -4,6 +4,7 @@ use super::file_json;
 use crate::access::scope;
 use crate::{ApiResult, Call, access, args, page};
 use actors_channel::channel::load;
+use actors_model::access::InConversation;
 use actors_services::context::Context;
 use actors_services::files::access::{AccessibleFile, find};
 use actors_slack::failure::Failure;
@@ -132,12 +133,8 @@ async fn conversations(call: &Call, named: bool) -> Result<Vec<LogId>, Failure> 
     let mut logs = Vec::new();
     for (channel, _) in joined.into_iter().filter(|(_, row)| !row.left) {
         // The conversation's log is authoritative for its membership.
-        let conversation = call.visible(channel).await?;
-        logs.extend(
-            conversation
-                .filter(|conversation| conversation.member)
-                .map(|conversation| call.log(&conversation.id)),
-        );
+        let conversation = call.allowing(channel, InConversation::Attend).await?;
+        logs.extend(conversation.map(|conversation| call.log(&conversation.id)));
     }
     Ok(logs)
 }

@@ -6,6 +6,7 @@
 
 use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent, check_content};
+use crate::access::OnMessage;
 use crate::aggregate::{Decision, MissingRow};
 use crate::command::Command;
 use crate::markup;
@@ -30,7 +31,7 @@ impl Conversation {
             MessageLookup::Row(row) if row.kind() == MessageKind::Plain => row,
             MessageLookup::Absent | MessageLookup::Row(_) => return Decision::refuse("message_not_found"),
         };
-        if row.sender != command.sender_str() {
+        if super::write::may(command, &row, OnMessage::Edit).is_err() {
             return Decision::refuse("message_not_owned_by_app");
         }
         let Some(before) = row.content.clone().filter(|content| content.streaming) else {

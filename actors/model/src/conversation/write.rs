@@ -2,6 +2,7 @@
 
 use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent, check_content, files, mentions_everyone};
+use crate::access::{Actor, OnMessage, Verdict};
 use crate::aggregate::{Decision, EventDraft, MissingRow};
 use crate::command::Command;
 use actors_store::INLINE_BODY_MAX;
@@ -67,7 +68,7 @@ impl Conversation {
             MessageLookup::Unknown => Decision::Need(MissingRow::Message(target_us)),
             MessageLookup::Absent => Decision::refuse("message_not_found"),
             MessageLookup::Row(row)
-                if row.kind() != MessageKind::Plain || row.sender != command.sender_str() =>
+                if row.kind() != MessageKind::Plain || may(command, &row, OnMessage::Edit).is_err() =>
             {
                 Decision::refuse("cant_update_message")
             }
@@ -95,8 +96,8 @@ impl Conversation {
         if row.kind() == MessageKind::Tombstone {
             return Decision::refuse("message_not_found");
         }
-        if command.sender.is_some() && row.sender != command.sender_str() {
-            return Decision::refuse("cant_delete_message");
+        if let (Some(_), Err(refusal)) = (&command.sender, may(command, &row, OnMessage::Delete)) {
+            return Decision::Refuse(refusal);
         }
         if row.thread_us != 0
             && let Some(need) = self.need_for_reply_deletion(row.thread_us, target_us)
@@ -119,6 +120,11 @@ impl Conversation {
         let unknown = last && self.rows.reply_before(parent_us, target_us).is_none();
         unknown.then(|| MissingRow::LastReplies { parent_us, durable: self.rows.touched(parent_us) })
     }
+}
+
+/// Asks the policy whether a command's sender may do this to a message.
+pub(super) fn may(command: &Command, row: &v1::MessageRow, action: OnMessage) -> Verdict {
+    Actor::MEMBER.may_with_message(row.sender == command.sender_str(), action)
 }
 
 /// Returns the content to store in the event.

@@ -14,6 +14,8 @@ const STATUS_EMOJI: &str = ":speech_balloon:";
 pub const DEACTIVATED: &str = "deactivated";
 /// The field that limits a user to the conversations of which they are a member. Only operators can set it.
 pub const GUEST: &str = "guest";
+/// The field that revokes the user's earlier tokens: a time in microseconds. Only reactivation sets it.
+pub const CREDENTIALS_SINCE: &str = "credentials_since";
 
 /// The field that holds the URL of the profile photo. Only the photo methods set it.
 pub const PHOTO_URL: &str = "photo_url";
@@ -81,6 +83,10 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
     for (name, is) in [(DEACTIVATED, &mut next.deactivated), (GUEST, &mut next.guest)] {
         *is = new(name).map_or(*is, |value| value == "true");
     }
+    if let Some(since_us) = new(CREDENTIALS_SINCE) {
+        next.credentials_since_us =
+            row.credentials_since_us.max(since_us.parse().or(Err("invalid_profile"))?);
+    }
     sync_names(row, &mut next);
     normalize_status(row, &mut next)?;
     Ok(next)
@@ -126,9 +132,10 @@ fn normalize_status(before: &UserRow, next: &mut UserRow) -> Result<(), &'static
 
 /// Builds the change event, which carries all mutable fields of the user.
 pub(super) fn event(user: String, row: UserRow) -> UserChanged {
-    let UserRow { real_name, display_name, deactivated, profile, email, guest, .. } = row;
+    let UserRow { real_name, display_name, deactivated, profile, email, guest, credentials_since_us, .. } =
+        row;
     let profile = Some(profile.unwrap_or_default());
-    UserChanged { user, real_name, display_name, deactivated, profile, email, guest }
+    UserChanged { user, real_name, display_name, deactivated, profile, email, guest, credentials_since_us }
 }
 
 /// Returns the row of a user who was added at this time.
@@ -151,6 +158,7 @@ pub fn apply_change(row: &mut UserRow, changed: &UserChanged) {
     row.real_name.clone_from(&changed.real_name);
     row.display_name.clone_from(&changed.display_name);
     (row.deactivated, row.guest) = (changed.deactivated, changed.guest);
+    row.credentials_since_us = row.credentials_since_us.max(changed.credentials_since_us);
     if changed.profile.is_some() {
         row.profile.clone_from(&changed.profile);
         row.email.clone_from(&changed.email);

@@ -6,6 +6,7 @@ use crate::document::tag;
 use crate::index::Order;
 use crate::service::{Search, Searchable};
 use actors_channel::channel::load::all_pages;
+use actors_model::access::{InConversation, InWorkspace};
 use actors_model::login::Login;
 use actors_services::context::Context;
 use actors_services::{edge_cache, visibility};
@@ -146,7 +147,7 @@ impl Resolver<'_> {
     async fn known_users(&mut self, name: &str) -> Result<Vec<UserId>, StoreError> {
         let users = self.users(name).await?;
         // A guest must not learn who else is in the workspace.
-        if users.is_empty() && !self.login.is_guest {
+        if users.is_empty() && self.login.actor().may(InWorkspace::Explore).is_ok() {
             self.notes.push(format!("Nobody is called {:?}.", bare(name)));
         }
         Ok(users)
@@ -162,7 +163,8 @@ impl Resolver<'_> {
             let named = snapshot.read(|directory| directory.channel_named(&wanted)).map(|(id, _)| id);
             for id in [named, ConversationId::parse(&wanted.to_ascii_uppercase()).ok()].into_iter().flatten()
             {
-                if let Some(visible) = visibility::visible(self.context, self.login, id).await? {
+                let readable = visibility::allowing(self.context, self.login, id, InConversation::Read);
+                if let Some(visible) = readable.await? {
                     self.readable.insert(visible.id.clone(), visible.row.kind());
                     return Ok(vec![visible.id]);
                 }

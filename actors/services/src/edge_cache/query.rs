@@ -3,6 +3,7 @@
 use super::EdgeCache;
 use super::directory::{Directory, User, phrase};
 use actors_channel::channel::load;
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::login::{Login, refusal};
 use actors_model::names;
 use actors_slack::json::Viewer;
@@ -24,7 +25,7 @@ const CANDIDATES_MAX: usize = 200;
 
 /// Returns what a login may see of users at this time.
 pub fn viewer(login: &Login, now_us: Micros) -> Viewer {
-    Viewer { email: login.scopes.has("users:read.email"), now_us }
+    Viewer { email: login.may_see_email(), now_us }
 }
 
 /// Describes a user for a native client.
@@ -145,7 +146,7 @@ impl ChannelSearch<'_> {
         let (store, Login { workspace, user, .. }) = (&self.cache.0.store, self.login);
         let joined = load::all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
         let joined: Vec<_> = joined.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
-        let public_max = if self.is_guest() { 0 } else { CANDIDATES_MAX };
+        let public_max = if self.actor().may(InWorkspace::Explore).is_ok() { CANDIDATES_MAX } else { 0 };
         Ok(self.snapshot.read(|directory| {
             let mut found = directory.public_channels_with_phrase(prefix, public_max);
             found.extend(directory.complete_channel_among(&joined, prefix, CANDIDATES_MAX));
@@ -155,10 +156,9 @@ impl ChannelSearch<'_> {
     }
 
     /// A connection's login can be older than a change of its user.
-    fn is_guest(&self) -> bool {
+    fn actor(&self) -> Actor {
         let user = self.login.user.as_str();
-        self.login.is_guest
-            || self.snapshot.read(|directory| directory.user(user).is_none_or(|(_, row)| row.guest))
+        self.snapshot.read(|directory| directory.user(user).map_or(Actor::GUEST, |(_, row)| Actor::of(row)))
     }
 
     async fn visible(&self, ids: &[ConversationId]) -> Result<Vec<VisibleConversation>, StoreError> {
@@ -169,10 +169,10 @@ impl ChannelSearch<'_> {
         let rows: Vec<_> = ids.iter().map(|id| store.conversation(workspace, id)).collect();
         let (rows, members) =
             try_join(try_join_all(rows), store.memberships(workspace, user, ids.to_vec())).await?;
-        let is_guest = self.is_guest();
+        let actor = self.actor();
         let visible = ids.iter().zip(rows).zip(members).filter_map(|((id, row), member)| {
-            VisibleConversation::if_visible(member.is_some(), id.clone(), row?)
+            VisibleConversation::seen_by(actor, member.is_some(), id.clone(), row?)
         });
-        Ok(visible.filter(|channel| channel.member || !is_guest).collect())
+        Ok(visible.collect())
     }
 }

@@ -1,8 +1,8 @@
-//! Access control for files. A file is accessible to its owner and to any user who can see a conversation in which it
-//! is shared. A bot must be a member of that conversation.
+//! Reads the facts about a file that the access policy needs, and asks it.
 
 use crate::context::Context;
 use crate::visibility;
+use actors_model::access::{InConversation, OnFile};
 use actors_model::conversation::files::parse_share_id;
 use actors_model::login::Login;
 use actors_slack::json::file::{FileShare, MessagePosition};
@@ -41,8 +41,8 @@ pub async fn find(
     let channels: Vec<_> = channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
     let mut shares = Vec::new();
     for channel in &channels {
-        if let Some(conversation) = visibility::visible(context, login, channel.clone()).await?
-            && (conversation.member || login.bot_id.is_empty())
+        if let Some(conversation) =
+            visibility::allowing(context, login, channel.clone(), InConversation::Read).await?
         {
             let messages = sharing_messages(context, &login.workspace, channel, id).await?;
             shares.extend(
@@ -52,8 +52,33 @@ pub async fn find(
             );
         }
     }
-    let may = owner == login.user || !shares.is_empty();
-    Ok(may.then_some(AccessibleFile { owner, file, channels, shares, public }))
+    let may =
+        login.actor().may_with_file(owner == login.user, OnFile::Read { is_shared: !shares.is_empty() });
+    Ok(may.is_ok().then_some(AccessibleFile { owner, file, channels, shares, public }))
+}
+
+/// Returns whether a file's public link, if it has one, may be served.
+pub(super) async fn may_be_public(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+) -> Result<bool, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(false) };
+    let owner = crate::auth::actor(context, workspace, &owner).await?;
+    Ok(owner.is_some_and(|owner| owner.may_with_file(true, OnFile::Publish).is_ok()))
+}
+
+/// Returns whether the upload URL of a file still acts for the user who asked for it.
+pub(super) async fn may_be_uploaded(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+) -> Result<bool, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(false) };
+    // The id holds only the millisecond in which the URL was made.
+    let issued_us = id.created_us() + 999;
+    let owner = context.store.user(workspace, &owner).await?;
+    Ok(owner.is_some_and(|owner| actors_model::access::may_use_credential(&owner, issued_us).is_ok()))
 }
 
 /// Reads a file's metadata from its owner's log, without an access check.

@@ -113,6 +113,7 @@ impl Download {
         let metadata = access::stored_metadata(context, &workspace, &id).await?.ok_or_else(not_found)?;
         let is_open =
             !metadata.public.is_empty() && bool::from(metadata.public.as_bytes().ct_eq(secret.as_bytes()));
+        let is_open = is_open && access::may_be_public(context, &workspace, &id).await?;
         let file = metadata.file.filter(|_| is_open).ok_or_else(not_found)?;
         Self::of_file(store, BlobNames::new(&workspace, &id), file, None).await
     }

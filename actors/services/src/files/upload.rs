@@ -147,6 +147,9 @@ impl FileUpload {
         if !bool::from(is_it) || !store.is_upload_open(&id, context.host.now_us()) {
             return Err(FileUploadError::Unknown);
         }
+        if !super::access::may_be_uploaded(context, &workspace, &id).await.map_err(Failure::from)? {
+            return Err(FileUploadError::Unknown);
+        }
         Self::begin(context, store, (id, names), metadata.file.unwrap_or_default()).await
     }
     /// Starts an upload for a token that may upload files or a profile photo. The method that uses the upload checks

@@ -7,6 +7,7 @@ use super::unread::{Checker, Unread};
 use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, compose, devices, logs, medium};
 use crate::context::Context;
 use actors_channel::router::back_off;
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::item_table::PutCondition;
 use actors_store::LogId;
 use futures::future::BoxFuture;
@@ -126,7 +127,9 @@ impl Attempt<'_> {
     async fn make(&mut self) -> Result<Option<&'static str>, Failed> {
         let (context, workspace, queue, user) = (self.context, self.workspace, self.queue, self.user.clone());
         let row = context.store.user(workspace, &user).await?;
-        let Some(row) = row.filter(|row| !row.deactivated) else { return Ok(self.drop_rest("no_access")) };
+        let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
+            return Ok(self.drop_rest("no_access"));
+        };
         let prefs = Prefs::read(context, workspace, &user).await?;
         let destination = match self.id.strip_prefix(PUSH_QUEUE) {
             Some(id) => Box::pin(devices::find(context, workspace, &user, id)).await?.map(Destination::Push),

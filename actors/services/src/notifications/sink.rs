@@ -8,6 +8,7 @@ use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
 use crate::context::Context;
 use actors_channel::channel::load;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
+use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
@@ -225,7 +226,9 @@ impl NotificationSink {
     async fn notify(&self, round: &Round<'_>, user: UserId) -> Result<(), Refusal> {
         let (context, workspace) = (self.context(), &round.log.workspace);
         let row = context.store.user(workspace, &user).await?;
-        let Some(row) = row.filter(|row| !row.bot && !row.deactivated) else { return Ok(()) };
+        let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
+            return Ok(());
+        };
         let mut queues: Vec<(String, Micros)> = Vec::new();
         for device in round.directory.devices.get(&user).into_iter().flatten() {
             queues.push((format!("{PUSH_QUEUE}{}", device.id), device.since_us));

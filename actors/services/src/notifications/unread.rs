@@ -4,6 +4,7 @@ use super::facts::{self, FactReader};
 use super::prefs::Prefs;
 use super::threads;
 use crate::context::Context;
+use actors_model::access::{Actor, InConversation, Place};
 use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
@@ -57,7 +58,9 @@ impl<'a> Checker<'a> {
         }
         if !self.conversations.contains_key(&channel) {
             let is_member = context.store.member(&log, self.user).await?.is_some();
-            let found = context.store.conversation(self.workspace, &channel).await?.filter(|_| is_member);
+            let may =
+                |row: &_| Actor::MEMBER.may_in(Place::new(row, is_member), InConversation::Attend).is_ok();
+            let found = context.store.conversation(self.workspace, &channel).await?.filter(may);
             let reader = FactReader::new(&log, &channel, found.as_ref().is_some_and(facts::is_direct));
             self.conversations.insert(channel.clone(), found.map(|found| (found, reader)));
         }

@@ -1,5 +1,6 @@
 //! Converts client frames into channel commands. Pure.
 
+use actors_model::access::InWorkspace;
 use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
 use actors_model::markup;
@@ -53,8 +54,10 @@ pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refus
             let verb = Operation::Unreact { target_us: react.target_us, name: react.name };
             command(&react.channel, react.key, verb)
         }
-        Frame::Join(_) if login.is_guest => Err(Refusal::Named("user_is_restricted")),
-        Frame::Join(join) => command(&join.channel, join.key, Operation::Join),
+        Frame::Join(join) => {
+            login.actor().may(InWorkspace::Explore)?;
+            command(&join.channel, join.key, Operation::Join)
+        }
         Frame::Leave(leave) => command(&leave.channel, leave.key, Operation::Leave),
         other => Ok(ClientRequest::Other(Box::new(other))),
     }

@@ -2,7 +2,8 @@
 //! events from memory.
 
 use super::Session;
-use super::handshake::{SUBSCRIBE_TIMEOUT, StartPosition};
+use super::candidates::StartPosition;
+use super::handshake::SUBSCRIBE_TIMEOUT;
 use actors_channel::channel::replay::Replay;
 use actors_channel::ownership::CLAIM_READ_TIMEOUT;
 use actors_model::login::Login;

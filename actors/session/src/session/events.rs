@@ -1,7 +1,7 @@
 //! Handles a session's internal inputs: live events, replays, command replies and ticks.
 
+use super::candidates::StartPosition;
 use super::cursors::LiveEventAction;
-use super::handshake::StartPosition;
 use super::pings::PingAction;
 use super::{CatchUpRead, EndReason, PendingCommand, RECONNECT_URL_TICKS, Session, ToSession};
 use crate::relocation::MOVED;

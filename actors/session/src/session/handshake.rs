@@ -1,6 +1,7 @@
 //! The session handshake: authenticates the client and decides which logs it subscribes to, and from which cursors.
 
 use super::admission::{Rejection, reject, wait_for_budget};
+use super::candidates::{FollowCandidate, StartPosition, retain_allowed};
 use super::mailbox::Mailbox;
 use super::pings::PingState;
 use super::{EndReason, FrameSocket, Incoming, Session};
@@ -226,7 +227,8 @@ impl Session {
     /// and a later leave is an event after the cursor.
     ///
     /// A conversation that the user has left is omitted if the user's log does not show the leave yet. That log later
-    /// reports where the membership ended, and the remaining events are served when the client reconnects.
+    /// reports where the membership ended. If the user may still read the conversation, the remaining events are served
+    /// when the client reconnects.
     pub(super) async fn follow_conversations(
         &mut self,
         mut candidates: Vec<FollowCandidate>,
@@ -240,7 +242,7 @@ impl Session {
                 *cursor = self.clamp_cursor(&channel.clone().into(), *cursor, &mut tails).await;
             }
         }
-        let begun = match self.only_members(&mut candidates).await {
+        let begun = match retain_allowed(self.context(), &self.login, &mut candidates).await {
             Ok(()) => {
                 let start = |candidates: FollowCandidate| {
                     let start = candidates.start()?;
@@ -254,27 +256,6 @@ impl Session {
         };
         self.release_unfollowed(channels);
         begun
-    }
-
-    /// Removes the conversations of which the user is no longer a member, although the user's log does not show that
-    /// yet.
-    async fn only_members(&self, candidates: &mut Vec<FollowCandidate>) -> Result<(), StoreError> {
-        let there = candidates
-            .iter()
-            .filter(|candidates| !candidates.row.left)
-            .map(|candidates| candidates.channel.clone())
-            .collect();
-        let (store, login) = (&self.context().store, &self.login);
-        let mut members = store.memberships(&login.workspace, &login.user, there).await?.into_iter();
-        candidates.retain_mut(|FollowCandidate { row, .. }| {
-            if row.left {
-                return true;
-            }
-            let member = members.next().flatten();
-            row.seq = member.as_ref().map_or(row.seq, |member| member.seq);
-            member.is_some()
-        });
-        Ok(())
     }
 
     /// Schedules the shard's unsubscription from those `channels` that the session did not end up following.
@@ -440,55 +421,3 @@ pub(super) fn report_damaged_log(channel: &ChannelId, damage: &str) {
 
 /// The logs to which the shard is subscribed, with their tails. `None` means that the log is temporarily unavailable.
 pub(super) type SubscribedTails = BTreeMap<ChannelId, Option<u64>>;
-
-/// A conversation to which a client may be subscribed.
-pub(super) struct FollowCandidate {
-    /// The conversation.
-    pub channel: ConversationId,
-    /// The conversation's row in the user's log.
-    pub row: JoinedRow,
-    /// The client's cursor, if it has one.
-    pub cursor: Option<u64>,
-}
-
-impl FollowCandidate {
-    fn start(&self) -> Option<StartPosition> {
-        start_position(&self.row, self.cursor)
-    }
-}
-
-/// The position at which a subscription starts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum StartPosition {
-    /// After this seq: the client's cursor, or the last seq before a join.
-    After(u64),
-    /// After the tail, but not before this seq. The shard's tail may predate the user's join.
-    Tail(u64),
-}
-
-/// Returns where a subscription starts: at the client's cursor or at the tail, but not before the user's join. A
-/// conversation that the user has left is served only from a cursor that precedes the leave.
-fn start_position(row: &JoinedRow, cursor: Option<u64>) -> Option<StartPosition> {
-    let begins = if cluster::planted!(CursorBeforeJoin) { 0 } else { row.seq.saturating_sub(1) };
-    let Some(cursor) = cursor else { return (!row.left).then_some(StartPosition::Tail(begins)) };
-    let cursor = cursor.max(begins);
-    (!row.left || cursor < row.left_seq).then_some(StartPosition::After(cursor))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn start_position_stays_within_membership() {
-        let member = JoinedRow { seq: 14, ..JoinedRow::default() };
-        assert_eq!(start_position(&member, None), Some(StartPosition::Tail(13)));
-        assert_eq!(start_position(&member, Some(5)), Some(StartPosition::After(13)));
-        assert_eq!(start_position(&member, Some(20)), Some(StartPosition::After(20)));
-        let shutting_down = JoinedRow { left: true, left_seq: 20, ..member };
-        assert_eq!(start_position(&shutting_down, None), None);
-        assert_eq!(start_position(&shutting_down, Some(5)), Some(StartPosition::After(13)));
-        assert_eq!(start_position(&shutting_down, Some(19)), Some(StartPosition::After(19)));
-        assert_eq!(start_position(&shutting_down, Some(20)), None);
-    }
-}

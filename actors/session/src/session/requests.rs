@@ -1,7 +1,7 @@
 //! Handles the frames that a session receives from its client.
 
+use super::candidates::FollowCandidate;
 use super::commands::{ClientRequest, parse_request, stamp_author};
-use super::handshake::FollowCandidate;
 use super::mailbox::MailboxPermit;
 use super::write_behind::BEHIND_JOURNAL;
 use super::{ECHOES_MAX, Incoming, PendingCommand, Session, TYPING_INTERVAL, ToSession, degraded_read};

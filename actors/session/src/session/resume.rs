@@ -1,7 +1,7 @@
 //! Session resumption: a client that reconnects to the same node continues from its previous session's state, without a
 //! store read.
 
-use super::handshake::StartPosition;
+use super::candidates::StartPosition;
 use super::{EndReason, Session};
 use actors_services::auth::LoginSource;
 use actors_services::context::Context;

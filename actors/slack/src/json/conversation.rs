@@ -1,12 +1,13 @@
 //! Renders channels, groups and direct conversations.
 
 use super::{Object, object};
+use actors_model::access::{Actor, InConversation, Place, Verdict};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::{ConversationKind, ConversationRow};
 use serde_json::{Value, json};
 
 /// The name of the channel that all users are in and cannot leave.
-pub const GENERAL: &str = "general";
+pub const GENERAL: &str = actors_model::access::GENERAL;
 
 /// A conversation that the caller can see.
 #[derive(Debug, Clone, PartialEq)]
@@ -20,9 +21,17 @@ pub struct VisibleConversation {
 }
 
 impl VisibleConversation {
-    /// Returns `None` if the conversation is hidden from the user. Non-members see public channels only.
+    /// Like [`Self::seen_by`], for an ordinary member of the workspace.
     pub fn if_visible(member: bool, id: ConversationId, row: ConversationRow) -> Option<Self> {
-        (member || row.kind() == ConversationKind::Public).then_some(Self { id, row, member })
+        Self::seen_by(Actor::MEMBER, member, id, row)
+    }
+    /// Returns `None` if the conversation is hidden from the actor.
+    pub fn seen_by(actor: Actor, member: bool, id: ConversationId, row: ConversationRow) -> Option<Self> {
+        Some(Self { id, row, member }).filter(|seen| seen.allows(actor, InConversation::See).is_ok())
+    }
+    /// Asks the policy about an action by the actor who sees this conversation.
+    pub fn allows(&self, actor: Actor, action: InConversation) -> Verdict {
+        actor.may_in(Place::new(&self.row, self.member), action)
     }
 }
 

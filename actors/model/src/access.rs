@@ -1,0 +1,264 @@
+//! The access policy: whether an actor may do an action to an object.
+//!
+//! Every surface asks this module, so the Web API, sockets, search, files, timers, apps and notifications agree. It is
+//! pure: the caller reads the facts, and the policy returns the refusal that the actor gets.
+//!
+//! Two limits lie outside it. An actor can address only the logs of its own workspace, because every log id is built
+//! from its login. A token's scopes can only narrow what the policy allows.
+
+use crate::login::Login;
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::{ConversationKind, ConversationRow, Reach, UserRow};
+
+/// The name of the public channel that its members cannot leave, rename or archive.
+pub const GENERAL: &str = "general";
+
+/// The policy's answer.
+pub type Verdict = Result<(), Refusal>;
+
+/// What the policy knows about a user or a bot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Actor {
+    is_active: bool,
+    is_admin: bool,
+    is_guest: bool,
+    is_bot: bool,
+}
+
+/// An action on the workspace as a whole.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InWorkspace {
+    /// Anything, whether the actor asks for it now or a timer, URL or app does it in the actor's name.
+    Act,
+    /// Signing in to the web client.
+    SignIn,
+    /// Receiving email and push notifications.
+    BeNotified,
+    /// Being added to a conversation or a user group.
+    BeAdded,
+    /// Finding and joining public channels, and addressing users with whom the actor shares no conversation.
+    Explore,
+    /// Creating, renaming and archiving channels, and adding or removing their members.
+    ManageChannels,
+    /// Reading other users' email addresses.
+    SeeEmail,
+    /// Reading and changing user groups.
+    UseUsergroups,
+    /// Inviting a new user.
+    InvitePeople,
+    /// Changing other users' profiles, any email address and other users' invitations, and installing an app.
+    Administer,
+}
+
+/// A conversation, and the actor's relation to it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Place {
+    kind: ConversationKind,
+    is_general: bool,
+    is_archived: bool,
+    is_member: bool,
+}
+
+impl Place {
+    /// Describes a conversation for an actor who is a member of it, or is not.
+    pub fn new(row: &ConversationRow, is_member: bool) -> Self {
+        let kind = row.kind();
+        let is_general = kind == ConversationKind::Public && row.name == GENERAL;
+        Self { kind, is_general, is_archived: row.archived, is_member }
+    }
+}
+
+/// An action on a conversation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum InConversation {
+    /// Knowing that it exists, with its name, topic and members.
+    See,
+    /// Reading its messages, files, pins and bookmarks, by any means. A past membership gives no such right.
+    Read,
+    /// Anything that only a member does and that changes no content: subscribing, marking, running an app's command.
+    Attend,
+    /// Posting, editing and deleting messages. The reach says where the actor may do so without being a member.
+    Write(Reach),
+    /// Changing anything else: reactions, pins, bookmarks, the topic, and who is invited.
+    Change,
+    /// Becoming a member.
+    Join,
+    /// Ceasing to be a member.
+    Leave,
+    /// Removing another member.
+    Kick,
+    /// Renaming it.
+    Rename,
+    /// Archiving it.
+    Archive,
+}
+
+/// An action on a message.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OnMessage {
+    /// Replacing or extending its content.
+    Edit,
+    /// Deleting it.
+    Delete,
+}
+
+/// An action on a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum OnFile {
+    /// Reading its metadata and content.
+    Read {
+        /// Whether it is shared in a conversation that the actor may read.
+        is_shared: bool,
+    },
+    /// Deleting it.
+    Delete,
+    /// Having a public link to it. A link works only while its maker has this right.
+    Publish,
+    /// Revoking its public link.
+    Unpublish,
+}
+
+fn require(condition: bool, code: &'static str) -> Verdict {
+    if condition { Ok(()) } else { Err(Refusal::Named(code)) }
+}
+
+impl Actor {
+    /// An ordinary member. A conversation's owner does not read users' rows, so it judges every sender as one. The
+    /// surface that sends a command has asked about the actor's role.
+    pub const MEMBER: Self = Self { is_active: true, is_admin: false, is_guest: false, is_bot: false };
+    /// An active guest.
+    pub const GUEST: Self = Self { is_guest: true, ..Self::MEMBER };
+
+    /// Returns the actor of a user's row.
+    pub fn of(row: &UserRow) -> Self {
+        Self { is_active: !row.deactivated, is_admin: row.admin, is_guest: row.guest, is_bot: row.bot }
+    }
+
+    /// Returns the actor of a login, which ends when its user is deactivated. It has no right to administer.
+    pub fn of_login(login: &Login) -> Self {
+        Self { is_guest: login.is_guest, is_bot: !login.bot_id.is_empty(), ..Self::MEMBER }
+    }
+
+    /// Decides an action on the workspace.
+    pub fn may(self, action: InWorkspace) -> Verdict {
+        use InWorkspace::*;
+        require(self.is_active, if action == BeAdded { "user_disabled" } else { "account_inactive" })?;
+        match action {
+            Act | BeAdded => Ok(()),
+            SignIn | BeNotified => require(!self.is_bot, "user_is_bot"),
+            Explore | ManageChannels | SeeEmail | UseUsergroups => {
+                require(!self.is_guest, "user_is_restricted")
+            }
+            InvitePeople => require(!self.is_guest && !self.is_bot, "not_allowed"),
+            Administer => require(self.is_admin, "not_admin"),
+        }
+    }
+
+    /// Decides an action on a conversation. One that the actor may not see is refused as if it did not exist.
+    pub fn may_in(self, place: Place, action: InConversation) -> Verdict {
+        use InConversation::*;
+        self.may(InWorkspace::Act)?;
+        let is_open = place.kind == ConversationKind::Public && self.may(InWorkspace::Explore).is_ok();
+        require(place.is_member || is_open || action == Write(Reach::Anywhere), "channel_not_found")?;
+        let is_direct = matches!(place.kind, ConversationKind::Im | ConversationKind::Mpim);
+        let manage = |general: &'static str| {
+            self.may(InWorkspace::ManageChannels)?;
+            require(!is_direct, "method_not_supported_for_channel_type")?;
+            require(!place.is_general, general)
+        };
+        let member = || require(place.is_member, "not_in_channel");
+        let writable = || require(!place.is_archived, "is_archived");
+        match action {
+            See => Ok(()),
+            Read if self.is_bot => member(),
+            Read => Ok(()),
+            Attend => member(),
+            Write(Reach::Unknown) | Change => member().and(writable()),
+            Write(_) | Join => writable(),
+            Leave => require(!place.is_general, "cant_leave_general"),
+            Kick => manage("cant_kick_from_general").and(member()).and(writable()),
+            Rename => manage("not_authorized").and(member()),
+            Archive => manage("cant_archive_general").and(member()),
+        }
+    }
+
+    /// Decides an action on a message, in a conversation in which the actor may write.
+    pub fn may_with_message(self, is_author: bool, action: OnMessage) -> Verdict {
+        self.may(InWorkspace::Act)?;
+        match action {
+            OnMessage::Edit => require(is_author, "cant_update_message"),
+            OnMessage::Delete => require(is_author, "cant_delete_message"),
+        }
+    }
+
+    /// Decides an action on a file.
+    pub fn may_with_file(self, is_owner: bool, action: OnFile) -> Verdict {
+        self.may(InWorkspace::Act)?;
+        match action {
+            OnFile::Read { is_shared } => require(is_owner || is_shared, "file_not_found"),
+            OnFile::Delete => require(is_owner, "cant_delete_file"),
+            OnFile::Publish => {
+                require(is_owner, "not_allowed").and(require(!self.is_guest, "user_is_restricted"))
+            }
+            OnFile::Unpublish => require(is_owner, "not_allowed"),
+        }
+    }
+}
+
+/// Decides whether a token or URL that was issued to a user at this time still acts for the user.
+pub fn may_use_credential(user: &UserRow, issued_us: Micros) -> Verdict {
+    Actor::of(user).may(InWorkspace::Act)?;
+    require(issued_us >= user.credentials_since_us, "token_revoked")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::InConversation::*;
+    use super::*;
+
+    fn code(verdict: Verdict) -> &'static str {
+        verdict.err().map_or("", |refusal| refusal.code())
+    }
+
+    fn place(name: &str, kind: ConversationKind, archived: bool, is_member: bool) -> Place {
+        let row = ConversationRow { name: name.into(), kind: kind.into(), archived, ..Default::default() };
+        Place::new(&row, is_member)
+    }
+
+    #[test]
+    fn a_hidden_conversation_gives_one_refusal_whatever_its_state() {
+        for action in [See, Read, Attend, Write(Reach::Public), Change, Join, Leave, Kick, Rename, Archive] {
+            for archived in [false, true] {
+                let private = place("plans", ConversationKind::Private, archived, false);
+                assert_eq!(code(Actor::MEMBER.may_in(private, action)), "channel_not_found");
+                let general = place(GENERAL, ConversationKind::Public, archived, false);
+                assert_eq!(code(Actor::GUEST.may_in(general, action)), "channel_not_found");
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_public_channel_called_general_is_protected() {
+        let codes = |kind| {
+            [Leave, Kick, Rename, Archive]
+                .map(|action| code(Actor::MEMBER.may_in(place(GENERAL, kind, false, true), action)))
+        };
+        assert_eq!(
+            codes(ConversationKind::Public),
+            ["cant_leave_general", "cant_kick_from_general", "not_authorized", "cant_archive_general"]
+        );
+        assert_eq!(codes(ConversationKind::Private), [""; 4]);
+    }
+
+    #[test]
+    fn a_credential_ends_with_deactivation_and_does_not_return() {
+        let back = UserRow { credentials_since_us: 10, ..UserRow::default() };
+        assert_eq!([9, 11].map(|us| code(may_use_credential(&back, us))), ["token_revoked", ""]);
+        assert_eq!(code(may_use_credential(&UserRow { deactivated: true, ..back }, 11)), "account_inactive");
+    }
+}

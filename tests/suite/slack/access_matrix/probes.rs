@@ -1,0 +1,233 @@
+//! Makes one attempt at a surface other than a socket: a method, a browser's call, a URL, a timer or a notification.
+
+use super::scene::Scene;
+use super::sockets;
+use super::table::Row;
+use crate::slack::apps::next_envelope;
+use crate::slack::fixture::{SlackFixture, SlackUser, body};
+use crate::slack::photos::png;
+use actors_accounts::{Accounts, CookieChange, Request, links};
+use actors_apps::oauth::AuthorizationRequest;
+use actors_model::command::{Command, Operation};
+use actors_model::idempotency::Args;
+use actors_model::item_table::PutCondition;
+use actors_services::context::Context;
+use actors_services::files::download::Download;
+use actors_services::files::upload::{FileUpload, FileUploadError, UploadMetadata};
+use actors_services::notifications::transport::{Mail, Mailer, SendError};
+use actors_services::notifications::{Notifier, Settings};
+use actors_services::session_key::SessionKey;
+use actors_slack::failure::Failure;
+use futures::future::BoxFuture;
+use proto::v1::item_row::What;
+use proto::v1::{Content, ItemRow, Reminder, Scheduled};
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tests::harness::step;
+
+/// Whether an attempt succeeded or with which error code it failed, and all that its actor received.
+pub(super) type Outcome = (Result<(), String>, String);
+
+#[derive(Default)]
+struct Outbox(Mutex<Vec<Mail>>);
+
+impl Mailer for Outbox {
+    fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
+        self.0.lock().unwrap().push(mail);
+        Box::pin(async { Ok(()) })
+    }
+}
+
+pub(super) struct Probes<'a> {
+    pub(super) fixture: &'a SlackFixture,
+    accounts: Accounts,
+    outbox: Arc<Outbox>,
+}
+
+fn args(arguments: &Value) -> Args {
+    arguments.as_object().unwrap().clone().into_iter().collect()
+}
+
+fn outcome<T>(result: Result<T, Failure>, shown: impl FnOnce(T) -> String) -> Outcome {
+    match result {
+        Ok(value) => (Ok(()), shown(value)),
+        Err(failure) => (Err(failure.code.into_owned()), String::new()),
+    }
+}
+
+/// Returns the outcome of an attempt whose effect did or did not happen.
+pub(super) fn effect(has_happened: bool, received: String) -> Outcome {
+    (if has_happened { Ok(()) } else { Err("no effect".to_owned()) }, received)
+}
+
+impl<'a> Probes<'a> {
+    pub(super) fn new(fixture: &'a SlackFixture) -> Self {
+        Self { fixture, accounts: Accounts::default(), outbox: Arc::default() }
+    }
+
+    /// Returns the credentials that a row needs, as variables. The actor gets them while it is still a member.
+    pub(super) async fn credentials(
+        &self,
+        scene: &Scene<'_>,
+        row: &Row,
+        actor: &str,
+    ) -> Vec<(&'static str, String)> {
+        let (fixture, context, (workspace, user)) = (self.fixture, &self.fixture.context, scene.ids(actor));
+        let (mut found, me) = (vec![("token", scene.user(actor).token.clone())], scene.user(actor));
+        let needs = |name: &str| row.arguments.contains(name);
+        let app_token =
+            async |of: &SlackUser| fixture.token(&of.workspace, &of.id, json!({ "kind": "app" })).await;
+        let link = async || {
+            links::create(context, &workspace, &user).await.unwrap().rsplit('/').next().unwrap().to_owned()
+        };
+        if needs("$app_token") {
+            found.push(("app_token", app_token(me).await));
+        }
+        if row.surface.starts_with("web:") {
+            let cookie = match self.web("link/confirm", &json!({ "code": link().await }), None).await {
+                Ok((_, CookieChange::Set(cookie))) => cookie,
+                _ => String::new(),
+            };
+            found.extend([("cookie", cookie), ("link", link().await)]);
+        }
+        if needs("$image") {
+            let mut upload =
+                FileUpload::by_token(context, &me.token, UploadMetadata::default()).await.unwrap();
+            upload.write(png().into()).await.unwrap();
+            found.push(("image", upload.finish().await.unwrap().0.to_string()));
+        }
+        if needs("$shortcut") {
+            let listed = fixture.ok(scene.user("owner"), "client.appCommands", json!({})).await;
+            found.push((
+                "shortcut",
+                listed["app_actions"][0]["actions"][0]["action_id"].as_str().unwrap().into(),
+            ));
+        }
+        if needs("$trigger") {
+            let token = app_token(scene.user("bot")).await;
+            let mut app = fixture.app(&SlackUser { token, ..scene.user("bot").clone() }).await;
+            let command = scene.fill(r#"{"channel": "$channel", "command": "/deploy", "text": "$unique"}"#);
+            fixture.ok(scene.user("witness"), "chat.command", command.clone()).await;
+            let envelope = next_envelope(&mut app, |payload| payload["text"] == command["text"]).await;
+            found.push(("trigger", envelope["payload"]["trigger_id"].as_str().unwrap().to_owned()));
+        }
+        found
+    }
+
+    /// Makes a row's attempt. An effect that `is_expected` is waited for; otherwise a later effect ends the wait.
+    pub(super) async fn attempt(
+        &self,
+        scene: &Scene<'_>,
+        row: &Row,
+        actor: &str,
+        is_expected: bool,
+    ) -> Outcome {
+        let (fixture, arguments) = (self.fixture, scene.fill(&row.arguments));
+        match row.surface.split_once(':') {
+            None => {
+                let token = arguments["token"].as_str().unwrap_or(&scene.user(actor).token).to_owned();
+                let mut answer = body(&fixture.call(&row.surface, Some(&token), arguments).await);
+                // A search repeats its query.
+                answer.as_object_mut().unwrap().remove("query");
+                (answer["error"].as_str().map_or(Ok(()), |code| Err(code.to_owned())), answer.to_string())
+            }
+            Some(("web", action)) => {
+                let answer =
+                    self.web(action, &arguments, SessionKey::from_cookie(scene.variable("cookie"))).await;
+                outcome(answer, |(answer, _)| answer.to_string())
+            }
+            Some(("url", route)) => Box::pin(self.url(route, &arguments)).await,
+            Some(("timer", kind)) => Box::pin(self.timer(scene, kind, actor)).await,
+            Some(("receive", "mail")) => Box::pin(self.mail(scene, actor, is_expected)).await,
+            Some(surface) => {
+                Box::pin(sockets::attempt(fixture, scene, surface, (actor, is_expected), arguments)).await
+            }
+        }
+    }
+
+    async fn web(
+        &self,
+        action: &str,
+        arguments: &Value,
+        key: Option<SessionKey>,
+    ) -> Result<(Value, CookieChange), Failure> {
+        let request = Request { action, args: args(arguments), key, user_agent: "", address: None };
+        let (answer, cookie) = Box::pin(self.accounts.call(&self.fixture.context, &request)).await?;
+        Ok((answer.into(), cookie))
+    }
+
+    async fn url(&self, route: &str, arguments: &Value) -> Outcome {
+        let (context, text) = (&self.fixture.context, |name: &str| arguments[name].as_str().unwrap());
+        let below = |prefix: &str| text("url").split_once(prefix).map_or("", |(_, path)| path);
+        match route {
+            "file" => {
+                outcome(Download::open(context, text("token"), below("/files-pri/")).await, |file| file.name)
+            }
+            "public_file" => {
+                outcome(Download::open_public(context, below("/files-pub/")).await, |file| file.name)
+            }
+            "upload" => {
+                let upload = FileUpload::from_url(context, below("/upload/v1/")).await;
+                outcome(upload.map_err(FileUploadError::failure), |_| String::new())
+            }
+            "authorize" => {
+                let request = AuthorizationRequest::read(context, &args(arguments)).await.unwrap();
+                outcome(request.allow(context, &args(arguments)).await, |url| url)
+            }
+            _ => panic!("no such route: {route}"),
+        }
+    }
+
+    /// Stores a due item for the actor, as if an interrupted deactivation had left it, and lets its timer fire.
+    async fn timer(&self, scene: &Scene<'_>, kind: &str, actor: &str) -> Outcome {
+        let (context, (workspace, user)) = (&self.fixture.context, scene.ids(actor));
+        let (channel, text) = (scene.variable("channel").to_owned(), scene.variable("unique").to_owned());
+        let (at_us, log) = (context.host.now_us(), Context::user(&workspace, &user));
+        let what = match kind {
+            "reminder" => What::Reminder(Reminder { text, at_us, channel, ..Reminder::default() }),
+            _ => {
+                let content = Some(Content { text, ..Content::default() });
+                What::Scheduled(Scheduled { channel, content, post_at_us: at_us, ..Scheduled::default() })
+            }
+        };
+        let item = ItemRow { what: Some(what), ..ItemRow::default() };
+        let keep = Operation::Keep { id: "due".to_owned(), item, when: PutCondition::Absent };
+        context.execute(log.clone(), Command::system("", keep)).await.unwrap();
+        self.until("the timer", async || context.store.due(&log).await.unwrap().dues.is_empty()).await;
+        let history = json!({ "channel": scene.variable("channel") });
+        let history = self.fixture.ok(scene.user("owner"), "conversations.history", history).await;
+        effect(history.to_string().contains(scene.variable("unique")), String::new())
+    }
+
+    /// Mentions the actor and the owner in a message with the secret text.
+    async fn mail(&self, scene: &Scene<'_>, actor: &str, is_expected: bool) -> Outcome {
+        let context = &self.fixture.context;
+        if Notifier::of(context).is_none() {
+            let (mailer, mail_delay) = (self.outbox.clone(), Duration::ZERO);
+            let settings =
+                Settings { mailer: Some(mailer), mail_delay, pusher: None, push_delay: mail_delay };
+            Notifier::start(context, settings, true);
+        }
+        let post = scene.fill(r#"{"channel": "$channel", "text": "$text <@$actor> <@$owner>"}"#);
+        self.fixture.ok(scene.user("witness"), "chat.postMessage", post).await;
+        let mail_to = |actor: &str| {
+            let (sent, address) = (self.outbox.0.lock().unwrap(), format!("{actor}."));
+            let is_it = |mail: &&Mail| {
+                mail.address.starts_with(&address) && mail.text.contains(scene.variable("text"))
+            };
+            sent.iter().find(is_it).map(|mail| format!("{mail:?}"))
+        };
+        self.until("an email", async || mail_to(if is_expected { actor } else { "owner" }).is_some()).await;
+        effect(mail_to(actor).is_some(), mail_to(actor).unwrap_or_default())
+    }
+
+    async fn until(&self, what: &str, is_done: impl AsyncFn() -> bool) {
+        let done = async {
+            while !is_done().await {
+                self.fixture.context.host.sleep(Duration::from_millis(1)).await;
+            }
+        };
+        step(what, done).await.unwrap();
+    }
+}
