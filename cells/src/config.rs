@@ -3,9 +3,11 @@
 //! In order of precedence, settings come from flags, `WAGGLE_SECTION__KEY` variables, the file, and the defaults.
 //! An unknown setting is an error that names it.
 
+mod addresses;
 mod aliases;
 mod cluster;
 mod regions;
+pub(crate) mod spelling;
 
 pub use cluster::Cluster;
 
@@ -19,7 +21,7 @@ use std::{
     io,
     path::{Path, PathBuf},
 };
-use toml::{Table, Value};
+use toml::{Table, Value, de::DeTable};
 
 /// Every setting with its default and a description. This is the output of `waggle config --explain`.
 pub const EXPLAINED: &str = include_str!("../config/default.toml");
@@ -188,11 +190,21 @@ pub struct Sources {
 
 /// Merges the sources and validates the result.
 pub fn load(sources: Sources) -> Result<Config, ConfigError> {
+    let environment = sources.environment.clone();
+    let mut config = load_without_files(sources)?;
+    config.files.complete_s3(&environment).map_err(ConfigError::Senseless)?;
+    config.files.check_pipeline().map_err(ConfigError::Senseless)?;
+    Ok(config)
+}
+
+/// Like [`load`], for a command that uses no file storage. It needs no S3 key, which usually only the service has.
+pub(crate) fn load_without_files(sources: Sources) -> Result<Config, ConfigError> {
     let mut table = match &sources.file {
-        Some(path) => read(path)?,
+        Some(path) => read(&spelling::expand_home(path))?,
         None => Table::new(),
     };
-    let mut variables: Vec<(String, String)> = sources.environment.clone();
+    let mut variables: Vec<(String, String)> = sources.environment;
+    variables.retain(|(name, value)| name != DATA_VARIABLE || !value.trim().is_empty());
     // The file's data directory overrides `WAGGLE_DATA`, so restarting a cluster node from its file uses that
     // node's data.
     if table.get("node").is_some_and(|node| node.get("data").is_some()) {
@@ -215,12 +227,12 @@ pub fn load(sources: Sources) -> Result<Config, ConfigError> {
         let Some(((section, key), value)) = split else {
             return Err(ConfigError::Senseless(format!("--set takes SECTION.KEY=VALUE, not {set:?}")));
         };
-        set_value(&mut table, &format!("--set {section}.{key}"), section, key, value)?;
+        let plain = |word: &str| word.trim().to_lowercase().replace('-', "_");
+        set_value(&mut table, &format!("--set {section}.{key}"), &plain(section), &plain(key), value)?;
     }
     let mut config: Config =
         table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
-    config.files.complete_s3(&sources.environment).map_err(ConfigError::Senseless)?;
-    config.files.check_pipeline().map_err(ConfigError::Senseless)?;
+    config.complete_addresses().map_err(ConfigError::Senseless)?;
     config.check()?;
     Ok(config)
 }
@@ -237,39 +249,66 @@ fn has_current_name(variable: &str) -> bool {
         .is_some_and(|(section, key)| aliases::current_name(&section, &key) == (&section, &key))
 }
 
-/// Reads the file. Also parses it as a complete configuration, so errors include line numbers.
+/// Reads the file. An error names its line.
 fn read(path: &Path) -> Result<Table, ConfigError> {
     let text = text_file::read(path).map_err(|e| ConfigError::Unreadable(path.to_owned(), e))?;
-    let hint = text_file::syntax_hint(&text);
-    let wrong = |e: toml::de::Error| ConfigError::File(path.to_owned(), format!("{e}{hint}"));
-    let mut table: Table = toml::from_str(&text).map_err(wrong)?;
-    aliases::use_current_names(&mut table).map_err(|why| ConfigError::File(path.to_owned(), why))?;
-    toml::from_str::<Config>(&text).map_err(wrong)?;
+    let wrong = |why: String| ConfigError::File(path.to_owned(), why);
+    let mut table: Table =
+        toml::from_str(&text).map_err(|e| wrong(format!("{e}{}", text_file::syntax_hint(&text))))?;
+    let defaults = defaults();
+    for (section, keys) in &mut table {
+        let at = |key: Option<&str>, why: String| {
+            let name = key.map_or_else(|| section.clone(), |key| format!("{section}.{key}"));
+            wrong(format!("line {}: {name}: {why}", line_of(&text, section, key).unwrap_or(1)))
+        };
+        check_section(section, Table::new()).map_err(|why| at(None, why))?;
+        let keys = keys.as_table_mut().ok_or_else(|| at(None, format!("expected a section, [{section}]")))?;
+        for (key, value) in keys {
+            *value = checked(&defaults, section, key, value).map_err(|why| at(Some(key), why))?;
+        }
+    }
+    aliases::use_current_names(&mut table).map_err(wrong)?;
     Ok(table)
+}
+
+/// Returns the line of a section, or of one of its keys.
+fn line_of(text: &str, section: &str, key: Option<&str>) -> Option<usize> {
+    let file = DeTable::parse(text).ok()?;
+    let keys = file.get_ref().get(section)?;
+    let found = key.map_or(Some(keys), |key| keys.get_ref().get(key))?;
+    Some(text[..found.span().start].matches('\n').count() + 1)
+}
+
+fn defaults() -> Table {
+    toml::from_str(EXPLAINED).expect("a test verifies that default.toml parses")
+}
+
+fn default_of<'a>(defaults: &'a Table, section: &str, key: &str) -> Option<&'a Value> {
+    let (section, key) = aliases::current_name(section, key);
+    defaults.get(section)?.get(key)
+}
+
+/// Returns a setting's value in its canonical spelling. Fails if the setting is unknown or cannot have that value.
+fn checked(defaults: &Table, section: &str, key: &str, value: &Value) -> Result<Value, String> {
+    let value = match default_of(defaults, section, key) {
+        Some(default) => spelling::canonical(section, key, value, default)?,
+        None => value.clone(),
+    };
+    check_section(section, Table::from_iter([(key.to_owned(), value.clone())]))?;
+    Ok(value)
+}
+
+fn check_section(section: &str, keys: Table) -> Result<(), String> {
+    let alone = Table::from_iter([(section.to_owned(), Value::Table(keys))]);
+    alone.try_into::<Config>().map(drop).map_err(|e| e.message().to_owned())
 }
 
 /// Sets one value in `table`, parsing it as the type of the setting's default.
 fn set_value(table: &mut Table, name: &str, section: &str, key: &str, text: &str) -> Result<(), ConfigError> {
-    let (section, key) = aliases::current_name(section, key);
-    let defaults: Table = toml::from_str(EXPLAINED).expect("a test verifies that default.toml parses");
-    let Some(default) = defaults.get(section).and_then(|section| section.get(key)) else {
-        return Err(ConfigError::Unknown(name.to_owned()));
-    };
-    let value = match default {
-        Value::String(_) => Value::String(text.to_owned()),
-        Value::Array(_) if !text.trim_start().starts_with('[') => {
-            let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
-            Value::Array(items.map(|item| Value::String(item.to_owned())).collect())
-        }
-        default => {
-            let wrong = |why: String| ConfigError::Value(name.to_owned(), text.to_owned(), why);
-            let value: Value = text.parse().map_err(|e: toml::de::Error| wrong(e.message().to_owned()))?;
-            if value.type_str() != default.type_str() {
-                return Err(wrong(format!("expected a value of type {}", default.type_str())));
-            }
-            value
-        }
-    };
+    let ((section, key), defaults) = (aliases::current_name(section, key), defaults());
+    let default = default_of(&defaults, section, key).ok_or_else(|| ConfigError::Unknown(name.to_owned()))?;
+    let value = checked(&defaults, section, key, &spelling::from_text(text, default))
+        .map_err(|why| ConfigError::Value(name.to_owned(), text.to_owned(), why))?;
     let section = table.entry(section).or_insert_with(|| Value::Table(Table::new()));
     section
         .as_table_mut()
@@ -319,7 +358,7 @@ impl Config {
             let is_own = name == "gateway_url" && url == OWN_URL;
             if !url.is_empty() && !is_url(url) && !is_own {
                 return invalid(format!(
-                    "actors.{name}: {url:?} is not an http(s) URL with a trailing slash"
+                    "actors.{name}: {url:?} is not an http(s) URL without a query, such as https://chat.example.com"
                 ));
             }
         }
@@ -329,10 +368,6 @@ impl Config {
             );
         }
         let gateway = &self.gateway;
-        let private = &gateway.metrics_listen;
-        if !private.is_empty() && private.parse::<std::net::SocketAddr>().is_err() {
-            return invalid(format!("gateway.metrics_listen: {private:?} is not an IP address with a port"));
-        }
         let sizes = [
             ("header_bytes_max", gateway.header_bytes_max, 256, 65_536),
             ("frame_bytes_max", gateway.frame_bytes_max, 1024, proto::frame::FRAME_BYTES_MAX),

@@ -58,7 +58,7 @@ fn credentials(Config { username, password_file, .. }: &Config) -> Result<Option
     if username.is_empty() {
         return Ok(None);
     }
-    let password = std::fs::read_to_string(password_file)
+    let password = crate::text_file::read(password_file)
         .map_err(|error| format!("cannot read search.password_file {}: {error}", password_file.display()))?;
     Ok(Some((username.clone(), password.trim_end_matches(['\r', '\n']).to_owned())))
 }

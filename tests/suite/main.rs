@@ -22,6 +22,7 @@ mod production;
 mod released;
 mod search;
 mod serve;
+mod settings;
 mod slack;
 mod store_contract;
 mod stored_data;

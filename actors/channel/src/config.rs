@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Config {
-    /// URL at which clients reach this cluster, with a trailing slash. Every URL that the server returns is based
-    /// on it. If empty, the listen address is used.
+    /// URL at which clients reach this cluster. Every URL that the server returns is based on it. If empty,
+    /// the listen address is used.
     pub public_url: String,
-    /// URL at which clients reach this node directly, with a trailing slash. `rtm.connect` and the native `welcome`
+    /// URL at which clients reach this node directly. `rtm.connect` and the native `welcome`
     /// frame return the URL of the user's preferred gateway.
     /// - empty: never advertise this node as a preferred gateway
     /// - `own`: use the listen address, unless it is local-only while `public_url` is not

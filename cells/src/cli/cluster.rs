@@ -20,7 +20,7 @@ use std::{path::PathBuf, process::ExitCode};
 /// Inspect cluster membership, slot ownership and health, drain regions, cells or nodes, and plan capacity.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
-    /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
+    /// The node's data directory or operator socket, or tls://HOST:PORT [default: $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "OPERATOR", global = true)]
     node: Option<PathBuf>,
     #[command(flatten)]

@@ -2,6 +2,8 @@
 
 use super::exit;
 use super::terminal::escape_lines;
+use crate::config::spelling::{expand_home, with_lower_case_scheme};
+use crate::operator::SOCKET_FILE;
 use crate::operator::address::{RemoteAddress, is_remote};
 use clap::Args;
 use std::{path::PathBuf, process::ExitCode};
@@ -17,11 +19,13 @@ pub(super) struct RemoteOptions {
 }
 
 impl RemoteOptions {
-    /// Adds the options to a remote node's address. On failure, prints the reason and returns the exit code.
+    /// Turns `--node` into a socket's path, or a remote address with its options. On failure, prints the reason and
+    /// returns the exit code.
     pub(super) fn apply(&self, node: &mut Option<PathBuf>) -> Result<(), ExitCode> {
+        *node = node.take().map(canonical);
         let completed = match node {
             Some(node) if is_remote(node) => {
-                RemoteAddress::parse(node, self.certificate.clone(), self.request_timeout)
+                RemoteAddress::parse(node, self.certificate.as_deref().map(expand_home), self.request_timeout)
                     .map(|address| *node = address.to_path())
             }
             _ if self.request_timeout.is_some() => {
@@ -34,4 +38,10 @@ impl RemoteOptions {
             ExitCode::from(exit::USAGE)
         })
     }
+}
+
+fn canonical(node: PathBuf) -> PathBuf {
+    let node = node.to_str().map(|text| with_lower_case_scheme(text.trim()).into()).unwrap_or(node);
+    let node = expand_home(&node);
+    if node.is_dir() { node.join(SOCKET_FILE) } else { node }
 }

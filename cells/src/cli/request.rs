@@ -2,7 +2,7 @@
 
 use super::exit;
 use super::terminal::escape_lines;
-use crate::config::DATA_VARIABLE;
+use crate::config::{DATA_VARIABLE, spelling};
 use crate::operator;
 use crate::operator::client::{OperatorClientError, send_request};
 use crate::operator::{OperatorErrorKind, Request};
@@ -41,6 +41,6 @@ pub(super) fn request_or_exit_code(
 
 #[allow(clippy::disallowed_methods)] // a CLI process has no node configuration to read this from
 pub(super) fn default_operator() -> PathBuf {
-    let data = std::env::var_os(DATA_VARIABLE).map_or_else(|| "waggle-data".into(), PathBuf::from);
-    data.join(operator::SOCKET_FILE)
+    let data = std::env::var(DATA_VARIABLE).ok().and_then(|text| spelling::data_directory(&text));
+    data.unwrap_or_else(|| "waggle-data".into()).join(operator::SOCKET_FILE)
 }

@@ -12,10 +12,10 @@ pub(super) struct Settings {
     #[arg(long, value_name = "URL")]
     store: Option<String>,
     /// Initial content for an empty data directory.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     bootstrap: Option<Bootstrap>,
     /// Format of the log records on stderr.
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, ignore_case = true)]
     log_format: Option<Format>,
     /// Override any setting. May be repeated.
     #[arg(long, value_name = "SECTION.KEY=VALUE")]

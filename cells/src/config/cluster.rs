@@ -3,7 +3,7 @@
 use super::{Node, ROLES};
 use ::cluster::node::NodeId;
 use serde::{Deserialize, Serialize};
-use std::{net::SocketAddr, path::PathBuf};
+use std::path::PathBuf;
 
 /// Cluster settings. Without credentials, the node runs standalone. Unknown keys are errors.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -74,7 +74,6 @@ impl Cluster {
                 None => Ok(()),
             };
         }
-        self.listen.parse::<SocketAddr>().map_err(|e| format!("cluster.listen: {:?}: {e}", self.listen))?;
         for member in self.members.iter().chain(Some(&self.store).filter(|store| !store.is_empty())) {
             NodeId::parse(member).map_err(|e| format!("cluster: {member:?}: {e}"))?;
         }

@@ -3,6 +3,7 @@
 use super::{CopyRequest, audit};
 use crate::backup::{Destination, UP_STORE_FOLDER};
 use crate::boot::{DataDirectory, STORE_FILE};
+use crate::config::spelling;
 use actors_store::bulk::{BulkStore, Digest, Part};
 use actors_store::{Store, audit_log};
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -31,9 +32,9 @@ impl FromStr for Location {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if !text.contains("://") && !text.starts_with("cassandra:") {
-            return Ok(Self::Directory(text.into()));
+            return Ok(Self::Directory(spelling::expand_home(text.as_ref())));
         }
-        let config = Config { url: text.to_owned(), ..Config::default() };
+        let config = Config { url: spelling::database_url(text), ..Config::default() };
         config.check().map(|_| Self::Keyspace(config.url)).map_err(|error| error.to_string())
     }
 }

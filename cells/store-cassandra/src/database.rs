@@ -56,8 +56,7 @@ impl Database {
         builder.config.keepalive_interval = Some(timeout / 4);
         builder.config.keepalive_timeout = Some(timeout / 2);
         if !config.username.is_empty() {
-            let password = std::fs::read_to_string(&config.password_file);
-            let password = password.map_err(tls::unusable("password_file", &config.password_file))?;
+            let password = tls::read_text("password_file", &config.password_file)?;
             builder = builder.user(&config.username, password.trim_end_matches(['\r', '\n']));
         }
         let hosts = address.hosts.join(", ");

@@ -24,20 +24,28 @@ pub fn client_config(config: &Config) -> Result<Option<Arc<ClientConfig>>, OpenE
         return Ok(Some(Arc::new(builder.with_no_client_auth())));
     }
     let chain = certificates("certificate_file", &config.certificate_file)?;
+    let key = read_text("key_file", &config.key_file)?;
     let key =
-        PrivateKeyDer::from_pem_file(&config.key_file).map_err(unusable("key_file", &config.key_file))?;
+        PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(unusable("key_file", &config.key_file))?;
     let client = builder.with_client_auth_cert(chain, key).map_err(unusable("key_file", &config.key_file))?;
     Ok(Some(Arc::new(client)))
 }
 
 fn certificates(setting: &'static str, file: &Path) -> Result<Vec<CertificateDer<'static>>, OpenError> {
-    let all = CertificateDer::pem_file_iter(file).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let all =
+        CertificateDer::pem_slice_iter(read_text(setting, file)?.as_bytes()).collect::<Result<Vec<_>, _>>();
     let all = all.map_err(unusable(setting, file))?;
     if all.is_empty() {
         Err(unusable(setting, file)("it contains no certificate in PEM format"))
     } else {
         Ok(all)
     }
+}
+
+/// Reads a setting's file, without the byte order mark that some editors add.
+pub(crate) fn read_text(setting: &'static str, file: &Path) -> Result<String, OpenError> {
+    let bytes = std::fs::read(file).map_err(unusable(setting, file))?;
+    Ok(String::from_utf8_lossy(&bytes).replace('\u{feff}', ""))
 }
 
 /// Returns a function that converts an error in reading a setting's file.

@@ -105,8 +105,7 @@ async fn private_address_serves_only_metrics_and_idle_scrapers_do_not_affect_cli
 
     let scratch = ScratchDir::new()?;
     let data = scratch.path().display().to_string();
-    for (setting, complaint) in [(address, "cannot listen on"), ("9100", "is not an IP address with a port")]
-    {
+    for (setting, complaint) in [(address, "cannot listen on"), ("91000", "is not HOST:PORT")] {
         let set = format!("gateway.metrics_listen={setting}");
         let output =
             waggle(&["serve", "--listen", "127.0.0.1:0", "--data", &data, "--set", &set], &[]).await?;

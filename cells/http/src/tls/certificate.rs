@@ -34,7 +34,8 @@ impl PemFile {
         let read =
             File::open(&self.path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
         match read.map_err(|error| self.error(format!("cannot be read: {error}")))? as u64 {
-            ..=FILE_BYTES_MAX => Ok(bytes),
+            // A byte order mark would hide the first line of a certificate or key.
+            ..=FILE_BYTES_MAX => Ok(String::from_utf8_lossy(&bytes).replace('\u{feff}', "").into_bytes()),
             _ => Err(self.error(format!("is larger than {FILE_BYTES_MAX} bytes"))),
         }
     }

@@ -61,7 +61,7 @@ impl DatabaseArgs {
         let flags = self.store.map(|url| ("--store", "cassandra", "url", url)).into_iter().collect();
         let sources =
             Sources { file: self.config, environment: std::env::vars().collect(), flags, sets: self.set };
-        let config = config::load(sources)?.cassandra;
+        let config = config::load_without_files(sources)?.cassandra;
         ensure!(
             config.is_enabled(),
             "no database is configured; pass --store cassandra://HOST:PORT/KEYSPACE or --config FILE. The embedded \
@@ -95,7 +95,7 @@ impl DatabaseCommand {
 async fn migrate(database: &Database, dry_run: bool, json: bool) -> Result<()> {
     let steps = if dry_run { database.pending_steps().await? } else { database.migrate().await? };
     if !dry_run {
-        warn(&database.check().await?);
+        warn(&database.check().await.context("the migration is done, but the check after it failed")?);
     }
     if !dry_run
         && !steps.is_empty()

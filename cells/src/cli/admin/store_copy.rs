@@ -52,8 +52,12 @@ impl StoreCopy {
         let parse = |text: &str, flag| text.parse().map_err(anyhow::Error::msg::<String>).context(flag);
         let (from, to) = (parse(&self.from, "--from")?, parse(&self.to, "--to")?);
         let environment = std::env::vars().collect();
-        let config =
-            config::load(Sources { file: self.config, environment, flags: Vec::new(), sets: self.set })?;
+        let config = config::load_without_files(Sources {
+            file: self.config,
+            environment,
+            flags: Vec::new(),
+            sets: self.set,
+        })?;
         let request = CopyRequest { from, to, cassandra: config.cassandra, is_for_up: self.up };
         let style = ProgressStyle::with_template("{msg} {wide_bar} {human_pos}/{human_len}, {eta} left")?;
         let progress = ProgressBar::no_length().with_style(style).with_finish(ProgressFinish::AndClear);

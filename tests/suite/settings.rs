@@ -1,0 +1,168 @@
+//! Settings as people type them, and the defaults that the manual states.
+
+use crate::released::repository_path;
+use anyhow::{Context, Result};
+use cells::config::{Config, EXPLAINED, Sources, load};
+use std::{env, fs};
+use tests::harness::ScratchDir;
+use toml::{Table, Value};
+
+/// Each setting with a spelling, and the TOML value that it means.
+const SPELLINGS: &[(&str, &str, &str)] = &[
+    ("actors.public_url", "http://127.0.0.1:8065", "'http://127.0.0.1:8065/'"),
+    ("actors.public_url", " HTTPS://chat.example.com/waggle// ", "'https://chat.example.com/waggle/'"),
+    ("actors.public_url", "https://bücher.example", "'https://xn--bcher-kva.example/'"),
+    ("actors.gateway_url", "Own", "'own'"),
+    ("cassandra.url", "Cassandra://db1, db2:9042/chat/", "'cassandra://db1,db2:9042/chat'"),
+    ("notifications.smtp_url", "SMTPS://mail.example.com\r", "'smtps://mail.example.com'"),
+    ("events.kafka", "a:9092, b:9092,", "'a:9092,b:9092'"),
+    ("gateway.listen", "9000", "'127.0.0.1:9000'"),
+    ("gateway.listen", ":9000", "'0.0.0.0:9000'"),
+    ("gateway.listen", "0.0.0.0", "'0.0.0.0:8065'"),
+    ("gateway.listen", "::1", "'[::1]:8065'"),
+    ("gateway.listen", "http://localhost:9000/", "'localhost:9000'"),
+    ("gateway.metrics_listen", "localhost:9165", "'127.0.0.1:9165'"),
+    ("cluster.listen", "7001", "'127.0.0.1:7001'"),
+    ("cluster.advertise", "a1.example.com", "'a1.example.com:7000'"),
+    ("cluster.seeds", "[::1]:7001", "['[::1]:7001']"),
+    ("cluster.seeds", "a1, b1:7001", "['a1:7000', 'b1:7001']"),
+    ("files.scanner", "clamav", "'clamav:3310'"),
+    ("files.scanner", "unix:///run/clamd.ctl", "'/run/clamd.ctl'"),
+    ("gateway.trusted", "10.0.0.1, [::1]", "['10.0.0.1', '::1']"),
+    ("node.roles", "Gateway, CHANNELS,store", "['gateway', 'channels', 'store']"),
+    ("node.name", " 7 ", "'7'"),
+    ("log.format", "JSON", "'json'"),
+    ("outbound.private", "Yes", "true"),
+    ("outbound.private", "1", "true"),
+    ("search.enabled", "OFF", "false"),
+    ("actors.sessions_max", " 1_000 ", "1000"),
+    ("storage.cache_bytes", "64 MiB", "67108864"),
+    ("files.size_max", "2gb", "2000000000"),
+    ("node.drain_window_ms", "2s", "2000"),
+    ("files.cdn_url_seconds", "5min", "300"),
+    ("actors.retention_hours", "90d", "2160"),
+];
+
+/// Each setting with a value that is ambiguous or wrong, and a part of the error.
+const MISTAKES: &[(&str, &str, &str)] = &[
+    ("actors.public_url", "chat.example.com", "such as https://"),
+    ("actors.public_url", "https://chat.example.com?a=b", "without a query"),
+    ("gateway.listen", "80650", "HOST:PORT"),
+    ("gateway.listen", "https://chat.example.com", "HOST:PORT"),
+    ("gateway.metrics_listen", "127.0.0.1", "HOST:PORT"),
+    ("cluster.seeds", "a1:7000 b1:7000", "HOST:PORT"),
+    ("gateway.trusted", "10.0.0.0/8", "invalid IP address"),
+    ("outbound.private", "maybe", "true or false"),
+    ("actors.sessions_max", "1,000", "whole number"),
+    ("actors.sessions_max", "1.000", "whole number"),
+    ("actors.sessions_max", "-1", "integer `-1`"),
+    ("storage.cache_bytes", "64M", "MiB"),
+    ("storage.cache_bytes", "9999999999 TiB", "whole number"),
+    ("actors.retention_hours", "6m", "h, d, w, y"),
+    ("actors.retention_hours", "30min", "h, d, w, y"),
+    ("log.format", "xml", "`auto`, `text`, `json`"),
+];
+
+/// Loads one setting of a cluster node from a file, a variable, a quoted variable and a flag.
+fn from_each_source(name: &str, text: &str) -> Result<[Result<Table, String>; 4]> {
+    let scratch = ScratchDir::new()?;
+    let (file, typed) = (scratch.root().join("a.toml"), scratch.root().join("b.toml"));
+    let cluster = "cluster.credentials = 'c'\r\n".to_owned()
+        + if name == "cluster.listen" { "" } else { "cluster.listen = '127.0.0.1:7000'\r\n" };
+    fs::write(&file, &cluster)?;
+    let value = text.parse::<i64>().map_or_else(|_| Value::from(text), Value::from);
+    fs::write(&typed, format!("\u{feff}{cluster}{name} = {value}\r\n"))?;
+    let variable = format!("WAGGLE_{}", name.replace('.', "__").to_uppercase());
+    let base = || Sources { file: Some(file.clone()), ..Sources::default() };
+    let sources = [
+        Sources { file: Some(typed), ..base() },
+        Sources { environment: vec![(variable.clone(), text.to_owned())], ..base() },
+        Sources { environment: vec![(variable, format!("\"{text}\""))], ..base() },
+        Sources { sets: vec![format!("{name}={text}")], ..base() },
+    ];
+    let as_table = |config: Config| Table::try_from(config).unwrap();
+    Ok(sources.map(|sources| load(sources).map(as_table).map_err(|error| error.to_string())))
+}
+
+fn value_of<'a>(settings: &'a Table, name: &str) -> Result<&'a Value> {
+    let (section, key) = name.split_once('.').context("SECTION.KEY")?;
+    // A serialized configuration has the released name of this section.
+    let keys = settings.get(section).or_else(|| settings.get("courier").filter(|_| section == "outbound"));
+    keys.and_then(|keys| keys.get(key)).with_context(|| format!("{name} is not a setting"))
+}
+
+#[test]
+fn every_source_accepts_the_usual_spellings() -> Result<()> {
+    let home = Value::from(env::home_dir().context("a home directory")?.join("a").display().to_string());
+    let home = home.to_string();
+    let paths = ["node.data", "gateway.tls_cert", "search.password_file", "files.folder"];
+    for (name, text, expected) in SPELLINGS.iter().copied().chain(paths.map(|name| (name, "~/a", &*home))) {
+        for loaded in from_each_source(name, text)? {
+            let loaded = loaded.map_err(anyhow::Error::msg)?;
+            assert_eq!(*value_of(&loaded, name)?, expected.parse::<Value>()?, "{name} = {text:?}");
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn an_error_names_the_setting_and_what_it_takes() -> Result<()> {
+    for (name, text, expected) in MISTAKES {
+        for loaded in from_each_source(name, text)? {
+            let error = loaded.err().with_context(|| format!("{name} = {text:?} was accepted"))?;
+            let is_named = error.to_lowercase().replace("__", ".").contains(name);
+            assert!(is_named && error.contains(expected), "{name} = {text:?}: {error}");
+        }
+    }
+    Ok(())
+}
+
+/// Formats a default as it can be typed.
+fn shown(name: &str, default: &Value) -> String {
+    let is_size = name.contains("bytes") || name.contains("size");
+    let in_unit = |bytes: i64| {
+        let mut units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)].into_iter();
+        units
+            .find(|(_, size)| bytes != 0 && bytes % size == 0)
+            .map(|(unit, size)| format!("`{} {unit}`", bytes / size))
+    };
+    match default {
+        Value::String(text) if text.is_empty() => "Empty".to_owned(),
+        Value::String(text) => format!("`{text}`"),
+        Value::Array(items) => {
+            format!("`{}`", items.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","))
+        }
+        other => {
+            other.as_integer().filter(|_| is_size).and_then(in_unit).unwrap_or_else(|| format!("`{other}`"))
+        }
+    }
+}
+
+/// In each table with the columns `Setting` and `Default`, the second is generated from the first.
+#[test]
+fn the_manual_states_the_real_defaults() -> Result<()> {
+    let (path, defaults) = (repository_path("docs/configuration.md"), EXPLAINED.parse::<Table>()?);
+    let (page, mut generated, mut column, mut rows) = (fs::read_to_string(&path)?, String::new(), None, 0);
+    for line in page.lines() {
+        let mut cells: Vec<String> = line.split('|').map(str::to_owned).collect();
+        match column {
+            _ if !line.starts_with('|') => column = None,
+            None => column = cells.windows(2).position(|pair| pair == [" Setting ", " Default "]),
+            Some(_) if line.starts_with("|---") => {}
+            Some(at) => {
+                let names = cells[at].split('`').skip(1).step_by(2);
+                let values = names.map(|name| Ok(shown(name, value_of(&defaults, name)?)));
+                cells[at + 1] = format!(" {} ", values.collect::<Result<Vec<_>>>()?.join(", "));
+                rows += 1;
+            }
+        }
+        generated += &(cells.join("|") + "\n");
+    }
+    assert!(rows >= 20, "only {rows} rows with a default were found");
+    if env::var_os("WAGGLE_TABLE").is_some_and(|mode| mode == "write") {
+        return Ok(fs::write(path, generated)?);
+    }
+    let wrong = page.lines().zip(generated.lines()).find(|(there, right)| there != right);
+    assert_eq!(wrong, None, "docs/configuration.md is out of date: rerun this test with WAGGLE_TABLE=write");
+    Ok(())
+}
