@@ -1,7 +1,7 @@
 //! Reloads a running node's credentials when their files change.
 //!
 //! Owns: the modification times of the files in use.
-//! Promises: valid files take effect soon after their last change; invalid files are logged and ignored.
+//! Promises: valid files take effect soon after their last change; invalid files are reported and ignored.
 //! May lose: files that were replaced again before they were read.
 //! Never does: close a link. To lock a peer out, disconnect it or stop its node.
 
@@ -130,7 +130,9 @@ impl CredentialReloader {
         }
         let source = self.source.clone();
         let Some(read) = self.host.blocking(move || source.read()).await else { return };
-        match read.and_then(|loaded| self.apply(&loaded)) {
+        let applied = read.and_then(|loaded| self.apply(&loaded));
+        self.links.set_rejection(applied.as_ref().err().map(ToString::to_string));
+        match applied {
             Ok(()) => tracing::info!("reloaded credentials; new links will use them"),
             Err(error) => {
                 tracing::warn!(%error, "new credentials are invalid; keeping the previous ones");

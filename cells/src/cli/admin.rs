@@ -24,7 +24,7 @@ use store::{DatabaseCommand, StoreCommand};
 /// Create workspaces, users, tokens and channels on a running node.
 #[derive(Debug, Args)]
 pub(super) struct Admin {
-    /// The node's operator socket, or tls://HOST:PORT [default: the one in $WAGGLE_DATA or ./waggle-data].
+    /// The node's data directory or operator socket, or tls://HOST:PORT [default: $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "OPERATOR", global = true)]
     node: Option<PathBuf>,
     #[command(flatten)]
@@ -167,7 +167,7 @@ enum Token {
         #[arg(long)]
         user: String,
         /// Token kind. Defaults to `bot` for bots and `user` for people.
-        #[arg(long, value_enum)]
+        #[arg(long, value_enum, ignore_case = true)]
         kind: Option<TokenKind>,
         /// Comma-separated scopes. Defaults to all scopes allowed for the token kind.
         #[arg(long, value_delimiter = ',', value_name = "S,...")]
@@ -314,7 +314,7 @@ fn run_offline(cluster: Cluster, json: bool) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            eprintln!("waggle: {error}");
+            eprintln!("waggle: {error:#}");
             ExitCode::FAILURE
         }
     }

@@ -7,6 +7,7 @@ use super::{CertificateAuthority, CertificateError, Credentials, IssuedCertifica
 use cluster::membership::swim::seal::Key;
 use cluster::node::{CellId, NameError, NodeId};
 use proto::ts::Micros;
+use rustls::pki_types::{CertificateDer, pem::PemObject};
 use std::{
     fs::{self, OpenOptions},
     io::{self, Write},
@@ -129,10 +130,16 @@ pub fn read(folder: &Path, node: &NodeId) -> Result<Credentials, CredentialFileE
     }
 }
 
+/// Reads a certificate without its key. Does not verify it.
+pub fn read_certificate(file: &Path) -> Result<CertificateDer<'static>, CredentialFileError> {
+    CertificateDer::from_pem_slice(text(file)?.as_bytes())
+        .map_err(|error| CredentialFileError::Pem(file.to_owned(), error))
+}
+
 /// Reads the gossip keys.
 pub fn gossip_keys(folder: &Path) -> Result<Vec<Key>, CredentialFileError> {
     let path = folder.join(GOSSIP_KEYS_FILE);
-    let keys: Option<Vec<Key>> = text(&path)?.lines().map(key).collect();
+    let keys: Option<Vec<Key>> = text(&path)?.split_whitespace().map(key).collect();
     match keys {
         Some(keys) if (1..=GOSSIP_KEYS_MAX).contains(&keys.len()) => Ok(keys),
         _ => Err(CredentialFileError::Keys(path)),
@@ -150,7 +157,6 @@ pub fn modified_times(folder: &Path, node: &NodeId) -> ModifiedTimes {
 }
 
 fn key(line: &str) -> Option<Key> {
-    let line = line.trim();
     let mut key: Key = Default::default();
     if line.len() != 2 * key.len() || !line.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return None;
@@ -166,8 +172,10 @@ fn files(folder: &Path, node: &NodeId) -> [PathBuf; 3] {
     [AUTHORITY_FILE.to_owned(), format!("{node}.pem"), format!("{node}.key")].map(|name| folder.join(name))
 }
 
+/// Reads a file without byte order marks. One that was joined from several files can have several.
 fn text(path: &Path) -> Result<String, CredentialFileError> {
-    fs::read_to_string(path).map_err(|error| CredentialFileError::File(path.to_owned(), error))
+    let text = fs::read_to_string(path).map_err(|error| CredentialFileError::File(path.to_owned(), error))?;
+    Ok(text.replace('\u{feff}', ""))
 }
 
 /// Creates a file, failing if it exists. A secret file is readable only by its owner.

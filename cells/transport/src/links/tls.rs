@@ -30,6 +30,8 @@ pub struct TlsTransport {
     listener: TcpListener,
     sides: Mutex<TlsEndpoints>,
     operators: OperatorHandler,
+    /// Why the credentials that were offered last are not in use, if they are not.
+    rejection: Mutex<Option<String>>,
 }
 
 /// The TLS configurations for new inbound and outbound connections.
@@ -48,15 +50,27 @@ impl TlsTransport {
     /// The credentials are invalid, for example because the key does not match the certificate.
     pub fn new(host: &Host, listener: TcpListener, credentials: &Credentials) -> Result<Self, rustls::Error> {
         let sides = Mutex::new(TlsEndpoints::of(credentials)?);
-        Ok(Self { host: host.clone(), listener, sides, operators: OperatorHandler::default() })
+        Ok(Self {
+            host: host.clone(),
+            listener,
+            sides,
+            operators: OperatorHandler::default(),
+            rejection: Mutex::default(),
+        })
     }
 
     /// Replaces the certificate and the trusted CAs for new connections.
     ///
     /// # Errors
-    /// As for [`Self::new`], or the certificate does not verify against the new CAs. Nothing changes in that case.
+    /// As for [`Self::new`], or the certificate does not verify against the new CAs, or it lacks the cell that the
+    /// current one names. Nothing changes in that case.
     pub fn renew(&self, credentials: &Credentials) -> Result<(), rustls::Error> {
         let sides = TlsEndpoints::of(credentials)?;
+        if self.sides().names_cell && !sides.names_cell {
+            let why =
+                "the new certificate names no cell, so links to other cells could fail; issue it with --cell";
+            return Err(rustls::Error::General(why.to_owned()));
+        }
         let now = UnixTime::since_unix_epoch(Duration::from_micros(self.host.now_us()));
         verifier(credentials)?.verify_client_cert(&credentials.chain()[0], &[], now)?;
         *self.sides.lock().unwrap_or_else(PoisonError::into_inner) = sides;
@@ -145,6 +159,13 @@ impl Transport for TlsTransport {
     }
 }
 
+impl HandshakeError {
+    /// Returns whether one side does not trust the CA of the other side's certificate.
+    pub fn is_other_authority(&self) -> bool {
+        self.metric_label() == "other_authority"
+    }
+}
+
 impl StreamLinks<TlsTransport> {
     /// Sets the receiver of operators' connections. It must not block. Call this at most once.
     pub fn on_operator(&self, handler: impl Fn(OperatorConnection) + Send + Sync + 'static) {
@@ -156,15 +177,31 @@ impl StreamLinks<TlsTransport> {
         self.0.transport.renew(credentials)
     }
 
+    /// Records why the credential files are not in use, or with `None` that they are.
+    pub fn set_rejection(&self, why: Option<String>) {
+        *self.0.transport.rejection.lock().unwrap_or_else(PoisonError::into_inner) = why;
+    }
+
+    /// Returns the reason that [`Self::set_rejection`] has recorded.
+    pub fn rejection(&self) -> Option<String> {
+        self.0.transport.rejection.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Returns the expiry time of the certificate currently presented at an address. Returns `None` if no cluster node
     /// responds there, or if it rejects this node.
     pub async fn certificate_expiry(&self, address: &String) -> Option<Micros> {
+        self.check_certificate(address).await.ok()
+    }
+
+    /// Like [`Self::certificate_expiry`], with the reason for a failure.
+    pub async fn check_certificate(&self, address: &String) -> Result<Micros, HandshakeError> {
         match self.0.start_query(address).await {
-            Ok(query) => expires_us(peer_certificate(query.stream.get_ref().1).ok()?).ok(),
+            Ok(query) => expires_us(peer_certificate(query.stream.get_ref().1)?)
+                .map_err(|error| HandshakeError::Unproved(error.into())),
             Err(HandshakeError::Unproved(PeerAuthError::Tls(rustls::Error::InvalidCertificate(
                 CertificateError::ExpiredContext { not_after, .. },
-            )))) => Some(micros(not_after)),
-            Err(_) => None,
+            )))) => Ok(micros(not_after)),
+            Err(error) => Err(error),
         }
     }
 }
