@@ -22,9 +22,20 @@ from test_apps import until
 TOP = pathlib.Path(__file__).resolve().parents[2]
 
 
+def sections(page: str) -> dict[str, list[tuple[str, str]]]:
+    """Returns the language and the text of a page's code blocks, by the heading above them."""
+    found, heading = {}, ""
+    parts = r"^#+ ([^\n]+)|^ *```(\w*)\n(.*?)^ *```$"
+    for title, language, block in re.findall(parts, (TOP / page).read_text(), re.DOTALL | re.MULTILINE):
+        heading = title or heading
+        if not title:
+            found.setdefault(heading, []).append((language, block))
+    return found
+
+
 def blocks(page):
     """The shell examples of a page, except those that build, install, test or run a server in the foreground."""
-    found = re.findall(r"^```sh\n(.*?)^```$", (TOP / page).read_text(), re.DOTALL | re.MULTILINE)
+    found = [block for section in sections(page).values() for language, block in section if language == "sh"]
     elsewhere = r"^(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$|waggle up --cells 3 --nodes 2 +#)|pip install"
     return [block for block in found if not re.search(elsewhere, block, re.MULTILINE)]
 
@@ -130,9 +141,6 @@ class Readme(unittest.TestCase):
     def test_an_export_is_imported_into_another_workspace(self):
         node, _ = self.follow("docs/import-export.md", [])
         node.admin("token", "create", "--workspace", "copy", "--user", "admin")
-
-    def test_the_runbook_checks_a_node(self):
-        self.follow("docs/runbook.md", [r'\{"ready":true\}'])
 
     def test_the_settings_are_explained(self):
         self.follow("docs/configuration.md", [r"\[node\]"])

@@ -28,10 +28,15 @@ cassandra_tests() {
   have_cassandra cassandra || return 0
   cassandra_suite cassandra-suite cassandra:: --skip three_replicas::
   if have_python cassandra-sdk; then
+    local tests=(-k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost)
+    if step install-s3 tests/servers/s3 fetch; then
+      tests+=(-k ServerProcedures)
+    else
+      skip server-procedures "needs micromamba, which installs conda-forge's minio-server"
+    fi
     required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
     counted cassandra-sdk python_counts on_cassandra \
-      "$venv/bin/python" -m unittest discover -v -s tests/sdk \
-      -k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost
+      env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v "${tests[@]}" test_tour test_slack_sdk server_procedures
   fi
 }
 
@@ -44,7 +49,7 @@ nightly_cassandra() {
   local file
   for file in tests/sdk/test_*.py; do
     file=${file##*/}
-    [ "$file" = test_readme.py ] || counted "cassandra-${file%.py}" python_counts on_cassandra \
+    [[ $file =~ ^test_(readme|procedures).py$ ]] || counted "cassandra-${file%.py}" python_counts on_cassandra \
       "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done
   counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
