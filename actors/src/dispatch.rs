@@ -4,7 +4,7 @@ use crate::methods;
 use actors_api::method::{Method, MethodHandler};
 use actors_api::{ApiResult, Call, Request, Response, args, respond};
 use actors_services::context::Context;
-use actors_services::{auth, session_key};
+use actors_services::{auth, changes, session_key};
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
@@ -15,7 +15,10 @@ pub async fn call(context: &Context, request: Request) -> Response {
     let mut scopes = None;
     let answer = match method {
         None => Err(Failure::named("unknown_method").with("req_method", request.method.as_str())),
-        Some(method) => run(context, method, &request, &mut scopes).await,
+        Some(method) => match changes::track(run(context, method, &request, &mut scopes)).await {
+            (Err(failure), true) if failure.is_retryable() => Err(Refusal::Unknown.into()),
+            (answer, _) => answer,
+        },
     };
     let error = answer.as_ref().err().map_or("", |failure| &failure.code);
     let name = method.map_or("unknown", |method| method.name);

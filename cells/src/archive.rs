@@ -13,8 +13,8 @@ pub use export::export;
 pub use import::{check_import, import, import_with_files};
 pub use scan::scan;
 
-use crate::operator::Request;
 use crate::operator::client::{OperatorClientError, send_request};
+use crate::operator::{OperatorErrorKind, Request};
 use actors_model::archive;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fmt, io, path::Path};
@@ -25,7 +25,7 @@ pub use crate::compat::archive::*;
 /// The reason an import or export stopped. Completed work is kept, so the command can be run again.
 #[derive(Debug, thiserror::Error)]
 pub enum ArchiveError {
-    /// The file cannot be read or written.
+    /// The file cannot be read or written, or the node cannot serve a request now.
     #[error("{0}")]
     File(#[from] io::Error),
     /// The file is not a ZIP archive, or it is damaged.
@@ -37,7 +37,7 @@ pub enum ArchiveError {
     /// The node is unreachable or did not respond.
     #[error(transparent)]
     Node(#[from] OperatorClientError),
-    /// The node refused the request.
+    /// The node refused the request, and would refuse it again.
     #[error("{0}")]
     Refused(String),
 }
@@ -47,7 +47,20 @@ impl ArchiveError {
     fn unusable(problem: impl fmt::Display) -> Self {
         Self::File(io::Error::other(format!("nothing was imported: {problem}")))
     }
+
+    /// Returns whether the last request may have taken effect.
+    pub(crate) fn is_unknown(&self) -> bool {
+        match self {
+            Self::File(error) => error.get_ref().is_some_and(|inner| inner.is::<UnknownOutcome>()),
+            other => matches!(other, Self::Node(OperatorClientError::NoAnswer(..))),
+        }
+    }
 }
+
+/// The node has responded that a request may have taken effect, which is not a refusal.
+#[derive(Debug, thiserror::Error)]
+#[error("the node could not confirm a request, which may have taken effect in whole or in part")]
+struct UnknownOutcome;
 
 /// Sends archive requests for one workspace to a node.
 #[derive(Debug, Clone, Copy)]
@@ -63,11 +76,20 @@ impl AdminClient<'_> {
     fn request(&self, verb: &str, mut args: Value) -> Result<Value, ArchiveError> {
         args["workspace"] = self.workspace.into();
         let reply = send_request(self.operator, &Request { verb: verb.to_owned(), args })?;
-        match reply.ok {
-            true => Ok(reply.result.unwrap_or_default()),
-            false => Err(ArchiveError::Refused(reply.error.unwrap_or_default())),
+        let why = reply.error.unwrap_or_default();
+        match reply.kind {
+            _ if reply.ok => Ok(reply.result.unwrap_or_default()),
+            Some(OperatorErrorKind::Unknown) => Err(io::Error::other(UnknownOutcome).into()),
+            Some(OperatorErrorKind::Refused) if !is_final(&why) => Err(io::Error::other(why).into()),
+            _ => Err(ArchiveError::Refused(why)),
         }
     }
+}
+
+/// Returns whether a refusal is about the request's content: it has one of Slack's codes, or names a missing object.
+/// An import may leave such content out. Any other refusal is about the node's state, and must stop the import.
+fn is_final(why: &str) -> bool {
+    why.starts_with("there is no ") || why.strip_prefix("refused: ").is_some_and(|code| !code.contains(' '))
 }
 
 /// The result of an import or export: counts by kind of object, and the reasons for skipped objects.

@@ -14,6 +14,7 @@ pub use remote::address;
 
 use actors::node::Node;
 use actors_admin::AdminError;
+use actors_services::changes;
 use certificates::CertificateChecker;
 use cluster::host::Host;
 use dispatcher::Dispatcher;
@@ -87,13 +88,18 @@ pub enum OperatorErrorKind {
     Usage,
     /// The node refused the request.
     Refused,
-    /// The outcome is unknown: the request may have taken effect, or still may.
+    /// The outcome is unknown: the request may have taken effect in whole or in part, or still may.
     Unknown,
 }
 
 impl Reply {
     fn refused(kind: OperatorErrorKind, error: impl ToString) -> Self {
         Self { ok: false, result: None, error: Some(error.to_string()), kind: Some(kind) }
+    }
+
+    fn unknown(why: &str) -> Self {
+        let advice = "Check the result with a list or status command before you repeat the request";
+        Self::refused(OperatorErrorKind::Unknown, format!("{why}. {advice}"))
     }
 
     fn busy() -> Self {
@@ -209,13 +215,22 @@ async fn run(service: &OperatorService, request: &Request) -> Reply {
         true => tracing::debug!(verb = request.verb, "operator"),
         false => tracing::info!(verb = request.verb, "operator"),
     }
-    match service.node.operate(&request.verb, &request.args).await {
+    let (result, has_changed) = changes::track(service.node.operate(&request.verb, &request.args)).await;
+    match result {
         Ok(mut result) => {
             let issues = result.get_mut("troubles").and_then(Value::as_array_mut);
             if let (Some(issues), Some(certificates)) = (issues, &service.certificates) {
                 issues.extend(certificates.health_issues().await.into_iter().map(Value::from));
             }
             Reply { ok: true, result: Some(result), error: None, kind: None }
+        }
+        Err(AdminError::Refused(refusal)) if has_changed && refusal.retry_after_ms() > 0 => {
+            let cause =
+                if refusal == Refusal::Unknown { "no confirmation".to_owned() } else { refusal.to_string() };
+            let why = format!(
+                "the request is partly done: its first steps took effect, but it did not finish ({cause})"
+            );
+            Reply::unknown(&why)
         }
         Err(error) => failure(&error),
     }
@@ -224,7 +239,9 @@ async fn run(service: &OperatorService, request: &Request) -> Reply {
 fn failure(error: &AdminError) -> Reply {
     let kind = match error {
         AdminError::UnknownVerb(_) | AdminError::Usage(_) => OperatorErrorKind::Usage,
-        AdminError::Refused(Refusal::Unknown) => OperatorErrorKind::Unknown,
+        AdminError::Refused(Refusal::Unknown) => {
+            return Reply::unknown("the outcome is unknown: the request may have taken effect, or still may");
+        }
         _ => OperatorErrorKind::Refused,
     };
     Reply::refused(kind, error)

@@ -10,6 +10,7 @@ mod limits;
 mod liveness;
 mod long_logs;
 mod lost_replies;
+mod partial_requests;
 mod passive;
 mod pause_resume;
 mod privacy;

@@ -64,7 +64,10 @@ pub enum AdminError {
 
 impl From<StoreError> for AdminError {
     fn from(error: StoreError) -> Self {
-        Self::Refused(refusal(error))
+        match error {
+            StoreError::Unknown(_) => Self::Refused(Refusal::Unknown),
+            error => Self::Refused(refusal(error)),
+        }
     }
 }
 

@@ -266,7 +266,7 @@ impl AppDispatcher {
     }
 
     /// Abandons envelopes that the app did not accept, and counts them as delivered. The user of a slash command gets
-    /// Slack's error message.
+    /// Slack's error message, and a warning: the app may have received the command and only failed to respond.
     fn give_up(&mut self, dropped: impl IntoIterator<Item = Envelope>, why: &str) {
         for envelope in dropped {
             tracing::warn!(
@@ -276,7 +276,8 @@ impl AppDispatcher {
             metrics::counter!("waggle_app_envelopes_total", "outcome" => "given_up").increment(1);
             self.is_dirty = true;
             if let Some(command) = envelope.payload["command"].as_str() {
-                let text = format!("{command} failed with the error \"{why}\"");
+                let text =
+                    format!("{command} failed with the error \"{why}\". The app may have run it anyway.");
                 self.spawn_response(envelope, object(json!({ "text": text })));
             }
         }

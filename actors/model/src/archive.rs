@@ -103,6 +103,7 @@ pub fn reason(why: &str) -> &str {
         "file_no_owner" => "neither its uploader nor any member of the conversation is a user here",
         "file_too_large" => "it is larger than files.size_max",
         "history_is_newer" => "the conversation already has newer messages",
+        "internal_error" => "the node could not confirm that it is stored; run the import again",
         "invalid_name" => "the name has characters that are not allowed",
         "message_not_found" => "the message it refers to was skipped",
         "msg_blocks_too_long" => "the blocks are too long",

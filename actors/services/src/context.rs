@@ -72,7 +72,11 @@ impl Context {
         if let Some(once) = self.once.as_ref().filter(|_| command.key.is_empty()) {
             command.key = once.key(&log, &command.verb);
         }
-        self.router.execute(log, command).await
+        let done = self.router.execute(log, command).await?;
+        if done.seq != 0 {
+            crate::changes::record();
+        }
+        Ok(done)
     }
     /// Generates an id with this prefix letter (`'C'`, `'U'`, `'B'` …).
     pub fn mint(&self, letter: char) -> String {

@@ -2,6 +2,7 @@
 
 pub mod app_registry;
 pub mod auth;
+pub mod changes;
 mod compat;
 pub mod context;
 pub mod create_conversation;

@@ -80,20 +80,21 @@ impl ClientOptions {
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
 pub enum ClientError {
     /// The server refused the command and it is not retried. Either nothing was applied, or the outcome is unknown and
-    /// the command has no key.
+    /// the command has no key, or one that is too old.
     #[error("refused: {} ({}), {}", .0.code, .0.detail, .0.state)]
     Refused(v1::Refused),
     /// The connection broke before the response arrived, and the command has no key to retry with.
-    #[error("the connection broke before the response arrived")]
+    #[error("the connection broke before the response arrived; the command may have taken effect")]
     Cut,
-    /// The server closed the connection and forbade reconnecting.
-    #[error("closed permanently: {}", .0.code)]
+    /// The server closed the connection and forbade reconnecting. A command that was waiting may have taken effect.
+    #[error("closed permanently: {}; an unanswered command may have taken effect", .0.code)]
     Closed(Close),
-    /// The server permanently refused the handshake with this HTTP status.
-    #[error("the handshake was refused with status {0}")]
+    /// The server permanently refused the handshake with this HTTP status. A command that was sent on an earlier
+    /// connection may have taken effect.
+    #[error("the handshake was refused with status {0}; an unanswered command may have taken effect")]
     Handshake(u16),
-    /// The client was closed.
-    #[error("the client is closed")]
+    /// The client was closed. A command that was waiting may have taken effect.
+    #[error("the client is closed; an unanswered command may have taken effect")]
     Gone,
     /// The response was not of the type that the protocol specifies.
     #[error("unexpected response: {0:?}")]

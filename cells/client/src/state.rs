@@ -201,10 +201,14 @@ impl ClientState {
     }
 
     /// Handles a refusal. A command with a key is retried if the refusal has a retry delay or an unknown outcome.
-    fn on_refusal(&mut self, re: u64, refused: v1::Refused) -> Option<Effect> {
+    fn on_refusal(&mut self, re: u64, mut refused: v1::Refused) -> Option<Effect> {
         if (refused.retry_after_ms > 0 || refused.state == "unknown") && self.outbox.park(re) {
             self.stats.refused += 1;
             return Some(Effect::Unpark(re, refused.retry_after_ms));
+        }
+        // The server can no longer look up an earlier attempt under such a key.
+        if refused.code == "idempotency_key_too_old" {
+            "unknown".clone_into(&mut refused.state);
         }
         let Some(answered) = self.outbox.complete(re) else {
             self.notice(Answer::Refused(refused));

@@ -129,9 +129,11 @@ pub(super) async fn handle_post(
         })
     });
     Box::pin(answer).await.unwrap_or_else(|why| {
-        let is_ours = why.error == "internal_error";
-        let status = if is_ours { StatusCode::INTERNAL_SERVER_ERROR } else { StatusCode::BAD_REQUEST };
-        why.finish(page::answer(status, "text/plain; charset=utf-8", "invalid_payload")).closing()
+        let (status, error) = match why.error() {
+            "internal_error" => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error"),
+            _ => (StatusCode::BAD_REQUEST, "invalid_payload"),
+        };
+        why.finish(page::answer(status, "text/plain; charset=utf-8", error)).closing()
     })
 }
 

@@ -6,6 +6,7 @@ use actors_accounts::sessions;
 use actors_api::{account, args};
 use actors_apps::oauth::AuthorizationRequest;
 use actors_model::idempotency::Args;
+use actors_services::changes;
 use actors_services::context::Context;
 use actors_services::session_key::{SessionKey, TOKEN_PREFIX};
 use actors_slack::failure::Failure;
@@ -15,6 +16,10 @@ use hyper::{
     body::Incoming,
     header::{self, HeaderValue},
 };
+
+/// An approval installs the app and then issues its code. Either step may have taken effect.
+const UNCONFIRMED: &str = "The approval did not finish. The app may have been installed in your workspace, but it has \
+                           not received a token. Please try again.";
 
 /// Shows the consent page, or processes the user's decision and redirects back to the app.
 pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> HttpResponse {
@@ -31,7 +36,10 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> 
         };
         let answer = match args::text(&args, "answer").as_deref() {
             Some("allow") if is_answer => match choose_token(context, &mut args, key.as_ref()) {
-                Ok(()) => Box::pin(question.allow(context, &args)).await.map_err(|why| failure_message(&why)),
+                Ok(()) => match changes::track(Box::pin(question.allow(context, &args))).await {
+                    (Err(_), true) => Err(UNCONFIRMED),
+                    (answer, _) => answer.map_err(|why| failure_message(&why)),
+                },
                 Err(alert) => Err(alert),
             },
             Some("deny") if is_answer => Ok(question.deny()),
@@ -44,7 +52,14 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> 
             }
         }
     });
-    Box::pin(answer).await.unwrap_or_else(|why| why.finish(error_page(why.error())))
+    Box::pin(answer).await.unwrap_or_else(|why| {
+        if !is_answer || why.error() != "internal_error" {
+            return why.finish(error_page(why.error()));
+        }
+        let mut answer = page::html("Approval not confirmed", &format!("<p>{UNCONFIRMED}</p>"));
+        *answer.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
+        why.finish(answer)
+    })
 }
 
 /// Supplies the session's token if the user entered none. A short-lived token cannot be entered, because a stolen
@@ -111,6 +126,7 @@ fn failure_message(failure: &Failure) -> &'static str {
         "channel_not_found" => "You are not a member of a channel with this name.",
         "name_taken" => "A user in your workspace already has this app's name.",
         "command_taken" => "Another app in your workspace has a command with the same name.",
+        "internal_error" => UNCONFIRMED,
         _ => "The request could not be completed. No access was granted. Please try again.",
     }
 }

@@ -12,7 +12,10 @@ const DONE: &str = "<p>You get no more emails about messages in this workspace. 
                     You can turn them on again in <a href=\"/\">Waggle</a>, under Settings.</p>";
 const INVALID: &str = "<p>Nothing was changed. Check that the whole link was copied, \
                        or turn emails off in <a href=\"/\">Waggle</a>, under Settings.</p>";
-const UNAVAILABLE: &str = "<p>The server cannot complete this right now. Try again in a moment.</p>";
+const UNAVAILABLE: &str = "<p>The server cannot confirm this right now, so you may still get emails. \
+                           Try again in a moment; repeating it does no harm.</p>";
+/// The request may have taken effect, so the title does not say that it failed.
+const UNCONFIRMED: &str = "Unsubscribing is not confirmed";
 
 /// Serves a link, given its path after `/unsubscribe/`.
 pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Incoming>) -> HttpResponse {
@@ -28,13 +31,11 @@ pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Incomi
             Err(refusal) if refusal == unsubscribe::INVALID_LINK => {
                 failure(StatusCode::NOT_FOUND, "This link is not valid", INVALID)
             }
-            Err(_) => failure(StatusCode::SERVICE_UNAVAILABLE, "Not unsubscribed yet", UNAVAILABLE),
+            Err(_) => failure(StatusCode::SERVICE_UNAVAILABLE, UNCONFIRMED, UNAVAILABLE),
         }
     });
     let answer = Box::pin(answer).await;
-    answer.unwrap_or_else(|why| {
-        why.finish(failure(StatusCode::BAD_REQUEST, "Not unsubscribed yet", UNAVAILABLE))
-    })
+    answer.unwrap_or_else(|why| why.finish(failure(StatusCode::BAD_REQUEST, UNCONFIRMED, UNAVAILABLE)))
 }
 
 fn failure(status: StatusCode, title: &str, text: &str) -> HttpResponse {

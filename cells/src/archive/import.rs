@@ -27,6 +27,9 @@ const MEMBERS_MAX: usize = 10_000;
 const PROGRESS_INTERVAL: u64 = 10_000;
 /// Message fields that are not sent because their content is imported separately. They are long in large threads.
 const REDUNDANT_FIELDS: [&str; 3] = ["replies", "reply_users", "reactions"];
+/// Precedes an error that stops an import. The error itself speaks only for the last request.
+const INCOMPLETE: &str = "the import is incomplete, because of the error below. What it has imported so far is kept; \
+                          run the same command again to finish it";
 
 /// Imports a ZIP archive or an unpacked one into a workspace. Reports progress through the callback. Those lines quote
 /// the archive, so the caller must escape them for a terminal.
@@ -155,11 +158,13 @@ impl<'a> Import<'a> {
         if layout.user_lists.is_empty() {
             self.require_known_members(&planned)?;
         }
-        self.users(&mut source, &layout.user_lists, listed)?;
-        for conversation in &planned {
-            self.conversation(&mut source, conversation)?;
+        let written = self.users(&mut source, &layout.user_lists, listed).and_then(|()| {
+            planned.iter().try_for_each(|conversation| self.conversation(&mut source, conversation))
+        });
+        if written.is_err() && !self.dry_run {
+            (self.progress)(INCOMPLETE.to_owned());
         }
-        Ok(self.summary)
+        written.map(|()| self.summary)
     }
 
     /// Sends one step of the import. A dry run sends its check instead.

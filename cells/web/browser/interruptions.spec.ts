@@ -52,6 +52,22 @@ test("one person goes offline, writes, and returns", async ({ server, visit }) =
   }
 });
 
+test("a change whose response was lost is not reported as refused", async ({ server, visit }) => {
+  const { ada, path } = await team(server);
+  const page = await visit(path, { as: ada });
+  let attempts = 0;
+  await page.route("**/api/conversations.create", async (route) => {
+    if (++attempts > 1) return route.fulfill({ status: 429, json: { ok: false, error: "ratelimited" } });
+    await route.fetch();
+    await route.abort();
+  });
+  await button(page, "Create a channel").click();
+  await page.getByLabel("Name").fill("lost-response");
+  await button(page, "Create").click();
+  await expect(page.getByRole("alert")).toContainText("it may have taken effect");
+  expect(JSON.stringify(await server.api(ada, "users.conversations", {}))).toContain("lost-response");
+});
+
 test("the notice appears only after two seconds without a connection", async ({ server, visit }) => {
   const { ada, path } = await team(server);
   const page = await visit(path, { as: ada });

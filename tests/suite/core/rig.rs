@@ -43,7 +43,7 @@ pub(crate) struct Rig {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) claims: Arc<dyn Claims>,
     pub(crate) workspace: WorkspaceId,
-    node: Node,
+    pub(crate) node: Node,
 }
 
 pub(crate) fn text_of(event: &Event) -> Option<String> {

@@ -253,7 +253,8 @@ async fn invalid_commands_get_specific_errors_and_change_nothing() -> Result<()>
         (ada.react(c, 12, "wave", &three).await, "message_not_found"),
     ];
     for (result, code) in tried {
-        assert_eq!(refused(result)?, (code.to_owned(), "not_applied".to_owned()));
+        let state = if code == "idempotency_key_too_old" { "unknown" } else { "not_applied" };
+        assert_eq!(refused(result)?, (code.to_owned(), state.to_owned()));
     }
     assert_eq!(step("a page", ada.range(c, 0, 1)).await??.tail, tail);
     Ok(())

@@ -87,8 +87,8 @@ fn slash_command_is_sent_once_to_its_url_and_the_user_sees_the_result() {
         let tea = channel_with_bot(fixture, &ann, &bot).await;
         let mut socket = fixture.rtm(&ann).await;
         for (name, expected) in [
-            ("late", "/late failed with the error \"operation_timeout\""),
-            ("gone", "/gone failed with the error \"dispatch_failed\""),
+            ("late", "/late failed with the error \"operation_timeout\". The app may have run it anyway."),
+            ("gone", "/gone failed with the error \"dispatch_failed\". The app may have run it anyway."),
             ("fine", "OK"),
         ] {
             fixture.ok(&ann, "chat.command", json!({ "channel": tea, "command": format!("/{name}") })).await;

@@ -77,7 +77,7 @@ fn report(result: Result<ArchiveSummary, ArchiveError>, json: bool) -> ExitCode 
             match error {
                 ArchiveError::Node(error) if error.is_denied() => ExitCode::from(exit::DENIED),
                 ArchiveError::Node(OperatorClientError::NoNode(..)) => ExitCode::from(exit::NO_NODE),
-                ArchiveError::Node(OperatorClientError::NoAnswer(..)) => ExitCode::from(exit::UNKNOWN),
+                _ if error.is_unknown() => ExitCode::from(exit::UNKNOWN),
                 _ => ExitCode::FAILURE,
             }
         }

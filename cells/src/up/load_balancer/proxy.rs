@@ -13,7 +13,7 @@ use cells_http::write_timeout::WriteTimeout;
 use futures::future::{Either, select};
 use http_body_util::{BodyExt, Either as Said, Full};
 use hyper::{
-    Request, Response, StatusCode,
+    Method, Request, Response, StatusCode,
     body::{Body, Incoming},
     client::conn::http1::SendRequest,
     header::{self, HeaderValue},
@@ -205,6 +205,7 @@ impl<'a> ClientConnection<'a> {
         while lost < NODE_LOSSES_MAX && looks < RETRIES_MAX {
             let call = Request::from_parts(head.clone(), Said::Left(Full::new(body.clone())));
             match self.forward(call).await {
+                Ok(answer) if is_sent && may_write(head) => return after_lost_attempt(answer).await,
                 Ok(answer) => return answer,
                 Err(ForwardError::BackendLost) => (lost, is_sent) = (lost + 1, true),
                 Err(why) => {
@@ -314,6 +315,22 @@ fn is_safe_to_retry(route: Route<'_>) -> bool {
     }
 }
 
+fn may_write(head: &request::Parts) -> bool {
+    head.method == Method::POST || matches!(Route::of(head.uri.path()), Route::Api(_))
+}
+
+/// Passes on the response to a retry, unless it says that nothing was applied. The lost attempt may have been.
+async fn after_lost_attempt(answer: ProxyResponse) -> ProxyResponse {
+    let Said::Left(body) = answer.body() else { return answer };
+    let Ok(body) = body.clone().collect().await;
+    let body: serde_json::Value = serde_json::from_slice(&body.to_bytes()).unwrap_or_default();
+    match answer.status() {
+        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => failure_response(true),
+        status if body["error"] == "service_unavailable" => refusal(status, "internal_error"),
+        _ => answer,
+    }
+}
+
 /// Builds the response for a call that no node answered. If the call reached a node, its outcome is unknown.
 fn failure_response(is_sent: bool) -> ProxyResponse {
     match is_sent {
@@ -330,4 +347,25 @@ fn refusal(status: StatusCode, error: &str) -> ProxyResponse {
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/json; charset=utf-8"));
     headers.insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
     answer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_retry_that_is_refused_for_now_has_an_unknown_outcome() {
+        for (given, expected) in [
+            ((200, "service_unavailable"), (200, "internal_error")),
+            ((503, "service_unavailable"), (500, "internal_error")),
+            ((429, "ratelimited"), (500, "internal_error")),
+            ((200, "is_archived"), (200, "is_archived")),
+        ] {
+            let answer = after_lost_attempt(refusal(StatusCode::from_u16(given.0).unwrap(), given.1)).await;
+            let status = answer.status().as_u16();
+            let body = answer.into_body().collect().await.unwrap().to_bytes();
+            let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+            assert_eq!((status, body["error"].as_str().unwrap()), expected);
+        }
+    }
 }

@@ -62,7 +62,7 @@ export function SendFailure({ message: { key = "", failure } }: { message: Messa
   if (!failure) return null;
   return (
     <p class="send-failure" role="alert">
-      Not sent. {failure}
+      {failure}
       <button type="button" class="text-button" onClick={() => retryPending(key)}>
         Try again
       </button>

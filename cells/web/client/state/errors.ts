@@ -2,8 +2,14 @@
 
 import { RequestError } from "./http";
 
+const CHECK_FIRST = "If you were changing something, it may have taken effect. Check before you try again.";
+
 const SENTENCES: Record<string, string> = {
-  unreachable: "The server cannot be reached. Check your connection and try again.",
+  unreachable: `The server did not respond. ${CHECK_FIRST}`,
+  internal_error: `The server could not confirm this. ${CHECK_FIRST}`,
+  unexpected_reply: `The server could not confirm this. ${CHECK_FIRST}`,
+  closed: `The connection has ended. ${CHECK_FIRST}`,
+  idempotency_key_too_old: "It is too old to send again. Check the conversation, and write it anew if it is missing.",
   service_unavailable: "The server is unavailable for the moment. Try again shortly.",
   ratelimited: "That was too many requests. Wait a moment and try again.",
   channel_not_found: "This conversation does not exist, or you do not have access to it.",

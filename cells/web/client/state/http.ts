@@ -46,11 +46,17 @@ async function post<Result>(path: string, init: RequestInit): Promise<Result> {
 export async function retrying<Result>(request: () => Promise<Result>): Promise<Result> {
   const backoff = new Backoff({ initialMs: 300 });
   const passing = ["unreachable", "service_unavailable", "internal_error", "token_expired"];
+  let inDoubt: RequestError | undefined;
   for (let attempt = 1; ; attempt++) {
     try {
       return await request();
     } catch (error) {
-      if (attempt === ATTEMPTS_MAX || !(error instanceof RequestError && passing.includes(error.code))) throw error;
+      if (!(error instanceof RequestError)) throw error;
+      if (["unreachable", "internal_error"].includes(error.code)) inDoubt = error;
+      // A passing refusal says nothing about an earlier attempt that got no answer.
+      if (error.code === "ratelimited") throw inDoubt ?? error;
+      if (!passing.includes(error.code)) throw error;
+      if (attempt === ATTEMPTS_MAX) throw inDoubt ?? error;
       if (error.code === "token_expired") tokenUntilMs = 0;
       await new Promise((resolve) => setTimeout(resolve, backoff.next()));
     }

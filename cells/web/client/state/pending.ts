@@ -1,7 +1,7 @@
 // Messages that the user has sent and the conversation does not show yet. They survive a reload with their keys.
 
 import { signal } from "@preact/signals";
-import { type Commands, newKey } from "@waggle/client";
+import { type Commands, newKey, RefusedError } from "@waggle/client";
 import { client } from "./connection";
 import { explain } from "./errors";
 import { myId } from "./http";
@@ -16,6 +16,8 @@ interface Pending {
   /** The newest message that the user saw when sending. */
   afterUs: number;
   failure?: string;
+  /** Whether the server may have the message in spite of the failure. */
+  isUnknown?: boolean;
 }
 
 export const pending = signal<Pending[]>([]);
@@ -42,7 +44,8 @@ async function deliver(entry: Pending): Promise<void> {
     // If the event is still to come, it replaces the entry.
     if ((client().cursor(ack.channel) ?? 0) >= Number(ack.seq)) discardPending(entry.key);
   } catch (error) {
-    if (client().state !== "closed") keep({ ...entry, failure: explain(error) });
+    const isUnknown = !(error instanceof RefusedError) || error.state === "unknown";
+    if (client().state !== "closed") keep({ ...entry, failure: explain(error), isUnknown });
   }
 }
 
@@ -75,12 +78,12 @@ export function pendingIn({ channel, threadUs, messages }: Timeline): Message[] 
   return pending.value
     .filter(({ post }) => post.channel === channel && (post.threadUs ?? 0) === threadUs)
     .filter((entry) => entry.failure || !isShown(entry))
-    .map(({ key, post, sentMs, failure }) => ({
+    .map(({ key, post, sentMs, failure, isUnknown }) => ({
       ...fromContent(post.content),
       us: sentMs * 1000,
       key,
       user: myId(),
       kind: "pending",
-      failure,
+      failure: failure && `${isUnknown ? "This may have been sent." : "Not sent."} ${failure}`,
     }));
 }

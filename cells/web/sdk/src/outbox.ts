@@ -71,7 +71,8 @@ export class Outbox {
         // The server would close the connection.
         this.entries.delete(entry);
         const detail = `the command is larger than ${limits.frameBytesMax} bytes`;
-        entry.reject(new RefusedError({ code: "frame_too_large", detail }));
+        const state = entry.wasSent ? "unknown" : "not_applied";
+        entry.reject(new RefusedError({ code: "frame_too_large", detail, state }));
         continue;
       }
       inFlight++;

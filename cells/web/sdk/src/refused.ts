@@ -11,6 +11,7 @@ export class RefusedError extends Error {
     super(detail || code);
     this.name = "RefusedError";
     this.code = code;
-    this.state = state ?? "not_applied";
+    // The server can no longer look up an earlier attempt under a key that is too old.
+    this.state = code === "idempotency_key_too_old" ? "unknown" : (state ?? "not_applied");
   }
 }

@@ -160,6 +160,14 @@ test("retries a passing refusal with the same key, and rejects a final one", asy
   await assert.rejects(result, { code: "is_archived", state: "not_applied" });
 });
 
+test("a resent command that the server cannot look up has an unknown outcome", async (t) => {
+  const { last, post } = scripted(t);
+  const socket = last().welcome();
+  const result = post("a");
+  socket.say({ re: socket.frames("post")[0].id, refused: { code: "idempotency_key_too_old", state: "not_applied" } });
+  await assert.rejects(result, { code: "idempotency_key_too_old", state: "unknown" });
+});
+
 test("an accepted post frees its slot and still waits for its ack", async (t) => {
   const { last, post, client } = scripted(t);
   const socket = last().welcome();
