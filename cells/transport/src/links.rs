@@ -9,33 +9,35 @@
 
 mod connection;
 mod duplicate_name;
+mod handshake_error;
 pub mod operators;
 mod peers;
 mod regions;
+mod store_identity;
 pub mod tls;
 pub mod udp;
 
-use crate::credentials::CertificateError;
 use bytes::Bytes;
 use cluster::host::Host;
-use cluster::node::{BootId, CellId, Node, NodeId};
+use cluster::node::{CellId, Node, NodeId};
 use cluster::region::Location;
-use cluster::transport::link::codec::CodecError;
-use cluster::transport::link::hello::{HelloError, Incarnation};
+use cluster::transport::link::hello::Incarnation;
 use cluster::transport::link::inbox::LinkInbox;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::link::state::LinkState;
 use cluster::transport::link::{DownReason, LinkConfig, LinkError, LinkEvent, Links, Priority, hello};
 use connection::{Connection, exchange_hellos, run_connection};
 use futures::future::BoxFuture;
+pub use handshake_error::{HandshakeError, PeerAuthError};
 use peers::Peer;
 use proto::{ts::Micros, v1::LinkHello};
 use std::{
     collections::BTreeMap,
-    fmt, io,
+    fmt,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
+use store_identity::{Stores, is_other_store};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     sync::{Notify, OwnedSemaphorePermit, Semaphore},
@@ -85,143 +87,6 @@ pub trait Transport: Send + Sync + 'static {
     }
 }
 
-/// The reason a connection did not become a link. At most a hello was sent on it.
-#[derive(Debug, thiserror::Error)]
-pub enum HandshakeError {
-    /// The connection could not be made, or it ended.
-    #[error("the connection failed or was closed: {0}")]
-    Io(io::Error),
-    /// The transport could not authenticate the peer.
-    #[error("cannot authenticate the peer: {0}")]
-    Unproved(PeerAuthError),
-    /// The peer's first message is not a valid hello.
-    #[error("the peer's first message is not a valid hello: {0}")]
-    Codec(#[from] CodecError),
-    /// This build does not accept the peer's hello.
-    #[error(transparent)]
-    Hello(#[from] HelloError),
-    /// The peer's certificate was issued to another node.
-    #[error("the peer's certificate names {proved}, but its hello names {said}")]
-    Impostor {
-        /// The name in the certificate.
-        proved: NodeId,
-        /// The name in the hello.
-        said: NodeId,
-    },
-    /// A different node listens at the dialled address.
-    #[error("expected node {expected} at this address, but found {found}")]
-    OtherNode {
-        /// The node that was dialled.
-        expected: NodeId,
-        /// The node that responded.
-        found: NodeId,
-    },
-    /// The peer belongs to another cell, and neither side's certificate names a cell.
-    #[error(
-        "{peer} is in cell {theirs}, but this node is in {ours}: node.cell must be the same on all nodes \
-         whose certificates name no cell (see `waggle admin cluster cert --cell`)"
-    )]
-    OtherCell {
-        /// The peer's name.
-        peer: NodeId,
-        /// The cell in the peer's hello.
-        theirs: CellId,
-        /// The cell in this node's configuration.
-        ours: CellId,
-    },
-    /// The peer's certificate was issued for another cell.
-    #[error("the certificate of {peer} names cell {proved}, but its hello names {said}")]
-    ForeignCertificate {
-        /// The peer's name.
-        peer: NodeId,
-        /// The cell in the certificate.
-        proved: CellId,
-        /// The cell in the hello.
-        said: CellId,
-    },
-    /// The peer is this process itself, or a second process with its name.
-    #[error("the peer has this node's own name {0}; node names must be unique")]
-    Namesake(NodeId),
-    /// The peer is an older incarnation of a node that is already connected.
-    #[error("rejected {peer} (incarnation {boot}): already connected to newer incarnation {later}")]
-    Outlived {
-        /// The peer's name.
-        peer: NodeId,
-        /// The rejected incarnation.
-        boot: BootId,
-        /// The connected, newer incarnation.
-        later: BootId,
-    },
-    /// Connecting or exchanging hellos timed out.
-    #[error("timed out waiting for the peer's hello")]
-    Silent,
-    /// Too many inbound handshakes are in progress.
-    #[error("too many concurrent handshakes (limit {PENDING_ACCEPTS_MAX})")]
-    Crowded,
-}
-
-/// The reason a peer could not be authenticated.
-#[derive(Debug, thiserror::Error)]
-pub enum PeerAuthError {
-    /// The TLS handshake failed.
-    #[error(transparent)]
-    Tls(rustls::Error),
-    /// The certificate does not identify a node.
-    #[error(transparent)]
-    Unnamed(#[from] CertificateError),
-}
-
-impl PeerAuthError {
-    /// Returns the metric label for this error.
-    fn metric_label(&self) -> &'static str {
-        use rustls::{AlertDescription, CertificateError, Error};
-        match self {
-            Self::Tls(Error::InvalidCertificate(
-                CertificateError::Expired | CertificateError::ExpiredContext { .. },
-            ))
-            | Self::Tls(Error::AlertReceived(AlertDescription::CertificateExpired)) => "expired",
-            Self::Tls(Error::InvalidCertificate(_)) => "other_authority",
-            // The peer rejected our certificate. All CAs have the same name, so a foreign CA shows up as a bad
-            // signature.
-            Self::Tls(Error::AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError)) => {
-                "other_authority"
-            }
-            Self::Tls(Error::PeerIncompatible(_)) => "downgraded",
-            Self::Tls(Error::NoCertificatesPresented) => "no_certificate",
-            Self::Tls(_) | Self::Unnamed(_) => "unproved",
-        }
-    }
-}
-
-impl From<io::Error> for HandshakeError {
-    /// In TLS 1.3, a client learns that its certificate was rejected only on its first read.
-    fn from(error: io::Error) -> Self {
-        match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-            Some(unproved) => Self::Unproved(PeerAuthError::Tls(unproved.clone())),
-            None => Self::Io(error),
-        }
-    }
-}
-
-impl HandshakeError {
-    /// Returns the metric label for this error.
-    fn metric_label(&self) -> &'static str {
-        match self {
-            Self::Io(_) => "io",
-            Self::Unproved(why) => why.metric_label(),
-            Self::Codec(_) => "codec",
-            Self::Hello(_) => "hello",
-            Self::Impostor { .. } => "impostor",
-            Self::OtherNode { .. } => "other_node",
-            Self::OtherCell { .. } | Self::ForeignCertificate { .. } => "other_cell",
-            Self::Namesake(_) => "namesake",
-            Self::Outlived { .. } => "outlived",
-            Self::Silent => "silent",
-            Self::Crowded => "crowded",
-        }
-    }
-}
-
 /// A node's links over a transport. They close on drop, and when their tasks end at shutdown.
 pub struct StreamLinks<T: Transport>(Arc<Shared<T>>);
 
@@ -245,6 +110,7 @@ struct State<A> {
     /// The peers to which a link is maintained.
     peers: BTreeMap<NodeId, Peer<A>>,
     connections_made: u64,
+    stores: Stores,
 }
 
 impl<T: Transport> StreamLinks<T> {
@@ -266,6 +132,7 @@ impl<T: Transport> StreamLinks<T> {
             connections: BTreeMap::new(),
             peers: BTreeMap::new(),
             connections_made: 0,
+            stores: Stores::default(),
         };
         let shared = Arc::new(Shared {
             transport,
@@ -346,7 +213,9 @@ fn record_handshake_failure(peer: Option<&NodeId>, error: &HandshakeError) {
     let peer = peer.map(NodeId::as_str);
     match error {
         // Log at debug level only, because failure detection reports unreachable nodes.
-        HandshakeError::Io(_) | HandshakeError::Silent => tracing::debug!(peer, %error, "cannot reach node"),
+        HandshakeError::Io(_) | HandshakeError::Silent if !is_other_store(error) => {
+            tracing::debug!(peer, %error, "cannot reach node")
+        }
         _ => tracing::warn!(peer, reason, %error, "link handshake rejected"),
     }
 }
@@ -361,7 +230,8 @@ impl<T: Transport> Shared<T> {
     }
 
     fn hello(&self) -> LinkHello {
-        hello::with_location(hello::hello(&self.node, self.started_us), self.location.as_ref())
+        let hello = hello::with_location(hello::hello(&self.node, self.started_us), self.location.as_ref());
+        LinkHello { store: self.state().stores.own, ..hello }
     }
 
     fn close(&self) {
@@ -380,12 +250,13 @@ impl<T: Transport> Shared<T> {
         cell: CellId,
         location: Option<Location>,
         roles: Roles,
+        store: u64,
     ) -> (u64, Arc<Notify>) {
         let mut state = self.state();
         state.connections_made += 1;
         let (number, wake) = (state.connections_made, Arc::new(Notify::new()));
         let lane = LinkState::new(self.config_for(location.as_ref()), self.now());
-        let connection = Connection { number, incarnation, cell, location, lane, wake: wake.clone() };
+        let connection = Connection { number, incarnation, cell, location, store, lane, wake: wake.clone() };
         if let Some(replaced) = state.connections.insert(peer.clone(), connection) {
             replaced.wake.notify_one();
         }
@@ -471,7 +342,14 @@ impl<T: Transport> Links for StreamLinks<T> {
     }
 
     fn refuses(&self, peer: &NodeId) -> bool {
-        self.0.state().peers.get(peer).is_some_and(|peer| peer.refuses(self.0.now()))
+        let (state, now) = (self.0.state(), self.0.now());
+        // A node on another store still gossips, but the slots that it had in this store need a new owner.
+        state.peers.get(peer).is_some_and(|peer| peer.refuses(now))
+            || state.stores.others(now).any(|other| other == peer)
+    }
+
+    fn on_other_stores(&self) -> Vec<NodeId> {
+        self.0.state().stores.others(self.0.now()).cloned().collect()
     }
 
     fn cells(&self, peer: &NodeId) -> Option<(CellId, CellId)> {

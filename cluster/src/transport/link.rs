@@ -213,6 +213,10 @@ pub trait Links: Send + Sync + 'static {
     fn refuses(&self, _peer: &NodeId) -> bool {
         false
     }
+    /// Returns the peers that were recently denied a link, because they use another store.
+    fn on_other_stores(&self) -> Vec<NodeId> {
+        Vec::new()
+    }
     /// Returns the cell of this node and that of a connected peer. `None` if the transport cannot tell.
     fn cells(&self, _peer: &NodeId) -> Option<(CellId, CellId)> {
         None

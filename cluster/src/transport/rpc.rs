@@ -205,6 +205,11 @@ impl Rpc {
         self.0.links.refuses(peer)
     }
 
+    /// See [`Links::on_other_stores`].
+    pub fn on_other_stores(&self) -> Vec<NodeId> {
+        self.0.links.on_other_stores()
+    }
+
     /// Calls a peer's service. When this function returns, the call is already queued behind earlier messages of the
     /// same priority. The future only waits for the response, for at most `limit`.
     pub fn call(

@@ -27,6 +27,8 @@ pub(super) struct Connection {
     pub(super) incarnation: Incarnation,
     pub(super) cell: CellId,
     pub(super) location: Option<Location>,
+    /// The identity of the peer's store, or 0 if the peer did not know it.
+    pub(super) store: u64,
     pub(super) lane: LinkState,
     pub(super) wake: Arc<Notify>,
 }
@@ -47,6 +49,7 @@ pub(super) struct EstablishedStream<S> {
     cell: CellId,
     location: Option<Location>,
     roles: Roles,
+    store: u64,
     stream: S,
     decoder: Decoder,
 }
@@ -86,6 +89,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
     if let Some(later) = shared.other_incarnation(&peer).filter(|other| *other > incarnation) {
         return Err(HandshakeError::Outlived { peer: peer.id, boot: incarnation.boot, later: later.boot });
     }
+    shared.check_store(&peer.id, remote_hello.store)?;
     let location = hello::location(&remote_hello);
     Ok(Some(EstablishedStream {
         peer: peer.id,
@@ -93,6 +97,7 @@ pub(super) async fn exchange_hellos<T: Transport>(
         cell: peer.cell,
         location,
         roles,
+        store: remote_hello.store,
         stream,
         decoder,
     }))
@@ -100,9 +105,11 @@ pub(super) async fn exchange_hellos<T: Transport>(
 
 /// Sends and receives batches until the connection ends.
 pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: EstablishedStream<T::Stream>) {
-    let EstablishedStream { peer, incarnation, cell, location, roles, stream, decoder } = greeted;
+    let EstablishedStream { peer, incarnation, cell, location, roles, store, stream, decoder } = greeted;
     let (config, is_distant) = (shared.config_for(location.as_ref()), shared.is_distant(location.as_ref()));
-    let (number, wake) = shared.up(&peer, incarnation, cell, location, roles);
+    let (number, wake) = shared.up(&peer, incarnation, cell, location, roles, store);
+    // This node may have learnt its store's identity since the hellos.
+    shared.close_links_to_other_stores();
     let (read, write) = split(stream);
     let driver = ConnectionDriver { shared, peer: &peer, number, config, is_distant };
     let reading = pin!(driver.read(read, decoder));

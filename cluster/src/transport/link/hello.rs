@@ -46,10 +46,11 @@ pub fn location(hello: &LinkHello) -> Option<Location> {
 }
 
 /// Adds the reply to a peer's name check: another running incarnation with the peer's name, if there is one.
+/// The store's identity is left out, because both would not fit a hello.
 pub fn with_holder(hello: LinkHello, holder: Option<Incarnation>) -> LinkHello {
     let (holder, holder_started_us) =
         holder.map_or((0, 0), |incarnation| (incarnation.boot.0, incarnation.started_us));
-    LinkHello { holder, holder_started_us, ..hello }
+    LinkHello { holder, holder_started_us, store: 0, ..hello }
 }
 
 /// Returns the incarnation that the reply to a name check names.
@@ -91,9 +92,11 @@ mod tests {
         let here = Location { region: RegionId::parse(&name).unwrap(), is_remote: true };
         let sent = hello(&Node { id, boot: BootId(u64::MAX), cell }, u64::MAX);
         let holder = Incarnation { started_us: u64::MAX, boot: BootId(u64::MAX) };
-        let sent = LinkHello { asks: true, ..with_holder(with_location(sent, Some(&here)), Some(holder)) };
-        assert!(prost::Message::encoded_len(&sent) <= crate::transport::link::codec::HELLO_BYTES_MAX);
-        assert_eq!(location(&sent), Some(here));
+        let first = LinkHello { asks: true, store: u64::MAX, ..with_location(sent, Some(&here)) };
+        for sent in [with_holder(first.clone(), Some(holder)), first] {
+            assert!(prost::Message::encoded_len(&sent) <= crate::transport::link::codec::HELLO_BYTES_MAX);
+            assert_eq!(location(&sent).as_ref(), Some(&here));
+        }
     }
 
     #[test]
