@@ -106,6 +106,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),
     },
     Scenario {
+        name: "restored-index",
+        about: "the consumers scenario on a restored store, whose indexes are from a later history",
+        run: |world, settings| Box::pin(failover::consumers::run_restored(world, settings)),
+    },
+    Scenario {
         name: "notifications",
         about: "mentions are mailed once while owners crash and pause, the store restarts and the mail server refuses",
         run: |world, settings| Box::pin(failover::notifications::run(world, settings)),

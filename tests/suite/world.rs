@@ -66,6 +66,12 @@ fn indexes_end_up_with_exactly_the_existing_messages() {
 }
 
 #[test]
+fn indexes_from_a_later_history_are_rebuilt() {
+    let runs = run_twice("restored-index", "0.005", "1..4");
+    assert!(runs.iter().all(|run| run["counts"]["consumers.searches"].as_u64() > Some(0)), "{runs:?}");
+}
+
+#[test]
 fn notifications_survive_failovers() {
     let runs = run_twice("notifications", "", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();

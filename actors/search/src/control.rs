@@ -58,7 +58,7 @@ impl Control {
         nodes
     }
 
-    async fn on_all_nodes(&self, step: &str) -> Vec<Value> {
+    pub(crate) async fn on_all_nodes(&self, step: &str) -> Vec<Value> {
         let mut nodes = vec![self.step(step).await];
         if let Some(rpc) = &self.rpc {
             let serves = Roles::of(&[Role::Gateway, Role::Channels]);
@@ -78,7 +78,7 @@ impl Control {
         nodes
     }
 
-    async fn step(&self, step: &str) -> Value {
+    pub(crate) async fn step(&self, step: &str) -> Value {
         let Some(Indexing { index, consumer }) = self.search.indexing() else {
             return json!({ "node": self.me.as_str(), "state": "off" });
         };
@@ -88,6 +88,9 @@ impl Control {
                 consumer.backlog().request_sweep();
                 consumer.set_paused(false).await;
             }
+            // Waits for the current batch.
+            "settle" => consumer.set_paused(consumer.status().is_paused).await,
+            "sweep" => consumer.backlog().request_sweep(),
             "clear" => {
                 if let Err(error) = index.clear().await {
                     return failed(&self.me, error);

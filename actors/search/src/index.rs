@@ -99,6 +99,11 @@ pub trait Index: Send + Sync + 'static {
     fn search(&self, request: Request) -> SinkFuture<'_, Hits>;
     /// Removes all documents and cursors.
     fn clear(&self) -> SinkFuture<'_, ()>;
+    /// Reports that a cursor is beyond the end of its log. The result is an error if the whole index is rebuilt because
+    /// of that.
+    fn invalidate(&self) -> SinkFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
     /// Returns the number of indexed messages.
     fn count(&self) -> SinkFuture<'_, u64>;
 }

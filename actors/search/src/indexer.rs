@@ -32,6 +32,9 @@ impl Sink for Indexer {
 
     fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {
         async move {
+            if batches.iter().any(|batch| batch.tail < batch.after) {
+                self.index.invalidate().await?;
+            }
             let (mut all, mut cursors) = (Vec::new(), Vec::new());
             for batch in batches {
                 let done = match batch.has_gap {

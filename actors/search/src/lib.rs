@@ -8,6 +8,7 @@ pub mod condition;
 pub mod control;
 pub mod document;
 pub mod highlight;
+pub mod history_check;
 pub mod home_index;
 pub mod index;
 pub mod indexer;

@@ -151,6 +151,13 @@ impl Indexing {
         let logs: Vec<LogId> = conversations.iter().map(|id| LogId::of_conversation(workspace, id)).collect();
         let cursors = self.index.cursors(logs.clone()).await?;
         let heads = store.heads(logs.clone()).await?;
+        if cursors
+            .iter()
+            .zip(&heads)
+            .any(|(cursor, head)| *cursor > head.as_ref().map_or(0, |head| head.tail))
+        {
+            self.index.invalidate().await?;
+        }
         let (mut plan, mut budget) = (Plan::default(), UNINDEXED_MAX);
         for (((id, log), cursor), head) in conversations.iter().zip(logs).zip(cursors).zip(heads) {
             let head = head.unwrap_or_default();

@@ -3,6 +3,7 @@
 use super::Node;
 use actors_admin::AdminError;
 use actors_search::control::Control;
+use actors_search::history_check::CheckedIndex;
 use actors_search::home_index::HomeIndex;
 use actors_search::index::Index;
 use actors_search::service::Search;
@@ -15,11 +16,19 @@ impl Node {
     pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
         let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));
         rpc.iter().for_each(|rpc| router.changes().share(rpc));
+        let own = index.clone().filter(|index| !index.is_forwarded()).zip(router.extensions().get());
+        let checked = own.map(|(index, store)| Arc::new(CheckedIndex::new(index, store)));
+        let index = checked.clone().map(|checked| checked as Arc<dyn Index>).or(index);
         if let (Some(rpc), Some(index)) = (&rpc, index.as_ref().filter(|index| !index.is_shared())) {
             HomeIndex::serve(rpc, index.clone());
         }
         let search = index.map(|index| Search::start(&self.context, index)).unwrap_or_default();
-        router.extensions().insert(Control::start(self.me.id.clone(), search, rpc));
+        let control = Control::start(self.me.id.clone(), search.clone(), rpc);
+        router.extensions().insert(control.clone());
+        if let Some((checked, indexing)) = checked.zip(search.indexing()) {
+            let rebuilds = checked.rebuild_on_mismatch(router.clone(), indexing.consumer.clone(), control);
+            self.context.host.spawn_critical("index rebuilds", rebuilds);
+        }
     }
 
     /// Returns the index that a gateway in a remote region uses in place of its own. `None` in the home region.

@@ -10,6 +10,7 @@ pub mod bulk;
 pub mod by_timestamp;
 mod compat;
 pub mod fence;
+pub mod identity;
 pub mod journal;
 pub mod link;
 pub mod memory;

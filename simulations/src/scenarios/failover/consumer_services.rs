@@ -12,6 +12,7 @@ use actors_search::index::{Change, Hits, Index, Request};
 use actors_search::memory::MemoryIndex;
 use actors_search::service::Search;
 use actors_store::LogId;
+use actors_store::identity::{self, StoreIdentity};
 use cluster::host::{Entropy, Host};
 use futures::FutureExt;
 use proto::id::WorkspaceId;
@@ -24,6 +25,8 @@ use tokio::sync::{mpsc, oneshot};
 const DELAY_MS_MAX: u64 = 40;
 /// Maximum number of records in one delivery.
 const RECORDS_MAX: usize = 50;
+/// The position that the logs had reached in the history that a restore has discarded.
+const LOST_SEQ: u64 = 20;
 
 #[derive(Default)]
 struct State {
@@ -46,6 +49,8 @@ pub(super) struct Services {
     rng: Entropy,
     is_shared: bool,
     has_broker: bool,
+    /// The store's identity, if the nodes check the index against it.
+    identity: Option<StoreIdentity>,
     state: Arc<Mutex<State>>,
 }
 
@@ -59,10 +64,10 @@ struct Client {
 }
 
 impl Services {
-    pub(super) fn new(world: &World) -> Self {
+    pub(super) fn new(world: &World, identity: Option<StoreIdentity>) -> Self {
         let rng = world.entropy("services");
         let (is_shared, has_broker) = (rng.chance(1, 2), rng.chance(1, 2));
-        Self { world: world.clone(), rng, is_shared, has_broker, state: Arc::default() }
+        Self { world: world.clone(), rng, is_shared, has_broker, identity, state: Arc::default() }
     }
 
     /// Starts an outage of the index, the broker or both.
@@ -74,6 +79,19 @@ impl Services {
 
     pub(super) fn indexes(&self) -> BTreeMap<usize, Arc<MemoryIndex>> {
         lock(&self.state).indexes.clone()
+    }
+
+    /// Creates the nodes' indexes as a later history of the store has left them: with another mark, or none from an
+    /// earlier build, and with cursors that the logs will pass.
+    pub(super) async fn fill_from_later_history(&self, fixture: &FailoverCluster) {
+        let mark = if self.rng.chance(1, 2) { 0 } else { StoreIdentity::new(0, false).id };
+        for node in 0..if self.is_shared { 1 } else { fixture.node_count() } {
+            let index = Arc::new(MemoryIndex::new(self.is_shared));
+            let cursors = fixture.logs().iter().map(|log| (log.clone(), 0, LOST_SEQ)).collect::<Vec<_>>();
+            let cursors = cursors.into_iter().chain([(identity::log_id(), 0, mark)]).collect();
+            index.apply(Vec::new(), cursors).await.expect("an index in memory does not fail");
+            lock(&self.state).indexes.insert(node, index);
+        }
     }
 
     /// Connects every incarnation of a node. An index on the node survives its crashes.
@@ -95,6 +113,7 @@ impl Services {
                 if self.has_broker {
                     broker::connect(&context.router, context.store.clone(), client.clone(), client.clone());
                 }
+                self.identity.into_iter().for_each(|identity| context.router.extensions().insert(identity));
                 node.start_search(Some(client));
             }
             self.world.sleep(POLL_INTERVAL).await;

@@ -20,6 +20,7 @@ use actors_search::condition::Condition;
 use actors_search::index::{HITS_MAX, Index, Order, Request};
 use actors_search::service::{Search, Searchable};
 use actors_store::LogId;
+use actors_store::identity::StoreIdentity;
 use cluster::host::Entropy;
 use proto::ts::Micros;
 use proto::v1::Content;
@@ -46,16 +47,35 @@ struct History {
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
+    Box::pin(run_on(world, settings, None)).await
+}
+
+/// Runs the scenario on a restored store, with indexes from a later history that the nodes must rebuild.
+pub(crate) async fn run_restored(world: World, settings: Settings) -> Result<(), Violation> {
+    Box::pin(run_on(world, settings, Some(StoreIdentity::new(1, true)))).await
+}
+
+async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity>) -> Result<(), Violation> {
     let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
-    let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world));
+    let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world, restored));
     let clients = world.boot(world.machine("people", Hardware::default()));
     fixture.boot_at_once(0..fixture.node_count());
-    for number in 0..fixture.node_count() {
-        let (booted, connected, services) = (fixture.clone(), fixture.clone(), services.clone());
-        clients.spawn("boots", async move { booted.keep_up(number).await });
+    let connect = |number| {
+        let (connected, services) = (fixture.clone(), services.clone());
         clients.spawn("indexes", async move { services.keep_connected(&connected, number).await });
+    };
+    for number in 0..fixture.node_count() {
+        let booted = fixture.clone();
+        clients.spawn("boots", async move { booted.keep_up(number).await });
+        if restored.is_none() {
+            connect(number);
+        }
     }
     fixture.populate(USERS).await;
+    if restored.is_some() {
+        services.fill_from_later_history(&fixture).await;
+        (0..fixture.node_count()).for_each(connect);
+    }
     for person in 0..USERS {
         let (fixture, history) = (fixture.clone(), history.clone());
         lock(&history).writing += 1;
