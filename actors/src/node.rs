@@ -4,7 +4,7 @@
 //! Promises: nothing starts before the slots are claimed; a failed slot actor is restarted and its subscriptions
 //! renewed.
 //! May lose: sessions that remain when a shutdown times out; they resume from their cursors.
-//! Never does: open a socket, or claim a slot that another node may hold.
+//! Never does: open a socket, or claim a slot that another node of its cluster may hold.
 
 mod activity;
 mod clock;
@@ -15,6 +15,7 @@ mod gauges;
 mod gray;
 mod hot_spots;
 mod inspect;
+pub mod readiness;
 mod regions;
 mod search;
 mod takeover;
@@ -43,7 +44,7 @@ use actors_store::batcher::{Batcher, LOGIN_SNAPSHOTS};
 use cluster::charm::Charm;
 use cluster::host::{FaultPoint, Host};
 use cluster::node::Node as Me;
-use cluster::ownership::claimant::{ClaimantError, claim_slots};
+use cluster::ownership::claimant::ClaimantError;
 use cluster::ownership::claims::Claims;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
@@ -157,7 +158,7 @@ impl Node {
     ) -> Result<Self, StartError> {
         host.fault(FaultPoint::BeforeClaims);
         let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
-        let claimed = claim_slots(&*claims, &me, &cell, &host).await?;
+        let claimed = takeover::claim_at_start(&*claims, &me, cell, handles.is_none(), &host).await?;
         let (me, table) = (Arc::new(me), Arc::new(Table::new()));
         table.apply(&claimed.rows);
         host.fault(FaultPoint::SlotsClaimed);
@@ -229,6 +230,13 @@ impl Node {
     pub fn knows_all_owners(&self) -> bool {
         let table = self.context.router.table().now();
         Slot::all().all(|slot| table.owner(slot).is_some())
+    }
+
+    /// Returns whether only members own slots. A restored store names the nodes of its source, until the members have
+    /// replaced them.
+    pub fn only_members_own_slots(&self) -> bool {
+        let owners = self.context.router.table().now().owners();
+        self.cell_view().is_none_or(|view| owners.iter().all(|owner| view.now().members.contains(owner)))
     }
 
     /// Runs [`Node::drain`] and then [`Node::shut_down`]. Returns whether all sessions drained in time.

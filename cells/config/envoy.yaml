@@ -96,9 +96,9 @@ static_resources:
       lb_policy: LEAST_REQUEST
       common_lb_config:
         locality_weighted_lb_config: {}
-        # Never fall back to nodes that are drained or not ready.
-        healthy_panic_threshold: { value: 0 }
-      # This check fails while a node is starting, draining, or cut off from other nodes.
+        # Use nodes that are not ready only while none is ready. They may still serve reads.
+        healthy_panic_threshold: { value: 1 }
+      # This check fails while a node is starting, draining, cut off from other nodes, or unable to post.
       health_checks:
         - http_health_check: { path: /readyz }
           interval: 0.25s

@@ -110,6 +110,12 @@ impl WriteBehind {
         (self.fill_ratio() * 100.0).min(100.0) as u32
     }
 
+    /// Returns whether a session on this node can post without the store, and the journal has room for a short post.
+    pub fn is_accepting(&self) -> bool {
+        self.bytes() + 2 * POST_OVERHEAD_BYTES <= self.0.context.config.write_behind_bytes_max
+            && self.0.settings.is_any_on()
+    }
+
     /// Returns whether all posts are finished.
     pub fn is_empty(&self) -> bool {
         self.bytes() == 0

@@ -7,6 +7,7 @@ use actors_channel::router::Router;
 use actors_session::gateway::Gateway;
 use actors_session::write_behind::{self, WriteBehind};
 use actors_store::Store;
+use actors_store::identity::StoreIdentity;
 use bytes::Bytes;
 use cluster::charm::CellViewHandle;
 use cluster::host::Host;
@@ -145,6 +146,13 @@ impl NodeStats {
     }
 }
 
+/// Returns the sentence about a node whose store has a full disk.
+pub(super) fn disk_full_issue(node: &NodeId) -> String {
+    format!(
+        "the disk of {node} was full at its last write: posts are refused until space is freed; reads still work"
+    )
+}
+
 impl Service for NodeStats {
     fn call(&self, _: &NodeId, _: Bytes) -> BoxFuture<'static, Bytes> {
         ready(self.snapshot().encode_to_vec().into()).boxed()
@@ -169,11 +177,17 @@ impl Node {
             answer
         };
         match verb {
-            "cluster.status" => Ok(with("nodes", self.status().await)),
+            "cluster.status" => {
+                let mut answer = with("nodes", self.status().await);
+                let store = self.context.router.extensions().get::<StoreIdentity>();
+                answer["store"] = store.map(|store| store.to_string()).into();
+                Ok(answer)
+            }
             "cluster.ring" => Ok(with("nodes", json!(self.overview().ring()))),
             "cluster.health" => {
                 let gray = super::gray::gray_cells(&self.context, self.cluster.as_ref());
                 let (mut troubles, gray) = Box::pin(join(self.health_issues(), gray)).await;
+                self.add_obstacles(&mut troubles);
                 troubles.extend(gray.iter().map(ToString::to_string));
                 let mut answer = with("troubles", json!(troubles));
                 answer["gray_cells"] = json!(gray);
@@ -254,12 +268,8 @@ impl Node {
     async fn health_issues(&self) -> Vec<String> {
         let (stats, me) = (self.collect_stats().await, self.me.id.as_str());
         let clocks = stats.iter().filter_map(|(node, (_, clock))| clock.health_issue(node.as_str(), me));
-        let disks = stats.iter().filter(|(_, (stats, _))| stats.disk_full).map(|(node, _)| {
-            format!(
-                "the disk of {node} was full at its last write: posts are refused until space is freed; \
-                 reads still work"
-            )
-        });
+        let disks =
+            stats.iter().filter(|(_, (stats, _))| stats.disk_full).map(|(node, _)| disk_full_issue(node));
         let disks = disks.chain(self.unknown_next_regions(&stats));
         let journals = stats
             .iter()

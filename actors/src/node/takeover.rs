@@ -8,11 +8,35 @@ use actors_channel::router::Router;
 use actors_channel::router::activation::{ACTIVATION_TASK, LATE_APPEND_CHECKS, backoffs};
 use actors_services::context::Context;
 use actors_store::{ACTIVE_ROWS_MAX, LogId, StoreError};
+use cluster::host::Host;
+use cluster::node::Node as Me;
+use cluster::ownership::claimant::{CellView, ClaimantError, Claimed, claim_slots};
+use cluster::ownership::claims::Claims;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
 use proto::v1::Head;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::mpsc;
+
+/// Claims a starting node's slots. A standalone node has no peers, so it also takes the slots that other nodes have
+/// left in the store: after a restore, a copy or a change of its name. If one still runs, the fence protects the logs.
+pub(super) async fn claim_at_start(
+    claims: &dyn Claims,
+    me: &Me,
+    cell: CellView,
+    is_standalone: bool,
+    host: &Host,
+) -> Result<Claimed, ClaimantError> {
+    let own = claim_slots(claims, me, &cell, host).await?;
+    if !is_standalone || own.denied.is_empty() {
+        return Ok(own);
+    }
+    let owners = own.rows.iter().map(|(_, owner)| &owner.node.id).filter(|node| **node != me.id);
+    let cell = CellView { gone: owners.map(|node| (node.clone(), true)).collect(), ..cell };
+    tracing::info!(slots = own.denied.len(), "this standalone node takes over the slots of earlier nodes");
+    let rest = Box::pin(claim_slots(claims, me, &cell, host)).await?;
+    Ok(Claimed { claimed: own.claimed + rest.claimed, ..rest })
+}
 
 /// Starts the recovery of newly acquired slots: the previous owners' unfinished work, and the logs' schedules.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {

@@ -73,12 +73,20 @@ impl Gateway {
     /// `/readyz`.
     pub(super) fn ready(&self) -> HttpResponse {
         let is_drained = self.node().is_some_and(|node| node.gateway.relocations().is_drained());
+        let obstacle = self.node().and_then(|node| node.unready());
         let reason = match self.phase() {
             Phase::Ready if is_drained => "drained",
-            Phase::Ready => return json(StatusCode::OK, &serde_json::json!({ "ready": true })),
+            Phase::Ready => match &obstacle {
+                Some(obstacle) => obstacle.reason(),
+                None => return json(StatusCode::OK, &serde_json::json!({ "ready": true })),
+            },
             phase => phase.name(),
         };
-        json(StatusCode::SERVICE_UNAVAILABLE, &serde_json::json!({ "ready": false, "reason": reason }))
+        let mut body = serde_json::json!({ "ready": false, "reason": reason });
+        if let Some(obstacle) = obstacle {
+            body["cause"] = obstacle.cause().into();
+        }
+        json(StatusCode::SERVICE_UNAVAILABLE, &body)
     }
     /// `/metrics`, unless it has a private address.
     pub(super) fn metrics(&self) -> HttpResponse {

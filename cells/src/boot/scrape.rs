@@ -80,7 +80,9 @@ impl Scrape {
             metrics::gauge!("waggle_node_info", &self.identity).set(1.0);
             if self.is_gateway {
                 let is_ready = node.is_some_and(|node| {
-                    !node.gateway.is_draining() && !node.gateway.relocations().is_drained()
+                    !node.gateway.is_draining()
+                        && !node.gateway.relocations().is_drained()
+                        && node.unready().is_none()
                 });
                 metrics::gauge!("waggle_gateway_ready").set(f64::from(u8::from(is_ready)));
                 node.iter().for_each(|node| node.gateway.admission().record_gauges(node.gateway.sessions()));

@@ -1,6 +1,6 @@
 //! During a store outage, owners serve reads from memory, and only to members.
 
-use super::rig::{Client, Rig, user_id};
+use super::rig::{Client, Rig, post_op, user_id};
 use super::{acked, follow, post, refused, unfollow};
 use actors_model::command::Operation;
 use actors_store::{Append, Appended, Store, StoreError};
@@ -133,5 +133,41 @@ fn events_missing_from_owner_memory_are_refused_not_skipped() {
         let range = Ask::Range(Range { channel: channel.clone(), after: 0, limit: 10 });
         assert_eq!(refused(&mut ann, range).await, "service_unavailable");
         assert_eq!(refused(&mut ann, follow(&channel, 0)).await, "service_unavailable");
+    });
+}
+
+/// A store hook that fails appends while it is set, and no reads.
+#[derive(Clone, Default)]
+struct FailingDisk(Arc<AtomicBool>);
+
+impl StoreHook for FailingDisk {
+    fn append(
+        &self,
+        _: &Append,
+        _: &Arc<dyn Store>,
+    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+        ready(self.0.load(Relaxed).then(|| Err(StoreError::Unavailable("input/output error".into())))).boxed()
+    }
+}
+
+#[test]
+fn a_node_whose_writes_all_fail_is_not_ready_until_one_succeeds() {
+    let disk = FailingDisk::default();
+    Rig::run_with_hook(Rig::config(), &disk, async |rig| {
+        let channel = rig.channel("general", &["ann"]).await;
+        let post = async || {
+            rig.context.host.sleep(Duration::from_millis(100)).await;
+            rig.execute_as("ann", &channel, post_op("hello")).await
+        };
+        disk.0.store(true, Relaxed);
+        rig.until("the node to be unready", async || post().await.is_err() && rig.node.unready().is_some())
+            .await;
+        let obstacle = rig.node.unready().unwrap();
+        assert!(obstacle.reason() == "writes_fail" && obstacle.cause().contains("input/output error"));
+        let health = Box::pin(rig.node.operate("cluster.health", &serde_json::Value::Null)).await.unwrap();
+        assert_eq!(health["troubles"], serde_json::json!([obstacle.cause()]));
+        disk.0.store(false, Relaxed);
+        rig.until("a post", async || post().await.is_ok()).await;
+        assert_eq!(rig.node.unready(), None);
     });
 }

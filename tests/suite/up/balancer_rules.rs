@@ -2,6 +2,7 @@
 
 use super::balancers::start_shipped;
 use crate::mock_server::{MockServer, Received};
+use crate::stored_data::eventually;
 use anyhow::Result;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tests::harness::{ScratchDir, http, step};
@@ -128,4 +129,42 @@ async fn envoy_as_it_ships_follows_cell_weights_and_drains() -> Result<()> {
 
     IS_DRAINED.store(true, Relaxed);
     wait_for_shares(&base, &nodes, [0, 30, 30]).await
+}
+
+/// Checks that a load balancer keeps forwarding when all nodes fail their readiness checks.
+async fn forwards_while_no_node_is_ready(
+    program: &str,
+    is_ready: &AtomicBool,
+    node: fn(&Received) -> Option<(u16, String)>,
+) -> Result<()> {
+    let nodes =
+        [MockServer::start(node).await?, MockServer::start(node).await?, MockServer::start(node).await?];
+    let urls: Vec<String> = nodes.iter().map(|node| node.url.clone()).collect();
+    let scratch = ScratchDir::new()?;
+    let (_balancer, base) = start_shipped(program, &scratch, &urls).await?;
+    is_ready.store(false, Relaxed);
+    for node in &nodes {
+        node.take();
+        let mut probes = 0;
+        eventually("two failed probes", async || {
+            probes += node.take().len();
+            Ok(probes >= 2)
+        })
+        .await?;
+    }
+    assert_eq!(status("POST", &base, "api/conversations.history").await?, 200);
+    Ok(())
+}
+
+#[tokio::test]
+async fn haproxy_and_envoy_as_it_ships_forward_while_no_node_is_ready() -> Result<()> {
+    static IS_READY: AtomicBool = AtomicBool::new(true);
+    fn read_only(request: &Received) -> Option<(u16, String)> {
+        Some((if request.path == "/readyz" && !IS_READY.load(Relaxed) { 503 } else { 200 }, String::new()))
+    }
+    for program in ["haproxy", "envoy"] {
+        IS_READY.store(true, Relaxed);
+        Box::pin(forwards_while_no_node_is_ready(program, &IS_READY, read_only)).await?;
+    }
+    Ok(())
 }

@@ -66,6 +66,12 @@ impl Settings {
         Self { context, cache: Cache::default() }
     }
 
+    /// Returns whether any workspace with a native session on this node has write-behind turned on.
+    pub(super) fn is_any_on(&self) -> bool {
+        let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.values().filter_map(Weak::upgrade).any(|setting| setting.is_on())
+    }
+
     /// Returns a workspace's setting and has it read in the background. The caller must already be subscribed to the
     /// workspace's log, and pass its events to [`Setting::observe`].
     pub(crate) fn watch(&self, workspace: &WorkspaceId) -> Arc<Setting> {

@@ -2,7 +2,7 @@
 
 use super::counter::{Counter, KeySample};
 use super::metered_store::MeteredStore;
-use actors_store::{LogId, Store};
+use actors_store::{LogId, Store, StoreError};
 use cluster::host::Host;
 use proto::id::{ConversationId, WorkspaceId};
 use serde::{Deserialize, Serialize};
@@ -51,6 +51,16 @@ struct Window {
     previous: Period,
     /// The store calls since the node started, by operation.
     calls_total: BTreeMap<&'static str, u64>,
+    failed_appends: Option<FailedAppends>,
+}
+
+/// The appends that have failed since the last one that was applied.
+#[derive(Clone)]
+pub(in crate::node) struct FailedAppends {
+    pub(in crate::node) first: Duration,
+    pub(in crate::node) last: Duration,
+    /// The error of the last.
+    pub(in crate::node) error: StoreError,
 }
 
 impl Window {
@@ -122,14 +132,36 @@ impl Meter {
     }
 
     pub(super) fn count_events(&self, log: &LogId, events: u64) {
+        let mut window = self.window();
+        window.failed_appends = None;
         if log.workspace.as_str() == actors_store::audit_log::WORKSPACE {
             return;
         }
-        let current = &mut self.window().current;
+        let current = &mut window.current;
         current.workspaces.add(&log.workspace, events);
         if let Some(channel) = log.channel.conversation() {
             current.channels.add(&(log.workspace.clone(), channel.clone()), events);
         }
+    }
+
+    /// Records an error that concerns the whole store, unless it is a full disk or overload, which have own reports.
+    pub(super) fn record_failed_append(&self, error: &StoreError) {
+        if matches!(error, StoreError::Unavailable(_) | StoreError::Unknown(_)) {
+            let (last, earlier) = (self.host.monotonic(), self.failed_appends());
+            let first = earlier.map_or(last, |earlier| earlier.first);
+            self.window().failed_appends = Some(FailedAppends { first, last, error: error.clone() });
+        }
+    }
+
+    /// Returns the failed appends, if the last one is recent. A node that gets no posts thus tries again.
+    pub(in crate::node) fn failed_appends(&self) -> Option<FailedAppends> {
+        let (failed, now) = (self.window().failed_appends.clone(), self.host.monotonic());
+        failed.filter(|failed| now.saturating_sub(failed.last) < PERIOD)
+    }
+
+    /// Forgets failed appends whose cause is reported otherwise, so that they do not outlast it.
+    pub(in crate::node) fn forget_failed_appends(&self) {
+        self.window().failed_appends = None;
     }
 
     pub(super) fn load(&self) -> NodeLoad {

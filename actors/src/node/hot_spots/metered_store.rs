@@ -3,10 +3,10 @@
 use super::Meter;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, Store, StoreFuture,
+    ReactionCount, Store, StoreError, StoreFuture,
 };
 use cluster::ownership::slots::Slot;
-use futures::{FutureExt, TryFutureExt};
+use futures::FutureExt;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{
@@ -41,12 +41,12 @@ impl Store for MeteredStore {
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         self.meter.count_call("append");
         let (meter, log, events) = (self.meter.clone(), append.log.clone(), append.events.len() as u64);
-        let count = move |outcome: &Appended| {
-            if !matches!(outcome, Appended::Refused(_)) {
-                meter.count_events(&log, events);
-            }
+        let count = move |outcome: &Result<Appended, StoreError>| match outcome {
+            Ok(Appended::Refused(_)) => {}
+            Ok(_) => meter.count_events(&log, events),
+            Err(error) => meter.record_failed_append(error),
         };
-        self.store.append_shared(append).inspect_ok(count).boxed()
+        self.store.append_shared(append).inspect(count).boxed()
     }
 
     fn is_disk_full(&self) -> bool {
