@@ -4,6 +4,7 @@ mod cluster_mode;
 mod credential_reloader;
 mod data_directory;
 mod database;
+mod error;
 mod files;
 mod journal;
 mod name_check;
@@ -20,6 +21,7 @@ use actors_store::link::{StoreLink, StoreServer};
 use cluster_mode::ClusterMembership;
 pub use cluster_mode::JoinError;
 pub use data_directory::{DataDirectory, DirectoryError};
+pub use error::BootError;
 pub use ready::{NodeReady, ReadyInfo, url};
 
 use crate::config::{Config, OWN_URL};
@@ -27,19 +29,13 @@ use crate::telemetry::Telemetry;
 use crate::{config, operator};
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
+use actors_store::identity::StoreIdentity;
 use actors_store::remote::RemoteStore;
 use cells_http::{Gateway, Phase, listener, tls::Tls};
 use cells_store_redb::RedbStore;
 use cluster::host::Host;
-use cluster::node::{BootId, CellId, NameError, Node as Me, NodeId};
-use cluster::transport::link::roles::Roles;
-use std::{
-    collections::BTreeSet,
-    io,
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use cluster::node::{BootId, CellId, Node as Me, NodeId};
+use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -55,74 +51,10 @@ const OWNER_DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Delay between retries when a starting node cannot reach the store, or the owners needed for bootstrapping.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How often a node compares the number of peers on its store with those on others.
+const STORE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of retries between warnings that explain why the node is not ready.
 const RETRIES_PER_WARNING: u32 = 50;
-
-/// The reason a node failed to start. Components that had started are stopped, and the data is unchanged.
-#[derive(Debug, thiserror::Error)]
-pub enum BootError {
-    /// The data directory cannot be used.
-    #[error(transparent)]
-    Directory(#[from] DirectoryError),
-    /// Binding the listen address failed.
-    #[error("cannot listen on {0}: {1}")]
-    Listen(String, io::Error),
-    /// The store cannot be opened.
-    #[error("cannot open the store: {0}")]
-    Store(#[from] cells_store_redb::OpenError),
-    /// The database cannot be used.
-    #[error(transparent)]
-    Database(#[from] cells_store_cassandra::OpenError),
-    /// A node or cell name is invalid.
-    #[error(transparent)]
-    Name(#[from] NameError),
-    /// Joining the cluster failed.
-    #[error(transparent)]
-    Join(#[from] JoinError),
-    /// The actors did not start.
-    #[error(transparent)]
-    Start(#[from] StartError),
-    /// Creating the initial workspace failed.
-    #[error("cannot create the initial workspace: {0}")]
-    Bootstrap(#[from] AdminError),
-    /// Creating the operator socket failed.
-    #[error("cannot create the operator socket {0}: {1}")]
-    Operator(PathBuf, io::Error),
-    /// The folder for files cannot be used.
-    #[error("cannot use the file storage folder {0} (files.folder): {1}")]
-    Files(PathBuf, io::Error),
-    /// The bucket for files cannot be used.
-    #[error(transparent)]
-    Bucket(#[from] crate::blobs::s3::BucketError),
-    /// A Kafka setting is invalid.
-    #[error("cannot use Kafka: {0}")]
-    Events(String),
-    /// A search setting is invalid.
-    #[error("cannot start search: {0}")]
-    Search(String),
-    /// A notification setting is invalid.
-    #[error("cannot start notifications: {0}")]
-    Notifications(String),
-    /// The write-behind journal cannot be read.
-    #[error(
-        "cannot read the write-behind journal {0}: {1}. It may hold accepted posts, so the node did not start. \
-         Repair the disk, or move the file away to start without those posts"
-    )]
-    Journal(PathBuf, actors_store::StoreError),
-    /// A setting for traces is invalid.
-    #[error("cannot export traces: {0}")]
-    Traces(String),
-    /// Another process took over this node's name.
-    #[error(
-        "another process took over this node's name during startup. This process has accepted no clients, \
-         owns no channels, and is exiting. To run this one instead, stop the other process and start this \
-         one again"
-    )]
-    Replaced,
-    /// The runtime shut down during startup.
-    #[error("the process was shut down during startup")]
-    Stopped,
-}
 
 /// A node that has started and accepts work.
 pub struct RunningNode {
@@ -136,6 +68,8 @@ pub struct RunningNode {
     node: Option<Node>,
     /// The store, if this node hosts it.
     store: Option<RedbStore>,
+    /// Whether the node is in a cluster and needs no other node to reach its store.
+    shares_own_store: bool,
     drain_window: Duration,
     /// Cancelled when another process takes over this node's name.
     name_lost: CancellationToken,
@@ -160,13 +94,15 @@ impl RunningNode {
             boot: BootId(host.entropy().next_u64()),
             cell: CellId::parse(&config.node.cell)?,
         };
-        let roles = Roles::named(config.node.roles.iter().map(String::as_str));
-        let handles = Box::pin(cluster_mode::join_if_clustered(&host, &me, roles, &config, &own_url)).await?;
         let has = |role| config.node.has_role(role);
         let store = match has("store") && database.is_none() {
             true => Some(open_store(&host, &directory, config.storage.clone()).await?),
             false => None,
         };
+        let own = database::engine(database, store.clone(), config.cluster.is_clustered());
+        let identity = database::identity(&host, &config, own.as_ref()).await?;
+        let handles =
+            Box::pin(cluster_mode::join_if_clustered(&host, &me, &config, &own_url, identity)).await?;
         if let (Some(handles), Some(store)) = (&handles, &store) {
             serve_store(handles, store, &config.cluster.members).await?;
         }
@@ -177,9 +113,8 @@ impl RunningNode {
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
-            let own = database::engine(database, store.clone(), handles.is_some());
             let (started, seeded) =
-                Box::pin(start_and_bootstrap(&host, &config, &me, own, handles.as_ref())).await?;
+                Box::pin(start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref())).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
@@ -205,6 +140,7 @@ impl RunningNode {
             gateway,
             node,
             store,
+            shares_own_store: handles.is_some() && identity.is_some(),
             drain_window,
             name_lost,
             _directory: directory,
@@ -215,6 +151,20 @@ impl RunningNode {
         match &self.node {
             Some(node) => node.replaced().await,
             None => self.name_lost.cancelled().await,
+        }
+    }
+    /// Completes when most nodes of the cluster use another store than this node's own. Stops the node at once, so that
+    /// it acknowledges no further post, and returns the cause.
+    pub(crate) async fn outnumbered(&self) -> String {
+        let Some(node) = self.node.as_ref().filter(|_| self.shares_own_store) else {
+            return std::future::pending().await;
+        };
+        loop {
+            self.host.tick(STORE_CHECK_INTERVAL).await;
+            if let Some(obstacle) = node.outnumbered() {
+                node.kill();
+                return obstacle.cause().to_owned();
+            }
         }
     }
     /// Stops accepting work, drains clients, finishes in-flight requests and closes the store. Returns true if all of
@@ -256,6 +206,7 @@ async fn start_node(
     config: &Config,
     me: &Me,
     own: Option<database::Engine>,
+    mut identity: Option<StoreIdentity>,
     handles: Option<&ClusterMembership>,
 ) -> Result<Node, BootError> {
     let (data_store, claims): database::Engine = match (&own, handles) {
@@ -269,6 +220,8 @@ async fn start_node(
     };
     if let (None, Some(handles)) = (own, handles) {
         wait_for_store_link(host, handles, &config.cluster.store).await?;
+        identity = Box::pin(database::remote_identity(host, &*data_store)).await;
+        identity.iter().for_each(|identity| handles.links.set_store(identity.id));
     }
     let members = config.cluster.members.iter().map(|name| NodeId::parse(name));
     let mut members: BTreeSet<NodeId> = members.collect::<Result<_, _>>()?;
@@ -288,7 +241,11 @@ async fn start_node(
                 let why = || tracing::warn!(store, %error, "cannot claim slots yet; retrying");
                 attempts.wait(why).await;
             }
-            started => return Ok(started?),
+            started => {
+                let node = started?;
+                identity.into_iter().for_each(|identity| node.context.router.extensions().insert(identity));
+                return Ok(node);
+            }
         }
     }
 }
@@ -317,13 +274,17 @@ async fn start_and_bootstrap(
     config: &Config,
     me: &Me,
     own: Option<database::Engine>,
+    identity: Option<StoreIdentity>,
     handles: Option<&ClusterMembership>,
 ) -> Result<(Node, Option<Bootstrap>), BootError> {
     let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();
     // A node that has lost its name cannot reach any peer, so it would wait forever.
-    let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, handles));
+    let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, identity, handles));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
     node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
+    if handles.is_some() || config.cassandra.is_enabled() {
+        node.watch_readiness();
+    }
     let settling = async {
         if handles.is_some() {
             wait_for_owners(host, &node).await;
@@ -401,7 +362,7 @@ impl StartupRetry<'_> {
 /// Waits until the node knows every slot's owner. Requests accepted earlier would only queue up.
 async fn wait_for_owners(host: &Host, node: &Node) {
     let met = async {
-        while !node.knows_all_owners() {
+        while !node.knows_all_owners() || !node.only_members_own_slots() {
             host.sleep(POLL_INTERVAL).await;
         }
     };

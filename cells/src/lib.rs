@@ -19,6 +19,7 @@ pub mod notifications;
 pub mod operator;
 pub mod search;
 mod store_copy;
+mod store_identity;
 pub mod telemetry;
 mod text_file;
 pub mod traces;

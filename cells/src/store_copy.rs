@@ -9,8 +9,8 @@ mod ends;
 
 pub(crate) use ends::Location;
 
-use actors_store::audit_log;
 use actors_store::bulk::{BulkStore, Digest, Part, Row, fingerprint};
+use actors_store::{LogId, audit_log, identity};
 use anyhow::{Context, Result, anyhow, ensure};
 use cells_store_cassandra::Config;
 use cluster::host::Host;
@@ -49,7 +49,7 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
     let heads = source.store().all_heads().await?;
     ensure!(!heads.is_empty(), "{} holds no data; check --from", request.from);
     let (before, logs) = (fingerprint(&heads), heads.len());
-    let ordinary_logs = heads.iter().filter(|(log, _)| *log != audit_log::log_id()).count();
+    let ordinary_logs = heads.iter().filter(|(log, _)| is_ordinary(log)).count();
     let parts: Vec<Part> = heads.into_iter().map(|(log, _)| Part::Log(log)).chain([Part::Shared]).collect();
 
     start_stage(progress, "reading logs", parts.len() as u64);
@@ -62,6 +62,8 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
     start_stage(progress, "copying and verifying rows", rows);
     let ends = (source.store(), target.store());
     let mut work: Vec<(&Part, Digest)> = parts.iter().zip(digests).collect();
+    // The target gets an identity of its own.
+    work.retain(|(part, _)| **part != Part::Log(identity::log_id()));
     if let Some(keyspace) = target.with_audit_log().await? {
         Box::pin(audit::merge(host, source.store(), keyspace)).await?;
         work.retain(|(part, _)| **part != Part::Log(audit_log::log_id()));
@@ -83,12 +85,17 @@ pub(crate) async fn copy(host: &Host, request: &CopyRequest, progress: &Progress
     let resumed_rows = resumed?;
     let copied = target.store().all_heads().await?;
     ensure!(
-        copied.iter().filter(|(log, _)| *log != audit_log::log_id()).count() == ordinary_logs,
+        copied.iter().filter(|(log, _)| is_ordinary(log)).count() == ordinary_logs,
         "{} has logs that the source has not; copy again to an empty target",
         request.to
     );
     Box::pin(target.finish(host)).await?;
     Ok(Copied { logs, rows, resumed_rows })
+}
+
+/// Returns whether a log belongs to a workspace.
+fn is_ordinary(log: &LogId) -> bool {
+    log.workspace.as_str() != audit_log::WORKSPACE
 }
 
 fn start_stage(progress: &ProgressBar, name: &'static str, length: u64) {

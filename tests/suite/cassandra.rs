@@ -2,6 +2,7 @@
 
 use crate::native::fixture::{self, NodeFixture};
 use crate::serve::{text, waggle};
+use crate::up::{cluster, readiness::until_unready};
 use anyhow::{Result, ensure};
 use rcgen::{CertificateParams, KeyPair};
 use scylla::client::session_builder::SessionBuilder;
@@ -124,6 +125,9 @@ async fn ride_out_an_outage(cassandra: &Cassandra, fixture: &NodeFixture) -> Res
     fixture.until_metric("waggle_cassandra_breaker_open", 1.0).await?;
     let refused = post("during").await?;
     assert_eq!(refused["error"], "service_unavailable", "{refused}");
+    until_unready(&fixture.node.base_url, "store_unreachable").await?;
+    let (code, health) = cluster(&fixture.node, &["health"]).await?;
+    assert!(code == Some(1) && health.contains("cannot reach the store"), "{health}");
     cassandra.control(&["resume", "1"]).await?;
     let recovered = async {
         while fixture.node.api("auth.test", &ann.token, json!({})).await?["ok"] != true {}

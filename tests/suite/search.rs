@@ -3,6 +3,7 @@
 mod contract;
 mod language;
 mod recovery;
+mod restores;
 mod servers;
 
 use crate::native::fixture::{NodeFixture, TestUser};

@@ -7,6 +7,8 @@ mod documents;
 mod file_texts;
 mod imported_files;
 mod installation;
+mod released_restores;
+mod restores;
 mod retention;
 mod s3;
 mod scans;

@@ -18,9 +18,11 @@ mod operators;
 mod order;
 mod preferred_gateway;
 mod presence;
+pub(crate) mod readiness;
 mod regions;
 mod scheduled;
 mod spread;
+mod store_identity;
 mod store_outage;
 mod write_behind;
 

@@ -8,6 +8,7 @@ use crate::blobs::FolderBlobs;
 use crate::blobs::s3::S3Blobs;
 use crate::boot::{DataDirectory, STORE_FILE};
 use crate::config::Config;
+use crate::store_identity;
 use actors_services::files::blobs::BlobStore;
 use actors_services::files::inventory::is_blob_name;
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -103,8 +104,9 @@ impl Destination {
         self.directory.path().join(name)
     }
 
-    /// Makes a complete, closed file the directory's store, and returns its new path.
-    pub(crate) fn install(&self, file: &Path) -> io::Result<PathBuf> {
+    /// Gives a complete, closed file an identity of its own, makes it the directory's store, and returns its new path.
+    pub(crate) async fn install(&self, host: &Host, file: &Path) -> Result<PathBuf> {
+        Box::pin(store_identity::renew_file(host, file)).await?;
         let installed = self.store_folder.join(STORE_FILE);
         fs::create_dir_all(&self.store_folder)?;
         fs::rename(file, &installed)?;
@@ -144,7 +146,10 @@ pub(crate) async fn restore(
         })?;
     }
     let partial = destination.file(PARTIAL_FILE);
-    let written = backup.write_store(&partial, progress).and_then(|()| Ok(destination.install(&partial)?));
+    let written = match backup.write_store(&partial, progress) {
+        Ok(()) => destination.install(host, &partial).await,
+        Err(error) => Err(error),
+    };
     if written.is_err() {
         let _ = fs::remove_file(&partial); // the next attempt removes it too
     }

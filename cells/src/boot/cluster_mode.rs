@@ -6,6 +6,7 @@ use super::peer_tracker;
 use super::remote_region::{self, NoDatagrams, RemoteDialler};
 use crate::config;
 use crate::operator::certificates::CertificateChecker;
+use actors_store::identity::StoreIdentity;
 use cells_transport::credentials::CertificateError;
 use cells_transport::credentials::folder::CredentialFileError;
 use cells_transport::links::StreamLinks;
@@ -20,7 +21,7 @@ use cluster::region::{RegionSettings, RegionTracker};
 use cluster::transport::link::LinkConfig;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::Rpc;
-use futures::future::join_all;
+use futures::future::{join_all, try_join};
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -66,7 +67,7 @@ pub enum JoinError {
         /// The cell in the configuration.
         wanted: CellId,
     },
-    /// The settings about regions are invalid, or contradict those of the cluster.
+    /// The settings about regions are invalid, or they or the store contradict those of the cluster.
     #[error("{0}")]
     Region(String),
     /// The certificate contains no node name.
@@ -111,6 +112,8 @@ pub enum JoinError {
 pub(super) struct ClusterMembership {
     /// RPC calls and one-way messages to peers.
     pub(super) rpc: Rpc,
+    /// The links to peers.
+    pub(super) links: Arc<StreamLinks<TlsTransport>>,
     /// The membership view.
     pub(super) gossip: Gossip,
     /// The address at which peers reach this node.
@@ -123,20 +126,22 @@ pub(super) struct ClusterMembership {
     pub(super) shares_url: bool,
 }
 
-/// Joins the cluster, unless the node is standalone. `own_url` is the URL of the node's own listener.
+/// Joins the cluster, unless the node is standalone. `own_url` is the URL of the node's own listener. `store` is the
+/// identity of the store that the node uses directly.
 pub(super) async fn join_if_clustered(
     host: &Host,
     me: &Node,
-    roles: Roles,
     config: &config::Config,
     own_url: &str,
+    store: Option<StoreIdentity>,
 ) -> Result<Option<ClusterMembership>, JoinError> {
     if !config.cluster.is_clustered() {
         return Ok(None);
     }
     let (regions, shares_url) =
         (config.regions().map_err(JoinError::Region)?, config.actors.public_url != own_url);
-    join(host, me, roles, &config.cluster, regions, shares_url).await.map(Some)
+    let roles = Roles::named(config.node.roles.iter().map(String::as_str));
+    join(host, me, roles, &config.cluster, regions, shares_url, store).await.map(Some)
 }
 
 async fn join(
@@ -146,6 +151,7 @@ async fn join(
     config: &config::Cluster,
     regions: RegionSettings,
     shares_url: bool,
+    store: Option<StoreIdentity>,
 ) -> Result<ClusterMembership, JoinError> {
     let source = CredentialSource {
         folder: config.credentials.clone(),
@@ -164,8 +170,10 @@ async fn join(
     let (location, is_remote) = (Some(regions.location()), regions.location().is_remote);
     let links =
         Arc::new(StreamLinks::start_in_region(host, me.clone(), location, LinkConfig::default(), transport));
-    let others = config.seeds.iter().filter(|seed| **seed != *address.as_str());
-    check_name_is_free(host, me, &links, others.cloned().collect()).await?;
+    store.iter().for_each(|store| links.set_store(store.id));
+    let others: Vec<String> =
+        config.seeds.iter().filter(|seed| **seed != *address.as_str()).cloned().collect();
+    try_join(check_store(&links, store, &others), check_name_is_free(host, me, &links, &others)).await?;
     let home_seeds =
         if is_remote { remote_region::find_seeds(&links, &config.seeds).await } else { Vec::new() };
     remote_region::check_seeds(me, &regions, &home_seeds)?;
@@ -200,8 +208,29 @@ async fn join(
         "acquaintance",
         peer_tracker::track_peers(host.clone(), links.clone(), gossip.clone()),
     );
-    host.spawn_critical("name", watch_for_duplicate_name(links, gossip.clone(), name_lost.clone()));
-    Ok(ClusterMembership { rpc, gossip, address, certificates, name_lost, shares_url })
+    host.spawn_critical("name", watch_for_duplicate_name(links.clone(), gossip.clone(), name_lost.clone()));
+    Ok(ClusterMembership { rpc, links, gossip, address, certificates, name_lost, shares_url })
+}
+
+/// Fails if most of the seeds that name a store name another one than this node's.
+async fn check_store(
+    links: &StreamLinks<TlsTransport>,
+    own: Option<StoreIdentity>,
+    seeds: &[String],
+) -> Result<(), JoinError> {
+    let Some(own) = own else { return Ok(()) };
+    let queries: Vec<_> = seeds.iter().map(|seed| links.store_at(seed)).collect();
+    let named =
+        join_all(queries).await.into_iter().zip(seeds).filter_map(|(store, seed)| Some((store?, seed)));
+    let (same, others): (Vec<_>, Vec<_>) = named.partition(|(store, _)| *store == own.id);
+    match others.first().filter(|_| others.len() > same.len()) {
+        Some((theirs, seed)) => Err(JoinError::Region(format!(
+            "cannot join the cluster: this node uses the store {own}, but the seed {seed} uses the store \
+             {theirs:016x}. Nothing was started. Correct cassandra.url, node.data or cluster.seeds. After a restore or \
+             a copy, stop all nodes before you start any on the new store"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Verifies that no seed is connected to another process with this node's name.
@@ -209,7 +238,7 @@ async fn check_name_is_free(
     host: &Host,
     me: &Node,
     links: &StreamLinks<TlsTransport>,
-    seeds: Vec<String>,
+    seeds: &[String],
 ) -> Result<(), JoinError> {
     let mut name_check = NameCheck::default();
     for round in 0..NAME_CHECK_ROUNDS_MAX {

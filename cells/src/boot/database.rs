@@ -1,10 +1,12 @@
-//! Chooses between Cassandra and the embedded store.
+//! Chooses between Cassandra and the embedded store, and finds out which store it is.
 
-use super::{BootError, STORE_FILE};
+use super::{BootError, STORE_FILE, StartupRetry};
 use crate::config::Config;
-use actors_store::Store;
+use crate::store_identity;
+use actors_store::identity::StoreIdentity;
+use actors_store::{Store, StoreError};
 use cells_store_cassandra::CassandraStore;
-use cells_store_redb::{RedbStore, SharedClaims};
+use cells_store_redb::{OpenError, RedbStore, SharedClaims};
 use cluster::host::Host;
 use cluster::ownership::claims::Claims;
 use std::sync::Arc;
@@ -39,4 +41,41 @@ pub(super) fn engine(
         (None, Some(own)) => (Arc::new(own.clone()), Arc::new(own)),
         (None, None) => return None,
     })
+}
+
+/// Returns the identity of the store that this process uses directly, and creates it if necessary. A store that is full
+/// or damaged may have none, because it must still serve reads.
+pub(super) async fn identity(
+    host: &Host,
+    config: &Config,
+    own: Option<&Engine>,
+) -> Result<Option<StoreIdentity>, BootError> {
+    let Some((store, _)) = own else { return Ok(None) };
+    match Box::pin(store_identity::establish(host, &**store)).await {
+        Ok(identity) if config.cassandra.is_enabled() => {
+            Ok(Some(identity.in_keyspace(&config.cassandra.check()?.keyspace)))
+        }
+        Ok(identity) => Ok(Some(identity)),
+        Err(error @ (StoreError::Full(_) | StoreError::Damaged(_))) => {
+            tracing::warn!(%error, "the store has no identity; until a restart, peers on another store go unnoticed");
+            Ok(None)
+        }
+        Err(error) => Err(OpenError::Io(std::io::Error::other(error)).into()),
+    }
+}
+
+/// Reads the identity from the store node, and retries while that is unreachable.
+pub(super) async fn remote_identity(host: &Host, store: &dyn Store) -> Option<StoreIdentity> {
+    let mut attempts = StartupRetry { host, attempts: 0 };
+    loop {
+        match StoreIdentity::read(store).await {
+            Ok(identity) => return identity,
+            Err(StoreError::Damaged(_)) => return None,
+            Err(error) => {
+                attempts
+                    .wait(|| tracing::warn!(%error, "cannot read the store's identity yet; retrying"))
+                    .await
+            }
+        }
+    }
 }

@@ -82,6 +82,7 @@ fn serve(config: config::Config, telemetry: &Telemetry, with_stdin: bool) -> any
         let is_replaced = tokio::select! {
             () = stop.requested() => false,
             () = running.replaced() => true,
+            cause = running.outnumbered() => bail!("exiting, because most nodes use another store: {cause}"),
         };
         tracing::info!(is_replaced, "draining");
         let drained = tokio::select! {

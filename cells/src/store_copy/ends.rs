@@ -18,6 +18,9 @@ const PARTIAL_PREFIX: &str = "store.redb.copying-";
 /// Minimum time limit for a statement, in ms. A copy's statements are larger than a node's, and no user waits for them.
 const TIMEOUT_MS_MIN: u64 = 30_000;
 
+/// The number of logs that an empty keyspace may have: the audit log and its identity.
+const OWN_LOGS: usize = 2;
+
 /// A store, as the command line names it.
 #[derive(Debug, Clone)]
 pub(crate) enum Location {
@@ -157,7 +160,7 @@ impl Target {
                 for entry in fs::read_dir(destination.file(""))? {
                     let entry = entry?;
                     if entry.file_name().to_string_lossy().starts_with(PARTIAL_PREFIX)
-                        && entry.path() != partial
+                        && ![partial.clone(), partial.with_added_extension("wal")].contains(&entry.path())
                     {
                         bail!(unfinished(to, &format!("Remove {}", entry.path().display())));
                     }
@@ -178,7 +181,7 @@ impl Target {
             ensure!(begun == fingerprint, unfinished(to, "Drop that keyspace or name a new one"));
             return Ok((Self::Keyspace(store), true));
         }
-        let is_empty = store.logs(None, 2).await?.iter().all(|log| *log == audit_log::log_id())
+        let is_empty = !store.logs(None, OWN_LOGS + 1).await?.iter().any(super::is_ordinary)
             && super::read(&store, &Part::Shared, None).await?.rows == 0;
         ensure!(
             is_empty && store.begin_copy(fingerprint).await?,
@@ -208,10 +211,11 @@ impl Target {
                     .into_inner()
                     .context("the file is still being written; run the command again")?
                     .close()?;
-                let file = destination.install(&partial)?;
+                let file = destination.install(host, &partial).await?;
                 audit::record_in_file(host, &file, "store.copy").await;
             }
             Self::Keyspace(store) => {
+                Box::pin(crate::store_identity::renew(host, &store)).await?;
                 // A refusal means that a concurrent copy of the same source has finished.
                 store.finish_copy().await?;
                 audit::record(host, Arc::new(store), "store.copy").await;

@@ -26,7 +26,7 @@ on_cassandra() {
 
 cassandra_tests() {
   have_cassandra cassandra || return 0
-  cassandra_suite cassandra-suite cassandra:: --skip three_replicas::
+  cassandra_suite cassandra-suite cassandra:: --skip three_replicas:: --skip whole_matrix
   if have_python cassandra-sdk; then
     local tests=(-k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost)
     if step install-s3 tests/servers/s3 fetch; then
@@ -40,11 +40,12 @@ cassandra_tests() {
   fi
 }
 
-# Runs the three-node failures, and each file of SDK tests on a new server. The documentation's commands are left out,
-# because they describe the embedded store.
+# Runs the three-node failures, all pairs of restores, and each file of SDK tests on a new server. The documentation's
+# commands are left out, because they describe the embedded store.
 nightly_cassandra() {
   have_cassandra cassandra-nightly || return 0
   cassandra_suite cassandra-replicas cassandra::three_replicas:: --test-threads=1 --nocapture
+  cassandra_suite restore-matrix restores::cassandra::whole_matrix --nocapture
   sdk_tests
   local file
   for file in tests/sdk/test_*.py; do

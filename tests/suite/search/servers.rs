@@ -1,6 +1,7 @@
 //! Search on real OpenSearch and Kafka servers, which each test starts on loopback with `tests/servers`.
 
 use super::recovery::Load;
+use super::restores::Setup;
 use super::{SearchFixture, contract, language};
 use crate::native::fixture::NodeFixture;
 use crate::stored_data::eventually;
@@ -8,7 +9,7 @@ use anyhow::{Result, ensure};
 use cells_search::opensearch::OpenSearchIndex;
 use std::path::Path;
 use std::process::Stdio;
-use tests::harness::{ScratchDir, http, port::stable_port};
+use tests::harness::{LaunchMode, ScratchDir, http, port::stable_port};
 use tokio::process::{Child, Command};
 
 /// A Java server. Dropping it kills the process.
@@ -79,6 +80,9 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     assert_eq!(http::send("DELETE", &format!("{url}/waggle-1"), &[], Vec::new()).await?.status, 200);
     language::check_cases(&fixture).await?;
     fixture.until_indexed(1, language::MESSAGES).await?;
+
+    let env = [("WAGGLE_SEARCH__URL", url.as_str()), ("WAGGLE_SEARCH__INDEX", "restored")];
+    Box::pin(Setup { launch: LaunchMode::Up(2), env: &env, store: "store", nodes: 2 }.check()).await?;
 
     // The contract has a runtime of its own.
     let check = || contract::check(|_| Box::new(OpenSearchIndex::new(&url, "contract", None).unwrap()));

@@ -1,7 +1,8 @@
 //! Half of the cluster's nodes are dead. Without a majority, the survivors do not take over the dead nodes' slots, and
 //! they report this.
 
-use super::{cluster, owner, wait_until_healthy};
+use super::readiness::until_unready;
+use super::{cluster, owner, processes, wait_until_healthy};
 use crate::native::fixture;
 use crate::native::fixture::{NodeFixture, TestUser, connected};
 use anyhow::{Context, Result, ensure};
@@ -35,6 +36,12 @@ async fn restart(fixture: &NodeFixture, names: &[&String]) -> Result<Vec<Node>> 
         nodes.push(starting.ready().await?);
     }
     Ok(nodes)
+}
+
+/// Waits until a surviving node is not ready, and returns the cause that it gives.
+async fn cause_at_a_survivor(fixture: &NodeFixture, dead: &[&String]) -> Result<String> {
+    let survivor = processes(&fixture.node)?.into_iter().find(|(name, ..)| !dead.contains(&name));
+    until_unready(&survivor.context("a node")?.2, "no_owner").await
 }
 
 #[tokio::test]
@@ -96,6 +103,7 @@ async fn surviving_half_serves_its_own_slots_and_takes_over_none() -> Result<()>
     assert_eq!((&refused["ok"], &refused["error"]), (&json!(false), &json!("service_unavailable")));
     let before = owner(&fixture.node, lost).await?;
     ensure!(dead.contains(&&before), "{before} took over {lost} without a majority");
+    ensure!(cause_at_a_survivor(&fixture, &dead).await?.contains(&before));
     let _restarted = restart(&fixture, &dead).await?;
     ensure!(post(lost, "after").await?["ok"] == true);
     step(

@@ -1,6 +1,7 @@
 //! The store process is dead. Operations that need it are refused immediately, and the others keep working. Owners
 //! serve reads from memory and mark them as possibly stale.
 
+use super::readiness::until_unready;
 use super::{NODES, cluster, processes, up, wait_until_healthy};
 use crate::native::fixture::{NodeFixture, connected};
 use anyhow::{Context, Result, ensure};
@@ -97,6 +98,9 @@ async fn outage_refuses_posts_but_keeps_reads_sockets_and_typing_and_loses_nothi
         anyhow::Ok(())
     };
     step("the health check to report every node", reported).await??;
+    for url in &nodes {
+        ensure!(until_unready(url, "store_unreachable").await?.contains("cannot reach the store"));
+    }
     let pong = step("a pong", subscriber.ping("still here")).await??;
     ensure!(
         pong == "still here" && subscriber.events(&channel).last().is_some_and(|event| event.seq == ack.seq)

@@ -1,5 +1,6 @@
 //! Write-behind with real processes: posts are accepted while the store is frozen or dead, and appended later.
 
+use super::readiness::{readiness, until_unready};
 use super::{cluster, processes, wait_until_healthy};
 use crate::native::fixture::{NodeFixture, TestUser, WORKSPACE, metric, serve_options};
 use crate::native::raw::{RawSocket, Received};
@@ -24,8 +25,12 @@ struct Fixture {
 
 impl Fixture {
     async fn start(env: &[(&str, &str)]) -> Result<Self> {
+        Self::with_nodes(1, env).await
+    }
+
+    async fn with_nodes(nodes: usize, env: &[(&str, &str)]) -> Result<Self> {
         let cluster =
-            NodeFixture::open(ServeOptions { launch: LaunchMode::Up(1), ..serve_options(env) }).await?;
+            NodeFixture::open(ServeOptions { launch: LaunchMode::Up(nodes), ..serve_options(env) }).await?;
         let ann = cluster.person("ann").await?;
         let channel = cluster.channel("tea", &[&ann]).await?;
         let (.., url) =
@@ -196,4 +201,17 @@ async fn sender_gets_back_an_accepted_post_that_its_channel_refuses() -> Result<
         [format!("Your message for <#{channel}> was not posted (thread_not_found): a &lt; b")]
     );
     Ok(())
+}
+
+#[tokio::test]
+async fn a_gateway_stays_ready_until_its_journal_is_full() -> Result<()> {
+    let mut fixture = Fixture::with_nodes(2, &[("WAGGLE_ACTORS__WRITE_BEHIND_BYTES_MAX", "16000")]).await?;
+    let (.., without_sessions) = processes(&fixture.cluster.node)?.remove(1);
+    fixture.kill("store").await?;
+    until_unready(&without_sessions, "store_unreachable").await?;
+    for _ in 0..10 {
+        assert_eq!(readiness(&fixture.url).await?["ready"], true);
+        fixture.accepted(&"x".repeat(1000)).await?;
+    }
+    until_unready(&fixture.url, "store_unreachable").await.map(drop)
 }

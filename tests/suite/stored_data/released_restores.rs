@@ -1,0 +1,42 @@
+//! A cluster's backup that the released binary wrote, and a data directory into which it restored that backup.
+//!
+//! `tests/golden/restored/record.py` made both. The directory's slots belong to the cluster's nodes, and its search
+//! index hides a message that was deleted after the backup.
+
+use super::installation::{list, string};
+use super::{eventually, options, scratch, text, waggle};
+use anyhow::Result;
+use serde_json::{Value, json};
+use std::fs::{self, File};
+use std::path::Path;
+use tests::harness::Node;
+use zip::ZipArchive;
+
+#[tokio::test]
+async fn a_released_backup_and_a_released_restore_take_posts_and_find_everything() -> Result<()> {
+    let (by_release, by_this_build) = (scratch()?, scratch()?);
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/restored/cluster.zip");
+    ZipArchive::new(File::open(fixture)?)?.extract(by_release.root())?;
+    let members: Value = serde_json::from_slice(&fs::read(by_release.root().join("members.json"))?)?;
+    let backup = text(&by_release.root().join("backup.zip"));
+    waggle(&["admin", "restore", &backup, "--data", &text(&by_this_build.path())], &[]).await?;
+    for data in [by_release, by_this_build] {
+        let node = Node::serve(options(&data, &[])).await?;
+        for member in list(&members) {
+            let post = json!({ "channel": member["channel"], "text": "note after" });
+            node.ok("chat.postMessage", &string(&member["token"])?, post).await?;
+        }
+        eventually("the index to be current", async || {
+            Ok(node.admin(&["search", "status", "--json"]).await?.contains("\"current\""))
+        })
+        .await?;
+        for member in list(&members) {
+            let query = json!({ "query": "note", "sort_dir": "asc" });
+            let found = node.ok("search.messages", &string(&member["token"])?, query).await?;
+            let texts: Vec<&Value> =
+                list(&found["messages"]["matches"]).map(|found| &found["text"]).collect();
+            assert_eq!(json!(texts), json!(["note kept", "note deleted later", "note after"]));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,263 @@
+//! Every shape of installation, restored or copied into every other. CI runs a few pairs, and the nightly run all.
+
+use super::installation::{Installation, bytes, list, string};
+use super::{eventually, options, scratch, text, waggle};
+use crate::up::readiness::readiness;
+use crate::up::{cluster, processes, wait_until_healthy};
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tests::harness::cassandra::{new_url, shared_contact};
+use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions};
+
+/// A statement timeout that a loaded machine does not reach.
+const PATIENT: &str = "cassandra.timeout_ms=20000";
+/// The number of workspaces besides those of [`Installation`]. Each has its slots in another part of the ring.
+const WORKSPACES: usize = 3;
+/// A message is scheduled this many seconds ahead, so that it normally becomes due after its source has stopped.
+const DUE_SECONDS: u64 = 6;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Nodes {
+    Standalone,
+    OneCell,
+    ThreeCells,
+}
+
+/// The shape of an installation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Shape {
+    Embedded(Nodes),
+    Cassandra(Nodes),
+}
+
+/// The place of an installation's data.
+struct Site {
+    nodes: Nodes,
+    data: Arc<ScratchDir>,
+    keyspace: Option<String>,
+    /// The setting for the file storage.
+    files: String,
+}
+
+impl Site {
+    fn new(shape: Shape) -> Result<Self> {
+        let (nodes, keyspace) = match shape {
+            Shape::Embedded(nodes) => (nodes, None),
+            Shape::Cassandra(nodes) => (nodes, Some(new_url(&shared_contact()))),
+        };
+        let data = scratch()?;
+        Ok(Self {
+            nodes,
+            keyspace,
+            files: format!("files.folder={}", text(&data.root().join("files"))),
+            data,
+        })
+    }
+
+    fn store(&self) -> String {
+        self.keyspace.clone().unwrap_or_else(|| text(&self.data.path()))
+    }
+
+    async fn start(&self) -> Result<Node> {
+        let mut serve = options(&self.data, &[&self.files, PATIENT]);
+        serve.args.extend(self.keyspace.iter().flat_map(|url| ["--store".to_owned(), url.clone()]));
+        let launch = match self.nodes {
+            Nodes::Standalone => LaunchMode::Serve,
+            Nodes::OneCell => LaunchMode::Up(2),
+            Nodes::ThreeCells => {
+                serve.args.extend(["--cells", "3"].map(String::from));
+                LaunchMode::Up(1)
+            }
+        };
+        Node::serve(ServeOptions { launch, ..serve }).await
+    }
+
+    /// Runs `restore` or `store copy` with the flag that this site's directory needs.
+    async fn fill(&self, words: &[&str]) -> Result<String> {
+        let is_for_up = self.keyspace.is_none() && self.nodes != Nodes::Standalone;
+        let flags: Vec<&str> =
+            ["--set", &self.files].into_iter().chain(is_for_up.then_some("--up")).collect();
+        waggle(&[&["admin"], words, &flags].concat(), &[]).await
+    }
+}
+
+/// A stopped installation, with what its successors must show.
+struct Source {
+    site: Site,
+    installation: Installation,
+    /// A token and a channel of each further workspace.
+    members: Vec<(String, String)>,
+    answers: BTreeMap<String, String>,
+    identity: Value,
+}
+
+async fn identity(node: &Node) -> Result<Value> {
+    Ok(serde_json::from_str::<Value>(&cluster(node, &["status", "--json"]).await?.1)?["store"].take())
+}
+
+/// Posts a message, and schedules another this many seconds after it.
+async fn post_and_schedule(node: &Node, member: &(String, String), word: &str, seconds: u64) -> Result<()> {
+    let (token, channel) = member;
+    let posted = node.ok("chat.postMessage", token, json!({ "channel": channel, "text": word })).await?;
+    let at = string(&posted["ts"])?.parse::<f64>()? as u64 + seconds;
+    let timer = json!({ "channel": channel, "text": format!("{word} timer"), "post_at": at });
+    node.ok("chat.scheduleMessage", token, timer).await.map(drop)
+}
+
+impl Source {
+    async fn create(shape: Shape) -> Result<Self> {
+        let site = Site::new(shape)?;
+        let node = site.start().await?;
+        let installation = Installation::new(&node).await?;
+        installation.populate(&node).await?;
+        installation.upload(&node, "before.bin", bytes(1000)).await?;
+        let mut members = Vec::new();
+        for name in (0..WORKSPACES).map(|number| format!("team{number}")) {
+            node.admin(&["workspace", "create", &name]).await?;
+            let user = node.admin(&["user", "create", "ada", "--workspace", &name]).await?;
+            let token = node.admin(&["token", "create", "--workspace", &name, "--user", &user]).await?;
+            let created = node.ok("conversations.create", &token, json!({ "name": "work" })).await?;
+            members.push((token, string(&created["channel"]["id"])?));
+        }
+        if site.nodes == Nodes::ThreeCells {
+            // Every target has a cell of this name, and some have no other.
+            wait_until_healthy(&node).await?;
+            let (code, printed) = cluster(&node, &["drain", "cell-1"]).await?;
+            assert_eq!(code, Some(0), "{printed}");
+        }
+        let (mut answers, identity) = (installation.answers(&node).await?, identity(&node).await?);
+        // The timers change the counts.
+        answers.remove("store stat");
+        for member in &members {
+            post_and_schedule(&node, member, "before", DUE_SECONDS).await?;
+        }
+        if site.keyspace.is_none() {
+            node.admin(&["backup", &text(&site.data.root().join("backup.zip"))]).await?;
+        }
+        node.stop().await?;
+        Ok(Self { site, installation, members, answers, identity })
+    }
+
+    /// Restores the backup. A keyspace is filled from a directory that has been restored first.
+    async fn restore(&self, shape: Shape) -> Result<Site> {
+        let (target, backup) = (Site::new(shape)?, text(&self.site.data.root().join("backup.zip")));
+        let directory =
+            if target.keyspace.is_some() { target.data.root().join("between") } else { target.data.path() };
+        target.fill(&["restore", &backup, "--data", &text(&directory)]).await?;
+        if let Some(url) = &target.keyspace {
+            target.fill(&["store", "copy", "--from", &text(&directory), "--to", url]).await?;
+        }
+        Ok(target)
+    }
+
+    async fn copy(&self, shape: Shape) -> Result<Site> {
+        let target = Site { files: self.site.files.clone(), ..Site::new(shape)? };
+        let (from, to) = (self.site.store(), target.store());
+        // The database notices late that the source's nodes have disconnected.
+        eventually("a copy", async || {
+            match target.fill(&["store", "copy", "--from", &from, "--to", &to]).await {
+                Err(error) if error.to_string().contains("is in use by") => Ok(false),
+                copied => copied.map(|_| true),
+            }
+        })
+        .await?;
+        Ok(target)
+    }
+
+    /// Starts the target, and checks its data, posts, timers, files, search and health.
+    async fn check(&self, target: &Site) -> Result<Node> {
+        let node = target.start().await?;
+        for member in &self.members {
+            post_and_schedule(&node, member, "after", 3).await?;
+        }
+        let mut answers = self.installation.answers(&node).await?;
+        answers.remove("store stat");
+        assert_eq!(answers, self.answers);
+        self.installation.assert_writable(&node, "written afterwards").await?;
+        let file = self.installation.upload(&node, "after.bin", bytes(2000)).await?;
+        assert!(self.installation.download(&node, &file["url_private"]).await? == bytes(2000));
+        for (token, _) in &self.members {
+            let mut texts = Vec::new();
+            eventually("both timers to fire", async || {
+                let query = json!({ "query": "in:#work -joined" });
+                let found = node.ok("search.messages", token, query).await?;
+                texts = list(&found["messages"]["matches"]).map(|found| found["text"].to_string()).collect();
+                Ok(texts.len() >= 4)
+            })
+            .await?;
+            texts.sort();
+            assert_eq!(
+                texts,
+                ["after timer", "after", "before timer", "before"].map(|text| format!("{text:?}"))
+            );
+        }
+        eventually("every index to be current", async || {
+            let status: Value = serde_json::from_str(&node.admin(&["search", "status", "--json"]).await?)?;
+            Ok(list(&status["nodes"]).all(|node| node["state"] == "current" && node["messages"] != 0))
+        })
+        .await?;
+        wait_until_healthy(&node).await?;
+        for (name, _, url) in processes(&node)? {
+            assert_eq!(readiness(&url).await?["ready"], true, "{name}");
+        }
+        let own = identity(&node).await?;
+        assert!(own.is_string() && self.identity.is_string() && own != self.identity, "{own}");
+        Ok(node)
+    }
+
+    async fn check_and_stop(&self, target: Site, what: &str) -> Result<()> {
+        let checked = Box::pin(self.check(&target)).await;
+        let node = checked.with_context(|| format!("{what}: {}", target.data.log_tail(4096)))?;
+        node.stop().await.map(drop)
+    }
+}
+
+#[tokio::test]
+async fn three_cells_are_restored_to_one_node_and_copied_to_one_cell() -> Result<()> {
+    let source = Box::pin(Source::create(Shape::Embedded(Nodes::ThreeCells))).await?;
+    source.check_and_stop(source.restore(Shape::Embedded(Nodes::Standalone)).await?, "the restore").await?;
+    source.check_and_stop(source.copy(Shape::Embedded(Nodes::OneCell)).await?, "the copy").await
+}
+
+mod cassandra {
+    use super::*;
+    use crate::stored_data::assert_refused;
+    use tests::harness::{send_signal, wait_for_exit};
+
+    #[tokio::test]
+    async fn three_cells_are_copied_to_one_cell_that_no_node_on_the_old_keyspace_joins() -> Result<()> {
+        let source = Box::pin(Source::create(Shape::Cassandra(Nodes::ThreeCells))).await?;
+        let target = source.copy(Shape::Cassandra(Nodes::OneCell)).await?;
+        let node = Box::pin(source.check(&target)).await?;
+
+        let pid = node.pid_of("node-2")?;
+        send_signal(pid, libc::SIGTERM)?;
+        wait_for_exit(&[pid]).await?;
+        let launch = LaunchMode::Again("node-2/waggle.toml".to_owned());
+        let old = options(&target.data, &[&format!("cassandra.url={}", source.site.store())]);
+        let (ours, theirs) = (string(&source.identity)?, string(&identity(&node).await?)?);
+        assert_refused(Node::serve(ServeOptions { launch, ..old }).await, &["cannot join", &ours, &theirs]);
+        node.stop().await.map(drop)
+    }
+
+    /// The nightly run's 36 copies and 18 restores.
+    #[tokio::test]
+    async fn whole_matrix() -> Result<()> {
+        let nodes = [Nodes::Standalone, Nodes::OneCell, Nodes::ThreeCells];
+        let shapes = [nodes.map(Shape::Embedded), nodes.map(Shape::Cassandra)].concat();
+        for from in &shapes {
+            let source = Box::pin(Source::create(*from)).await.with_context(|| format!("{from:?}"))?;
+            for to in &shapes {
+                source.check_and_stop(source.copy(*to).await?, &format!("{from:?} copied to {to:?}")).await?;
+                if source.site.keyspace.is_none() {
+                    let what = format!("{from:?} restored to {to:?}");
+                    source.check_and_stop(source.restore(*to).await?, &what).await?;
+                }
+                println!("{from:?} to {to:?}: passed");
+            }
+        }
+        Ok(())
+    }
+}
