@@ -96,7 +96,7 @@ bugs! {
     /// A message's text is silently truncated to what fits inline in a log row.
     LongTextCut: "long-text-cut" breaks "I2",
 
-    /// An edit also rewrites the original event in the cache of recent events.
+    /// An edit also rewrites the key of the original event in the cache of recent events.
     EditRewritesRecent: "edit-rewrites-recent" breaks "I1",
 
     /// A replay from the store begins one event too late.

@@ -84,19 +84,20 @@ async fn whole_log(rig: &Rig, log: &LogId, rng: &Entropy) -> Vec<Event> {
     }
 }
 
-/// Asserts that all content in the log is as it was sent, or redacted if its message was deleted.
+/// Asserts that all content in the log is its message's last version as it was sent, or redacted.
 fn assert_contents_sent_or_redacted(events: &[Event], fold: &ConversationFold, history: &RandomHistory<'_>) {
     fold.check_redactions(events).unwrap();
     let mut contents = 0;
     for event in events {
-        let content = match &event.body {
-            Some(Body::Posted(posted)) => posted.content.clone().unwrap_or_default(),
-            Some(Body::Edited(edited)) => edited.content.clone().unwrap_or_default(),
+        let (us, content) = match &event.body {
+            Some(Body::Posted(posted)) => (event.us, posted.content.clone().unwrap_or_default()),
+            Some(Body::Edited(edited)) => (edited.target_us, edited.content.clone().unwrap_or_default()),
             _ => continue,
         };
         contents += 1;
         if !fold.redacted.contains(&event.seq) {
-            assert_eq!(Some(&content.text), history.texts.get(&event.seq), "at {}", event.seq);
+            let last = *fold.message(us).unwrap().body_seqs.last().unwrap();
+            assert_eq!(Some(&content.text), history.texts.get(&last), "at {}", event.seq);
         }
     }
     assert_eq!(contents, history.texts.len(), "what was acknowledged is in the log, and nothing else");

@@ -104,7 +104,7 @@ impl ActionContainer {
         }
         if !is_ephemeral {
             // As in Slack, the payload omits the content of an ephemeral message.
-            fields.insert("message".into(), shown.clone());
+            fields.insert("message".into(), crate::message_content::removed(shown.clone()));
         }
         Ok(Self { content: shown, bot, profile, channel, kind: AskedKind::Action, payload_fields: fields })
     }

@@ -412,10 +412,11 @@ impl AppDispatcher {
             return Ok(());
         };
         for event in events {
+            let previous = self.session.as_mut().and_then(|session| session.before_edit(&channel, event.seq));
             if event.seq <= self.outbox.processed_seq(&channel) {
                 continue;
             }
-            let envelopes = filter.envelopes_for(&channel, &event).await?;
+            let envelopes = filter.envelopes_with(&channel, &event, previous).await?;
             self.outbox.enqueue(&channel, event.seq, envelopes);
             // A checkpoint is itself an event in the bot's log, and normally needs no new checkpoint. It does if a
             // replaced dispatcher has overwritten ours with older progress.

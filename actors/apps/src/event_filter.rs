@@ -2,7 +2,7 @@
 //! and builds their envelopes. Both transports deliver only what passes this filter.
 
 use crate::outbox::Envelope;
-use crate::{event_scopes, home, interaction};
+use crate::{event_scopes, home, interaction, message_content};
 use actors_model::command::EventContext;
 use actors_model::login::Login;
 use actors_model::schedule::uses_http;
@@ -17,7 +17,7 @@ use proto::id::{ChannelId, ConversationId, WorkspaceId, mint};
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
-use proto::v1::{App, AskedKind, Content, ConversationKind, Event, MessageRow, TokenKind};
+use proto::v1::{App, AskedKind, ConversationKind, Event, MessageRow, TokenKind};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -71,6 +71,16 @@ impl EventFilter {
         channel: &ChannelId,
         event: &Event,
     ) -> Result<Vec<Envelope>, StoreError> {
+        self.envelopes_with(channel, event, None).await
+    }
+
+    /// Like [`Self::envelopes_for`]. `previous` is the message before an edit, which the log does not keep.
+    pub(crate) async fn envelopes_with(
+        &mut self,
+        channel: &ChannelId,
+        event: &Event,
+        previous: Option<Arc<MessageRow>>,
+    ) -> Result<Vec<Envelope>, StoreError> {
         if let Some(Body::ItemKept(kept)) = &event.body
             && kept.id == APP
             && kept.item.as_ref().is_some_and(|item| matches!(item.what, Some(What::App(_))))
@@ -89,15 +99,24 @@ impl EventFilter {
         if let Some(Body::Asked(asked)) = &event.body
             && asked.kind() != AskedKind::Home
         {
-            return Ok(interaction::envelope(&self.context, &self.login, event, asked, age)
-                .into_iter()
-                .collect());
+            let Some(mut envelope) = interaction::envelope(&self.context, &self.login, event, asked, age)
+            else {
+                return Ok(Vec::new());
+            };
+            message_content::restore(
+                &self.context,
+                &self.login.workspace,
+                &asked.channel,
+                &mut envelope.payload,
+            )
+            .await?;
+            return Ok(vec![envelope]);
         }
         if age > Duration::from_secs(self.context.config.app_catch_up_hours * 3600) {
             return Ok(Vec::new());
         }
         let events = match (channel, &event.body) {
-            (ChannelId::Conversation(id), _) => self.conversation_events(id, event).await?,
+            (ChannelId::Conversation(id), _) => self.conversation_events(id, event, previous).await?,
             (_, Some(Body::Asked(opened))) => home::home_opened_event(opened, event.us).into_iter().collect(),
             _ => user_events::own_event(&self.context, &self.login, event).await?,
         };
@@ -152,9 +171,10 @@ impl EventFilter {
         &mut self,
         id: &ConversationId,
         event: &Event,
+        previous: Option<Arc<MessageRow>>,
     ) -> Result<Vec<Object>, StoreError> {
         let log = Context::conversation(&self.login.workspace, id);
-        let event_context = self.event_context(&log, event).await?;
+        let event_context = self.event_context(&log, event, previous).await?;
         let mut events = rtm::conversation_events(&log, event, &event_context);
         if events.is_empty() {
             return Ok(events);
@@ -173,14 +193,20 @@ impl EventFilter {
 
     /// Reads the rows that Slack's events include in addition to the log event. They are current, so they may reflect
     /// later events.
-    async fn event_context(&self, log: &LogId, event: &Event) -> Result<EventContext, StoreError> {
+    async fn event_context(
+        &self,
+        log: &LogId,
+        event: &Event,
+        previous: Option<Arc<MessageRow>>,
+    ) -> Result<EventContext, StoreError> {
         let mut event_context = EventContext::default();
         let row = async |us| Ok::<_, StoreError>(self.context.store.message(log, us).await?.map(Arc::new));
         match &event.body {
             Some(Body::Edited(edited)) => {
                 event_context.message = row(edited.target_us).await?;
-                event_context.previous =
-                    self.previous(log, event.seq, event_context.message.as_deref()).await?.map(Arc::new);
+                // Apps expect `previous_message`, so a replayed edit has one without content.
+                let blank = |row: &MessageRow| Arc::new(MessageRow { content: None, ..row.clone() });
+                event_context.previous = previous.or_else(|| event_context.message.as_deref().map(blank));
             }
             // Finds the tombstone if the message had replies.
             Some(Body::Deleted(deleted)) => event_context.message = row(deleted.target_us).await?,
@@ -192,30 +218,6 @@ impl EventFilter {
             _ => {}
         }
         Ok(event_context)
-    }
-
-    /// Returns a message as it was before this edit. The log retains all versions until the message is deleted.
-    async fn previous(
-        &self,
-        log: &LogId,
-        seq: u64,
-        now: Option<&MessageRow>,
-    ) -> Result<Option<MessageRow>, StoreError> {
-        let Some(now) = now else { return Ok(None) };
-        let before = now.body_seqs.iter().copied().filter(|version| *version < seq).max();
-        let Some(before) = before else { return Ok(None) };
-        let page = self.context.store.log(log, before - 1, 1).await?;
-        let version = page.events.into_iter().find(|event| event.seq == before);
-        let (content, edited_us) = match version.and_then(|event| Some((event.us, event.body?))) {
-            Some((_, Body::Posted(posted))) => (posted.content, 0),
-            Some((us, Body::Edited(edited))) => (edited.content, if edited.unfurled { 0 } else { us }),
-            _ => return Ok(None),
-        };
-        // Edits do not change a message's files, so use the current ones.
-        let files = now.content.as_ref().map(|content| content.files.clone()).unwrap_or_default();
-        let content = content.map(|content| Content { files, ..content });
-        let edited_by = if edited_us == 0 { String::new() } else { now.sender.clone() };
-        Ok(Some(MessageRow { content, edited_us, edited_by, ..now.clone() }))
     }
 
     async fn kind(&mut self, id: &ConversationId) -> Result<ConversationKind, StoreError> {

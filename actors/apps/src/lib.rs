@@ -23,6 +23,7 @@ pub mod home;
 pub mod install;
 pub mod interaction;
 pub mod manifest;
+mod message_content;
 pub mod oauth;
 pub mod options;
 pub mod outbox;

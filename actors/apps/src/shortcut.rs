@@ -102,7 +102,7 @@ async fn message(call: &Call) -> Result<(String, Object), Failure> {
     let about = json!({
         "message_ts": ts::format(us),
         "channel": { "id": channel, "name": interaction::channel_name(&conversation.row) },
-        "message": message,
+        "message": crate::message_content::removed(message),
     });
     Ok((channel, json::object(about)))
 }

@@ -16,6 +16,7 @@ pub mod replay;
 pub mod subscribers;
 
 mod dispatcher;
+mod file_names;
 mod injected_bugs;
 mod outbox;
 mod parking;

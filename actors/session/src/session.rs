@@ -151,6 +151,8 @@ struct Session {
     activity: ConnectionActivity,
     /// The workspace's write-behind setting. `None` for an RTM client, and on a node without a journal.
     write_behind: Option<Arc<Setting>>,
+    /// See [`FrameSocket::edits`].
+    edits: Option<tokio::sync::mpsc::Sender<Arc<Delivery>>>,
     pings: PingState,
     /// The tick count, which schedules `reconnect_url` frames for RTM clients.
     ticks: u32,
@@ -190,6 +192,7 @@ pub fn run<S: FrameSocket>(
     async move {
         if let Some((mut session, mut socket)) = opening.await {
             session.activity.subscribed();
+            session.edits = socket.edits();
             let ending = session.run_loop(&mut socket).await;
             Box::pin(session.shut_down(socket, ending)).await;
         }

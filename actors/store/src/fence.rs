@@ -129,7 +129,9 @@ pub fn payload_bytes(event: &Event, views: &[ViewWrite]) -> usize {
         ViewWrite::User { row, .. } => row.encoded_len(),
         _ => 0,
     };
-    event.encoded_len() + views.iter().map(|view| VIEW_ROW_BYTES + content(view)).sum::<usize>()
+    // An edit's content also replaces that of earlier events.
+    let copies = 1 + usize::from(views.iter().any(|view| matches!(view, ViewWrite::Redact { .. })));
+    event.encoded_len() + views.iter().map(|view| VIEW_ROW_BYTES + copies * content(view)).sum::<usize>()
 }
 
 /// The reason why an append is invalid.

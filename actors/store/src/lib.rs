@@ -9,6 +9,7 @@ pub mod batcher;
 pub mod bulk;
 pub mod by_timestamp;
 mod compat;
+pub mod erasure;
 pub mod fence;
 pub mod identity;
 pub mod journal;
@@ -227,7 +228,7 @@ pub fn body_hash(event: &Event) -> u64 {
 
 /// Erases an event's contents and leaves all other fields unchanged.
 pub fn redact(event: &mut Event) {
-    use proto::v1::{Content, event::Body, item_row::What};
+    use proto::v1::{Content, File, event::Body, item_row::What};
     let gone = || Some(Content { redacted: true, ..Content::default() });
     let item = match &mut event.body {
         Some(Body::ItemKept(kept)) => kept.item.as_mut(),
@@ -237,6 +238,9 @@ pub fn redact(event: &mut Event) {
     match item.and_then(|item| item.what.as_mut()) {
         Some(What::Scheduled(message)) => message.content = gone(),
         Some(What::FileRecord(record)) => record.text.clear(),
+        Some(What::KeptFile(kept)) => {
+            kept.file = kept.file.take().map(|file| File { id: file.id, deleted: true, ..File::default() });
+        }
         _ => {}
     }
     match &mut event.body {
@@ -387,7 +391,7 @@ pub trait Store: Send + Sync + 'static {
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize>;
     /// Drops messages, replies and reactions older than `before_us` from the views. Returns the message count.
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize>;
-    /// Returns whether the store is on this node's disk and its last write failed because the disk was full.
+    /// Returns whether the store is on this node's disk and refuses posts because that disk is full.
     fn is_disk_full(&self) -> bool {
         false
     }

@@ -125,6 +125,8 @@ pub enum ViewWrite {
     /// Stores the log's schedule: when and why its actor must be active. An empty schedule removes the row.
     Due(DueRow),
     /// Erases the contents of log rows but keeps their seq, us, sender and key. Skips rows that retention has dropped.
+    /// A row that is in the `body_seqs` of a message which the same append leaves in the views takes that message's
+    /// content instead (see [`crate::erasure`]).
     Redact {
         /// The rows to redact, as (bucket, seq).
         rows: Vec<(u32, u64)>,

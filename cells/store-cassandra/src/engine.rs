@@ -15,6 +15,7 @@ mod listings;
 mod locks;
 mod logs;
 mod messages;
+mod old_versions;
 mod records;
 mod redo;
 mod retention;

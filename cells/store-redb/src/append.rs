@@ -5,8 +5,9 @@
 use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, get, open, open_header, put, put_with_body};
+use actors_store::erasure::{self, Erasures};
 use actors_store::fence::{ACTIVE_MINUTES_MAX, ACTIVE_PRUNED_MAX, BucketAction};
-use actors_store::{Append, Appended, BatchId, LogId, fence, redact};
+use actors_store::{Append, Appended, BatchId, LogId, fence};
 use cluster::ownership::slots::Slot;
 use proto::v1::{ActiveRow, BucketRow, Event, Head, LogRow};
 use redb::ReadableTable;
@@ -60,6 +61,7 @@ impl Tables<'_> {
         }
         append.events.iter().try_for_each(|event| self.put_event(&log, event.clone(), append.batch))?;
         append.views.iter().try_for_each(|view| self.view(&append.log, &log, view))?;
+        self.erase(&log, erasure::of_views(&append.views))?;
         Ok(Appended::Applied)
     }
 
@@ -75,14 +77,14 @@ impl Tables<'_> {
         Ok(())
     }
 
-    /// Removes the content from log rows. Skips rows that no longer exist.
-    pub(super) fn redact(&mut self, log: &Key, seqs: impl Iterator<Item = u64>) -> Result<(), EngineError> {
-        for seq in seqs {
+    /// Removes or replaces the content of log rows. Skips rows that no longer exist.
+    pub(super) fn erase(&mut self, log: &Key, erasures: Erasures) -> Result<(), EngineError> {
+        for (seq, current) in erasures {
             let key = log.clone().u64(seq);
             let found = self.log.get(key.bytes())?;
             let Some(row) = found.map(|row| open_header("log", key.bytes(), row.value())) else { continue };
             let mut row: LogRow = row?;
-            row.event.iter_mut().for_each(redact);
+            row.event.iter_mut().for_each(|event| erasure::apply(event, current));
             put_with_body(&mut self.log, &mut self.body, &key, &BodyKey::Log(seq).key(log), row)?;
         }
         Ok(())

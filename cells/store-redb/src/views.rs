@@ -52,7 +52,7 @@ impl Tables<'_> {
                 Ok(())
             }
             ViewWrite::Due(row) => put(&mut self.due, &due_key(log), row),
-            ViewWrite::Redact { rows } => self.redact(at, rows.iter().map(|(_, seq)| *seq)),
+            ViewWrite::Redact { .. } => Ok(()), // applied after all views
             of_workspace => self.view_of_workspace(log, of_workspace),
         }
     }

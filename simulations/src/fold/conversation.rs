@@ -25,10 +25,12 @@ pub struct ConversationFold {
     pub members: BTreeMap<UserId, MemberRow>,
     /// The latest membership of each current or former member: the join seq and the leave seq, if any.
     pub moves: BTreeMap<UserId, (u64, Option<u64>)>,
-    /// Seqs whose content was redacted by a deletion.
+    /// Seqs whose content was redacted by a deletion or a later edit.
     pub redacted: BTreeSet<u64>,
     /// Pins, bookmarks and other items.
     pub items: Items,
+    /// The messages that the log edits. Their posts have the current content.
+    edited: BTreeSet<Micros>,
     /// The timestamp of each event, in order.
     times: Vec<Micros>,
     messages: BTreeMap<Micros, MessageRow>,
@@ -42,11 +44,24 @@ pub struct ConversationFold {
     broadcast: Vec<u64>,
 }
 
+/// Drops the edits that a replay no longer needs from a row, and returns their seqs. The newest edit remains. So does
+/// the author's last one, which is the oldest that is left, unless the newest is the author's.
+fn drop_versions(row: &mut MessageRow, is_newest_by_author: bool) -> Vec<u64> {
+    let (post, keeps_oldest) = (row.seq, row.edited_us != 0 && !is_newest_by_author);
+    let Some((_, older)) = row.body_seqs.split_last_mut() else { return Vec::new() };
+    let edits = older.iter_mut().filter(|seq| **seq != post).skip(keeps_oldest.into());
+    edits.map(|seq| std::mem::replace(seq, post)).collect()
+}
+
 impl ConversationFold {
     /// Folds a whole log. An error gives the seq of the first invalid event.
     pub fn of(events: &[Event]) -> Result<Self, String> {
         check_order(events)?;
-        let mut fold = Self::default();
+        let edited = events.iter().filter_map(|event| match &event.body {
+            Some(Body::Edited(edited)) => Some(edited.target_us),
+            _ => None,
+        });
+        let mut fold = Self { edited: edited.collect(), ..Self::default() };
         for event in events {
             fold.check_sender(event)?;
             fold.times.push(event.us);
@@ -151,9 +166,10 @@ impl ConversationFold {
         let content = posted.content.clone().unwrap_or_default();
         if !event.past && (posted.thread_us == 0 || posted.reply_broadcast) {
             self.countable.push(event.seq);
-            // Redacted text cannot be inspected, so trust the event's own count.
+            // Redacted or replaced text cannot be inspected, so trust the event's own count.
             let counted = event.broadcast > self.broadcast.len() as u64;
-            if if content.redacted { counted } else { mentions_everyone(&content.text) } {
+            let is_replaced = content.redacted || self.edited.contains(&event.us);
+            if if is_replaced { counted } else { mentions_everyone(&content.text) } {
                 self.broadcast.push(event.seq);
             }
         }
@@ -186,7 +202,7 @@ impl ConversationFold {
         unless(own, event, || format!("is an edit by {} of a message by {}", event.sender, row.sender))?;
         let (before, after) =
             (row.content.clone().unwrap_or_default(), edited.content.clone().unwrap_or_default());
-        unless(is_system || after.redacted || after.files == before.files, event, || {
+        unless(is_system || before.redacted || after.redacted || after.files == before.files, event, || {
             "changes a message's files".into()
         })?;
         row.content = edited.content.clone();
@@ -195,6 +211,7 @@ impl ConversationFold {
             row.edited_by = event.sender.clone();
         }
         row.body_seqs.push(event.seq);
+        self.redacted.extend(drop_versions(row, !edited.unfurled));
         Ok(())
     }
 
@@ -204,11 +221,12 @@ impl ConversationFold {
             id.split_once(':').ok_or_else(|| invalid_event(event, "has a file ID without a message"))?;
         let row = us.parse().ok().and_then(|us| self.messages.get_mut(&us));
         let row = row.ok_or_else(|| invalid_event(event, "removes a file from a missing message"))?;
+        self.redacted.extend(drop_versions(row, false));
+        self.items.0.remove(&(ItemKind::SharedFile, id.to_owned()));
         let Some(content) = row.content.as_mut().filter(|content| !content.redacted) else { return Ok(()) };
-        let shown = content.files.iter_mut().find(|shown| shown.id == file && !shown.deleted);
+        let shown = content.files.iter_mut().find(|shown| shown.id == file);
         let shown = shown.ok_or_else(|| invalid_event(event, "removes a missing file"))?;
         *shown = File { id: file.to_owned(), deleted: true, ..File::default() };
-        self.items.0.remove(&(ItemKind::SharedFile, id.to_owned()));
         Ok(())
     }
 

@@ -86,9 +86,10 @@ pub(super) fn files(row: &MessageRow) -> impl Iterator<Item = (String, &File)> {
 }
 
 impl Items {
-    /// Adds a message's files to the shared files.
+    /// Adds a message's files to the shared files. A post shows a file as deleted if a later event removes it.
     pub(super) fn share(&mut self, event: &Event, row: &MessageRow) {
-        for (id, file) in files(row) {
+        for file in row.content.iter().flat_map(|content| &content.files) {
+            let id = format!("{}:{}", file.id, row.us);
             let (filetype, snippet, thread_us) = (file.filetype.clone(), file.snippet, row.thread_us);
             let what =
                 Some(What::SharedFile(SharedFile { filetype, snippet, thread_us, ..Default::default() }));

@@ -90,7 +90,7 @@ pub(super) fn conversation_events() -> Vec<Event> {
     let kind = ConversationKind::Public.into();
     let bodies = vec![
         ("", Body::Created(v1::Created { name: "general".into(), kind, members })),
-        ("UANN", post("hello", 0, false)),
+        ("UANN", post("hello all", 0, false)),
         ("UBOB", post("well", 2, false)),
         ("UBOB", post("<!here> look", 2, true)),
         ("UANN", react(2)),

@@ -132,6 +132,8 @@ fn rejects_wrong_redactions() {
     let gone = Some(Content { redacted: true, ..Content::default() });
     events[7].body = Some(Body::Edited(v1::Edited { target_us: us(2), content: gone, unfurled: false }));
     assert_eq!(fold.check_redactions(&events).unwrap_err(), "seq 8 is redacted but was not deleted");
+    events[1].body = Some(post("hello", 0, false));
+    assert_eq!(fold.check_redactions(&events).unwrap_err(), "seq 2 still has an earlier version");
 }
 
 #[test]

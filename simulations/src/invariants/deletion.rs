@@ -2,10 +2,12 @@
 
 use super::Invariant;
 use crate::oracle::history::History;
+use crate::oracle::logs::target_message;
 use crate::oracle::{Logs, logs};
 use crate::world::report::Violation;
 use proto::v1::{Event, event::Body};
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
@@ -33,7 +35,8 @@ pub fn events(
     Ok(())
 }
 
-/// Checks that each log redacts the content of exactly the deleted messages.
+/// Checks that each log redacts the content of the deleted messages, and holds only the last version of the others.
+/// Their posts and last edits must have it.
 pub fn check(logs: &Logs) -> Result<(), Violation> {
     for (channel, events) in logs.iter() {
         let deleted: BTreeSet<u64> = events
@@ -43,24 +46,23 @@ pub fn check(logs: &Logs) -> Result<(), Violation> {
                 _ => None,
             })
             .collect();
+        let last: BTreeMap<u64, &Event> =
+            events.iter().filter_map(|event| Some((target_message(event)?, event))).collect();
         for event in events {
             let (Some(us), Some(content)) = (target_message(event), logs::content(event)) else { continue };
             let (gone, deleted) = (logs::is_redacted(content), deleted.contains(&us));
+            if gone && event.us != us && event.seq != last[&us].seq {
+                continue;
+            }
             INVARIANT.check(gone == deleted && content.redacted == deleted, || {
                 let state =
                     if deleted { "was deleted but not redacted" } else { "was redacted but not deleted" };
                 format!("{channel} seq {}: the content {state}", event.seq)
             })?;
+            INVARIANT.check(deleted || logs::content(last[&us]) == Some(content), || {
+                format!("{channel} seq {}: the content is from before an edit", event.seq)
+            })?;
         }
     }
     Ok(())
-}
-
-/// Returns the timestamp of the message whose content the event carries.
-fn target_message(event: &Event) -> Option<u64> {
-    match &event.body {
-        Some(Body::Posted(_)) => Some(event.us),
-        Some(Body::Edited(edited)) => Some(edited.target_us),
-        _ => None,
-    }
 }

@@ -61,7 +61,8 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
         let same = found.is_some_and(|(channel, event)| {
             let same_seq = position.seq.is_none_or(|seq| seq == event.seq);
             let same_position = channel == command.channel && event.us == position.us && same_seq;
-            same_position && event.sender == command.sender && (is_no_op || text_matches(command, event))
+            let same_text = is_no_op || text_matches(command, event) || logs.is_revised(channel, event);
+            same_position && event.sender == command.sender && same_text
         });
         INVARIANT.check(same, || {
             let found = found.map(|(channel, event)| (channel, event.seq, event.us, &event.sender));

@@ -17,7 +17,7 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
         for (channel, shown) in channels {
             for run in &shown.runs {
                 for (seq, print) in (run.from + 1..).zip(&run.prints) {
-                    let same = logs.event(channel, seq).is_some_and(|event| print.matches(event));
+                    let same = print.matches_in(logs, channel, seq);
                     INVARIANT.check(same, || {
                         format!("client {client} received a seq {seq} of {channel} that differs from the log")
                     })?;
@@ -27,7 +27,7 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
     }
     for (channel, held) in &history.pages {
         for (seq, print) in held {
-            let same = logs.event(channel, *seq).is_some_and(|event| print.matches(event));
+            let same = print.matches_in(logs, channel, *seq);
             INVARIANT
                 .check(same, || format!("a page had a seq {seq} of {channel} that differs from the log"))?;
         }

@@ -44,7 +44,8 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
         let sender = |event: &Event| if event.sender.is_empty() { SYSTEM } else { &event.sender }.to_owned();
         let event = logs.at(&delivery.channel, delivery.us).filter(|event| sender(event) == delivery.sender);
         let held = event.and_then(logs::content);
-        let same = held.is_some_and(|held| held.redacted || logs::text_hash(&held.text) == delivery.text);
+        let same = held.is_some_and(|held| held.redacted || logs::text_hash(&held.text) == delivery.text)
+            || event.is_some_and(|event| logs.is_revised(&delivery.channel, event));
         INVARIANT.check(same, || {
             let RtmDelivery { client, channel, us, sender, .. } = delivery;
             format!(
@@ -69,7 +70,9 @@ pub fn check(history: &History, logs: &Logs) -> Result<(), Violation> {
             })?;
             let Some(content) = logs::content(event) else { continue };
             let sent_hashes = sent.and_then(|command| command.text);
-            let matches_sent = content.redacted || sent_hashes == Some(logs::text_hash(&content.text));
+            let matches_sent = content.redacted
+                || sent_hashes == Some(logs::text_hash(&content.text))
+                || logs.is_revised(channel, event);
             INVARIANT.check(matches_sent, || {
                 let kind = if matches!(event.body, Some(Body::Edited(_))) { "edit" } else { "message" };
                 format!(

@@ -42,6 +42,13 @@ impl EventFingerprint {
         let gone = content(event).is_some_and(|content| content.redacted);
         self.event == metadata_hash(event) && (gone || self.words == content_hash(event))
     }
+    /// Like [`Self::matches`], for an event of these logs. An earlier version of an edited message also matches.
+    pub(crate) fn matches_in(self, logs: &Logs, channel: &str, seq: u64) -> bool {
+        let is_earlier = |event| self.event == metadata_hash(event) && self.words.is_some();
+        logs.event(channel, seq).is_some_and(|event| {
+            self.matches(event) || (is_earlier(event) && logs.is_revised(channel, event))
+        })
+    }
 }
 
 /// Hashes the fields of an event that subscribers see, except its content. For a non-public conversation, the
@@ -114,7 +121,22 @@ pub fn content(event: &Event) -> Option<&Content> {
     }
 }
 
+/// Returns the timestamp of the message whose content the event carries.
+pub(crate) fn target_message(event: &Event) -> Option<u64> {
+    match &event.body {
+        Some(Body::Posted(_)) => Some(event.us),
+        Some(Body::Edited(edited)) => Some(edited.target_us),
+        _ => None,
+    }
+}
+
 impl Logs {
+    /// Returns whether a later event changes the message of this post or edit, which then has the current content.
+    pub(crate) fn is_revised(&self, channel: &str, event: &Event) -> bool {
+        let mut later = self.of(channel).iter().skip(event.seq as usize);
+        target_message(event)
+            .is_some_and(|us| later.any(|later| actors_store::erasure::changed_message(later) == Some(us)))
+    }
     /// Adds the log of a channel.
     pub fn add(&mut self, channel: impl Into<String>, events: Vec<Event>) {
         self.0.insert(channel.into(), events);

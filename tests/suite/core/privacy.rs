@@ -48,6 +48,46 @@ fn a_deleted_message_is_not_replayed_though_its_channel_is_hot() {
     });
 }
 
+#[test]
+fn a_hot_channel_replays_no_earlier_version_in_any_event_or_context() {
+    Rig::run(async |rig| {
+        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let target_us = rig.post_as("ann", &channel, "secret").await.us;
+        let content = |text: &str| Content { text: text.into(), ..Content::default() };
+        let edit = |text| Operation::Edit { target_us, content: content(text) };
+        let preview = |text| format!(r#"[{{"from_url":"https://a/","text":"{text}"}}]"#);
+        let unfurl = |text| Operation::Unfurl { target_us, attachments: preview(text) };
+        let (reply_broadcast, client_msg_id) = (true, String::new());
+        for verb in [
+            Operation::React { target_us, name: "eyes".into() },
+            Operation::Post {
+                content: content("reply"),
+                thread_us: target_us,
+                reply_broadcast,
+                client_msg_id,
+            },
+            edit("another secret"),
+            edit("public"),
+            unfurl("secret"),
+            unfurl("preview"),
+        ] {
+            rig.execute_as("ann", &channel, verb).await.unwrap();
+        }
+        let cached = rig.context.router.read(&rig.log(&channel), 1, 100).await.unwrap().events;
+        assert!(!format!("{cached:?}").contains("secret"), "{cached:?}");
+        let stored = rig.store.log(&rig.log(&channel), 1, 100).await.unwrap().events;
+        let current = Content { attachments: preview("preview"), ..content("public") };
+        let gone = Content { redacted: true, ..Content::default() };
+        // The author's last edit remains, because it marks the message as edited.
+        let expected = [&current, &content("reply"), &gone, &current, &gone, &current].map(Content::clone);
+        assert_eq!(Vec::from_iter(stored.iter().filter_map(content_of)), expected);
+        assert_eq!(
+            Vec::from_iter(cached.iter().filter_map(|delivery| content_of(&delivery.event))),
+            expected
+        );
+    });
+}
+
 /// Waits until bob's user log has a membership row that matches `of`. Returns the log's name and tail.
 async fn wait_for_membership(rig: &Rig, of: impl Fn(&JoinedRow) -> bool) -> (String, u64) {
     let (bob, own) = (user_id("bob"), Context::user(&rig.workspace, &user_id("bob")));

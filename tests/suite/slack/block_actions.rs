@@ -72,6 +72,26 @@ fn only_the_recipient_can_press_an_ephemeral_button() {
 }
 
 #[test]
+fn an_interaction_has_its_message_but_leaves_no_copy_in_the_log_of_the_bot() {
+    SlackFixture::run(async |fixture| {
+        let ann = fixture.person("ann").await;
+        let (bot, tea, mut socket) = deployer(fixture, &ann).await;
+        fixture.ok(&bot, "conversations.join", json!({ "channel": tea })).await;
+        let message = json!({ "channel": tea, "text": "secret", "blocks": button() });
+        let posted = fixture.ok(&bot, "chat.postMessage", message).await;
+        let container = json!({ "type": "message", "channel_id": tea, "message_ts": posted["ts"] });
+        let action = press(fixture, &ann, &mut socket, container).await;
+        assert_eq!(
+            (&action["message"]["text"], &action["message"]["blocks"]),
+            (&json!("secret"), &posted["message"]["blocks"])
+        );
+        let log = actors_store::LogId::of_user(&ann.workspace.parse().unwrap(), &bot.id.parse().unwrap());
+        let logged = format!("{:?}", fixture.context.store.log(&log, 0, 100).await.unwrap());
+        assert!(logged.contains("block_actions") && !logged.contains(r#"\"secret\""#), "{logged}");
+    });
+}
+
+#[test]
 fn modals_stack_up_to_three_deep() {
     SlackFixture::run(async |fixture| {
         let ann = fixture.person("ann").await;

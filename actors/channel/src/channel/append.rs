@@ -2,7 +2,7 @@
 //! channel actor never waits for the store.
 
 use super::reply_guard::ReplyGuard;
-use super::{ChannelMessage, ChannelState};
+use super::{ChannelMessage, ChannelState, file_names};
 use crate::ownership::OwnershipCheck;
 use actors_store::{Append, Appended, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
@@ -65,14 +65,20 @@ pub struct Appender {
 impl ChannelState {
     /// Starts an append in its own task. The channel always receives an outcome. If the task panics or the actor has
     /// ended, the router watches the log for the orphaned append.
-    pub(super) fn spawn_append(&self, append: Append) {
+    pub(super) fn spawn_append(&self, mut append: Append) {
         let (appender, router, myself) =
             (self.args.pilot.clone(), self.args.router.clone(), self.myself.clone());
         // If the task fails, the outcome is unknown, so the channel reloads from the store.
         let guard = ReplyGuard::new(&self.myself, ChannelMessage::Landed(AppendOutcome::Reload));
         let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
-        let append = Arc::new(append);
         self.args.pilot.host.spawn("channel append", async move {
+            if file_names::has_deletion(&append)
+                && let Err(error) = Box::pin(file_names::add_redactions(&*appender.store, &mut append)).await
+            {
+                guard.send(ChannelMessage::Landed(AppendOutcome::NotWritten(error)));
+                return;
+            }
+            let append = Arc::new(append);
             let (log, tail) = (append.log.clone(), append.tail);
             let turn = router.fairness().commits.enter(&append).await;
             // The turn ends with the append, or earlier if the append stalls.

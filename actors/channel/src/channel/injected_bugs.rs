@@ -6,9 +6,7 @@ use super::recent::RecentEvents;
 use crate::mailbox_limiter::PendingReply;
 use actors_model::command::{Command, CommandResult};
 use actors_slack::delivery::Delivery;
-use actors_store::fence::content_mut;
 use proto::ts::Micros;
-use proto::v1::Event;
 use proto::v1::event::Body;
 use std::sync::Arc;
 use tokio::sync::oneshot;
@@ -42,16 +40,12 @@ pub(super) fn before_commit(args: &ChannelArgs, staged: &mut StagedEvent) {
     }
 }
 
-/// Writes an edit's content into the cached post, if the bug is enabled.
+/// Writes an edit's key into the cached post, if the bug is enabled.
 pub(super) fn edit_rewrites_recent(recent: &mut RecentEvents, delivery: &Delivery) {
     if cluster::planted!(EditRewritesRecent)
-        && let Some(Body::Edited(edited)) = &delivery.event.body
+        && let Some(Body::Edited(_)) = &delivery.event.body
         && let Some(previous) = &delivery.aside.previous
     {
-        let rewrite = |posted: &mut Event| {
-            let contents = content_mut(posted).zip(edited.content.clone());
-            contents.into_iter().for_each(|(old, new)| *old = new);
-        };
-        recent.change(previous.seq, rewrite);
+        recent.change(previous.seq, |posted| posted.key.clone_from(&delivery.event.key));
     }
 }

@@ -4,7 +4,7 @@
 
 use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
-use actors_store::{LogId, redact};
+use actors_store::{LogId, erasure, redact};
 use prost::Message;
 use proto::v1::Event;
 use proto::v1::event::Body;
@@ -56,6 +56,35 @@ impl RecentEvents {
     /// Erases an event's content, as the store did, so that later replays return the redacted event.
     pub fn redact(&mut self, seq: u64) {
         self.change(seq, redact);
+    }
+    /// Erases what the newest event makes obsolete: the content of the events that it redacts, the description of a
+    /// file that it deletes, and earlier versions of its message in the context of any event.
+    pub(super) fn erase(&mut self, newest: &Delivery, redacted: impl Iterator<Item = u64>) {
+        let EventContext { message, previous, .. } = &newest.aside;
+        for seq in redacted {
+            let row = message.as_deref().filter(|row| row.body_seqs.contains(&seq));
+            self.change(seq, |event| erasure::apply(event, row.and_then(|row| row.content.as_ref())));
+        }
+        if let Some(id) = erasure::deleted_file(&newest.event) {
+            let described =
+                self.newest_changes_first().filter(|event| erasure::described_file(event) == Some(id));
+            let seqs: Vec<u64> = described.map(|event| event.seq).collect();
+            seqs.into_iter().for_each(|seq| self.redact(seq));
+        }
+        let Some(previous) = previous else { return };
+        for entry in &mut self.events {
+            let Some(cached) = entry.delivery.get() else { continue };
+            let EventContext { message, parent, .. } = &cached.aside;
+            let context = if cached.event.seq == newest.event.seq {
+                EventContext { previous: None, ..cached.aside.clone() }
+            } else if [message, parent].into_iter().flatten().any(|row| row.us == previous.us) {
+                EventContext::default()
+            } else {
+                continue;
+            };
+            *entry =
+                Entry::decoded(Arc::new(Delivery::new(cached.log.clone(), cached.event.clone(), context)));
+        }
     }
     /// Applies `change` to the cached event with this seq.
     pub(super) fn change(&mut self, seq: u64, change: impl FnOnce(&mut Event)) {

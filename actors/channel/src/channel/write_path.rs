@@ -317,7 +317,7 @@ impl ChannelState {
         let persist = persist_histograms();
         let mut redacts = Vec::new();
         for StagedEvent { reply, event, aside, at, idle, redacts: gone, .. } in staged {
-            redacts.extend(gone);
+            redacts.extend(gone.into_iter().map(|seq| (event.seq, seq)));
             let took = now.saturating_sub(at);
             persist.iter().for_each(|histogram| histogram.record(took));
             let at_us = now_us.saturating_sub(u64::try_from(took.as_micros()).unwrap_or(u64::MAX));
@@ -401,14 +401,16 @@ impl HotState {
     }
 }
 
-/// Caches events for replays, and erases the contents of the cached events that they redact.
-fn cache_recent(recent: &mut RecentEvents, events: &[Arc<Delivery>], redacts: &[u64]) {
+/// Caches events for replays, and erases from the cache what they erase from the log. `redacts` has the seq of each
+/// redacting event, and a seq that it redacts.
+fn cache_recent(recent: &mut RecentEvents, events: &[Arc<Delivery>], redacts: &[(u64, u64)]) {
     for delivery in events {
         recent.push(delivery.clone());
         injected_bugs::edit_rewrites_recent(recent, delivery);
-    }
-    if !cluster::planted!(BodyStaysInRecent) {
-        redacts.iter().for_each(|seq| recent.redact(*seq));
+        if !cluster::planted!(BodyStaysInRecent) {
+            let own = redacts.iter().filter(|(by, _)| *by == delivery.event.seq);
+            recent.erase(delivery, own.map(|(_, seq)| *seq));
+        }
     }
 }
 

@@ -3,8 +3,8 @@
 use super::{Conversation, REPLY_USERS_MAX, files};
 use crate::aggregate::EventEffects;
 use crate::command::EventContext;
-use actors_store::ViewWrite;
 use actors_store::row_keys::bucket_of;
+use actors_store::{ViewWrite, erasure};
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -12,6 +12,7 @@ use proto::v1::item_row::What;
 use proto::v1::{
     self, ConversationRow, Event, ItemKind, ItemRow, MemberRow, MessageKind, MessageRow, ReplyUser,
 };
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Conversation {
@@ -91,11 +92,13 @@ impl Conversation {
         if !edited.unfurled {
             row.edited_us = event.us;
             row.edited_by = event.sender.clone();
+            row.body_seqs.fill(previous.seq);
         }
         if !cluster::planted!(EditedBodyStays) {
             row.body_seqs.push(event.seq);
         }
-        let mut views = Vec::with_capacity(2);
+        row.body_seqs = erasure::needed_seqs(&row);
+        let mut views = vec![redaction(&previous)];
         if !cluster::planted!(EditNotShown) {
             push_message_views(&row, &mut views);
         }
@@ -106,8 +109,7 @@ impl Conversation {
     fn deleted(&mut self, event: &Event, target_us: Micros) -> EventEffects {
         let Some(previous) = self.rows.get(target_us) else { return EventEffects::default() };
         let bucket = previous.bucket;
-        let rows = previous.body_seqs.iter().map(|seq| (bucket_of(*seq), *seq)).collect();
-        let mut views = vec![ViewWrite::Redact { rows }, ViewWrite::ReactionsGone { bucket, us: target_us }];
+        let mut views = vec![redaction(&previous), ViewWrite::ReactionsGone { bucket, us: target_us }];
         if cluster::planted!(BodyStaysInLog) {
             views.remove(0);
         }
@@ -274,6 +276,12 @@ impl Conversation {
         row.members = members;
         ViewWrite::Conversation { channel: self.channel.clone(), row: row.clone() }
     }
+}
+
+/// Returns the write that removes this version of a message from the log.
+pub(super) fn redaction(row: &MessageRow) -> ViewWrite {
+    let rows: BTreeSet<(u32, u64)> = row.body_seqs.iter().map(|seq| (bucket_of(*seq), *seq)).collect();
+    ViewWrite::Redact { rows: rows.into_iter().collect() }
 }
 
 /// Adds the view writes for a message: to the channel, to its thread, or to both.

@@ -5,7 +5,7 @@ use super::message_cache::MessageLookup;
 use super::{Conversation, append_silent};
 use crate::aggregate::{Decision, EventEffects, MissingRow};
 use crate::command::{Command, EventContext};
-use actors_store::ViewWrite;
+use actors_store::{ViewWrite, erasure};
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
@@ -107,7 +107,7 @@ impl Conversation {
         }
     }
 
-    /// Marks the file as deleted in the message.
+    /// Marks the file as deleted in the message, and in the events that hold the message's content.
     pub(super) fn file_dropped(&mut self, event: &Event, id: &str) -> EventEffects {
         let gone = ViewWrite::ItemGone { kind: ItemKind::SharedFile, id: id.to_owned() };
         let found = parse_share_id(id).and_then(|(file, us)| Some((file, self.rows.get(us)?)));
@@ -119,7 +119,8 @@ impl Conversation {
         for shown in shown.filter(|shown| shown.id == file) {
             *shown = File { id: file.to_owned(), deleted: true, ..File::default() };
         }
-        let mut views = vec![gone];
+        row.body_seqs = erasure::needed_seqs(&row);
+        let mut views = vec![gone, super::apply::redaction(&previous)];
         super::apply::push_message_views(&row, &mut views);
         let message = Some(self.rows.put(row, event.seq));
         EventEffects { views, aside: EventContext { message, previous: Some(previous), parent: None } }

@@ -124,6 +124,7 @@ async fn register_session(
         last_typing: None,
         watching: None,
         write_behind: None,
+        edits: None,
         pings: PingState::default(),
         ticks: 0,
         rate,

@@ -1,8 +1,11 @@
 //! The WebSocket interface that a session needs. `cells-http` implements it over byte streams. Apps, tests and the
 //! simulator also implement it in memory.
 
+use actors_slack::delivery::Delivery;
 use bytes::Bytes;
 use std::future::Future;
+use std::sync::Arc;
+use tokio::sync::mpsc;
 
 /// A data message from the peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,4 +44,9 @@ pub trait FrameSocket: Send + 'static {
     fn send(&mut self, frames: &[Bytes]) -> impl Future<Output = Result<(), SocketError>> + Send;
     /// Sends a close frame, waits a bounded time for the peer's close frame, and closes the socket.
     fn close(&mut self, code: u16, reason: &str) -> impl Future<Output = ()> + Send;
+    /// Returns a queue for the delivery of each edit that the session sends, for a reader in this process. Only a live
+    /// delivery has the version before the edit. The session skips an edit while the queue is full.
+    fn edits(&self) -> Option<mpsc::Sender<Arc<Delivery>>> {
+        None
+    }
 }

@@ -3,8 +3,8 @@
 use crate::fence::{ACTIVE_MINUTES_MAX, ACTIVE_PRUNED_MAX, BucketAction, LAST_ACTIVE_MINUTES};
 use crate::page::{LOG_PAGE_BYTES, rows_max};
 use crate::{
-    ACTIVE_ROWS_MAX, Append, Appended, KeyRecord, ListPage, LogId, LogPage, ViewWrite, body_hash, fence,
-    key_hash, redact,
+    ACTIVE_ROWS_MAX, Append, Appended, KeyRecord, ListPage, LogId, LogPage, body_hash, erasure, fence,
+    key_hash,
 };
 use cluster::ownership::slots::Slot;
 use prost::Message;
@@ -48,12 +48,9 @@ impl Logs {
     }
 
     fn redact(&mut self, append: &Append) {
-        for view in &append.views {
-            let ViewWrite::Redact { rows } = view else { continue };
-            for (_, seq) in rows {
-                if let Some(event) = self.rows.get_mut(&(append.log.clone(), *seq)) {
-                    redact(event);
-                }
+        for (seq, current) in erasure::of_views(&append.views) {
+            if let Some(event) = self.rows.get_mut(&(append.log.clone(), seq)) {
+                erasure::apply(event, current);
             }
         }
     }

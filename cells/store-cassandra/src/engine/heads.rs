@@ -108,7 +108,9 @@ impl CassandraStore {
         }
         let (name, tail) = (keys::log_name(log), head.head.tail);
         let redo = match self.read_redo(&name, tail).await? {
-            Some(Ok(redo)) if planted!(RepairKeepsText) => Some(Redo { redacted: Vec::new(), ..redo }),
+            Some(Ok(redo)) if planted!(RepairKeepsText) => {
+                Some(Redo { writes: redo.writes, ..Redo::default() })
+            }
             Some(Ok(redo)) => Some(redo),
             Some(Err(_)) if planted!(StaleRedoTrusted) => None,
             None => None,

@@ -2,7 +2,7 @@
 
 use prost::Message;
 use proto::record::Record;
-use proto::v1::{Head, SlotRow};
+use proto::v1::{Content, Head, SlotRow};
 use std::collections::BTreeMap;
 
 /// The record in a log's head.
@@ -65,6 +65,18 @@ pub struct Redo {
     /// The seqs of earlier events that the append redacts.
     #[prost(uint64, repeated, tag = "2")]
     pub redacted: Vec<u64>,
+    /// The earlier events that take the current content of their message.
+    #[prost(message, repeated, tag = "3")]
+    pub revised: Vec<Revision>,
+}
+
+/// A message's current content, and the seqs of the events that take it.
+#[derive(Clone, PartialEq, Message)]
+pub struct Revision {
+    #[prost(uint64, repeated, tag = "1")]
+    pub seqs: Vec<u64>,
+    #[prost(message, required, tag = "2")]
+    pub content: Content,
 }
 
 /// Stores a row, soft-deletes it if `value` is empty, or deletes the rows from `key` to `before` if that is set.

@@ -3,12 +3,13 @@
 //! A record holds only the final state of each row. Its writes are stamped with the log's new tail, so applying it
 //! again, late or concurrently with a later append gives the same result.
 
-use super::records::{DirectoryEntry, KeyRow, LogHead, Redo, RedoWrite};
+use super::records::{DirectoryEntry, KeyRow, LogHead, Redo, RedoWrite, Revision};
 use super::rows::{Writes, all};
 use super::{CassandraStore, keys};
 use crate::statement::{Change, Partition, Register, Row, Table};
+use actors_store::erasure::{self, Erasures};
 use actors_store::row_keys::{bucket_of, kind_of};
-use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash, redact};
+use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash};
 use cluster::planted;
 use proto::id::ChannelId;
 use proto::record::Record;
@@ -40,14 +41,19 @@ struct Compiler {
     rows: BTreeMap<(Partition, Vec<u8>), Vec<u8>>,
     /// The messages whose earlier reactions are deleted.
     cleared: BTreeSet<(Partition, u64)>,
-    redacted: BTreeSet<u64>,
 }
 
 /// Returns the writes of an append that follows the head `previous`.
 pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
     let (mut compiler, log) = (Compiler::default(), &append.log);
     append.views.iter().for_each(|view| compiler.view(log, view));
-    append.events.iter().for_each(|event| compiler.event(log, append.bucket, &append.batch.0, event.clone()));
+    let erasures = erasure::of_views(&append.views);
+    for mut event in append.events.iter().cloned() {
+        if let Some(current) = erasures.get(&event.seq) {
+            erasure::apply(&mut event, *current);
+        }
+        compiler.event(log, append.bucket, &append.batch.0, event);
+    }
     if previous.is_none_or(|previous| previous.bucket != append.bucket) {
         let Event { seq: first_seq, us: first_us, .. } = append.events[0];
         let previous = previous.map(|previous| previous.head.clone());
@@ -67,8 +73,17 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
         .cleared
         .into_iter()
         .map(|(at, us)| write(at, keys::number(us), Vec::new(), keys::beyond(us)));
-    let redacted = compiler.redacted.into_iter().filter(|seq| (1..=append.tail).contains(seq)).collect();
-    Redo { writes: rows.chain(ranges).collect(), redacted }
+    let mut redo = Redo { writes: rows.chain(ranges).collect(), ..Redo::default() };
+    for (seq, current) in erasures.into_iter().filter(|(seq, _)| (1..=append.tail).contains(seq)) {
+        match (current, redo.revised.iter_mut().find(|known| Some(&known.content) == current)) {
+            (None, _) => redo.redacted.push(seq),
+            (Some(_), Some(known)) => known.seqs.push(seq),
+            (Some(content), None) => {
+                redo.revised.push(Revision { seqs: vec![seq], content: content.clone() })
+            }
+        }
+    }
+    redo
 }
 
 /// Returns the rows that hold these events and view rows of a log. A copy writes them without an append.
@@ -92,16 +107,13 @@ impl Compiler {
         self.rows.insert((partition, key), Vec::new());
     }
 
-    fn event(&mut self, log: &LogId, bucket: u32, batch: &[u8], mut event: Event) {
+    fn event(&mut self, log: &LogId, bucket: u32, batch: &[u8], event: Event) {
         let seq = event.seq;
         if !event.key.is_empty() {
             let key = key_hash(&event.sender, &event.key);
             let (key_high, key_low) = ((key >> 64) as u64, key as u64);
             let row = KeyRow { key_high, key_low, seq, us: event.us, body: body_hash(&event) };
             self.put(keys::of_log(Table::IdempotencyKey, log, bucket), keys::number(seq), &row);
-        }
-        if self.redacted.contains(&seq) {
-            redact(&mut event);
         }
         let row = LogRow { event: Some(event), batch: batch.to_vec(), ..LogRow::default() };
         self.put(keys::of_log(Table::Log, log, bucket_of(seq)), keys::number(seq), &row);
@@ -157,7 +169,7 @@ impl Compiler {
                 self.remove(keys::of_due(log), text(&keys::log_name(log)))
             }
             ViewWrite::Due(row) => self.put(keys::of_due(log), text(&keys::log_name(log)), row),
-            ViewWrite::Redact { rows } => self.redacted.extend(rows.iter().map(|(_, seq)| seq)),
+            ViewWrite::Redact { .. } => {} // see `compile`
         }
     }
 }
@@ -186,14 +198,29 @@ impl CassandraStore {
             }
             writes.add(Partition { table, scope, part }, stamp, change);
         }
+        let mut erasures: Erasures = redo.redacted.iter().map(|seq| (*seq, None)).collect();
+        for Revision { seqs, content } in &redo.revised {
+            erasures.extend(seqs.iter().map(|seq| (*seq, Some(content))));
+        }
+        self.erase(log, erasures, stamp(tail, Phase::Rows), writes).await
+    }
+
+    /// Removes or replaces the content of a log's events, together with other writes.
+    pub(super) async fn erase(
+        &self,
+        log: &LogId,
+        erasures: Erasures<'_>,
+        stamp: u64,
+        mut writes: Writes,
+    ) -> Result<(), StoreError> {
         let partition = |seq: u64| keys::of_log(Table::Log, log, bucket_of(seq));
-        let reads =
-            redo.redacted.iter().map(|seq| self.record::<LogRow>(partition(*seq), keys::number(*seq)));
-        let reads: Vec<_> = reads.collect();
-        for (seq, row) in redo.redacted.iter().zip(all(reads).await?) {
+        let reads: Vec<_> =
+            erasures.keys().map(|seq| self.record::<LogRow>(partition(*seq), keys::number(*seq))).collect();
+        let rows = all(reads).await?;
+        for ((seq, current), row) in erasures.into_iter().zip(rows) {
             let Some(mut row) = row else { continue };
-            row.event.iter_mut().for_each(redact);
-            writes.put(partition(*seq), keys::number(*seq), stamp(tail, Phase::Rows), &row);
+            row.event.iter_mut().for_each(|event| erasure::apply(event, current));
+            writes.put(partition(seq), keys::number(seq), stamp, &row);
         }
         self.write(writes).await
     }

@@ -67,6 +67,7 @@ impl CassandraStore {
             self.write(writes).await?;
             self.write(Writes::progress(log, LOG_DELETED, new_first)).await?;
         }
+        Box::pin(self.erase_old_versions(log, head.head.tail)).await?;
         Ok((new_first.bucket - first.bucket) as usize)
     }
 

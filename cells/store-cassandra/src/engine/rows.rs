@@ -25,6 +25,8 @@ pub const LOG_FIRST: &str = "log_first";
 pub const LOG_DELETED: &str = "log_deleted";
 /// The `progress` row with the first bucket that retention has left in the views.
 pub const VIEWS_FIRST: &str = "views_first";
+/// The `progress` row with the tail at which the versions that an older release had left in the log were erased.
+pub const OLD_VERSIONS: &str = "old_versions";
 
 /// Runs requests with bounded concurrency, and returns their results in order.
 pub async fn all<T>(requests: Vec<StoreFuture<T>>) -> Result<Vec<T>, StoreError> {

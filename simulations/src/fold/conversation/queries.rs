@@ -54,18 +54,21 @@ impl ConversationFold {
         self.reactions.get(&us).cloned().unwrap_or_default()
     }
 
-    /// Checks that exactly the deleted messages are redacted in the log.
+    /// Checks that exactly the deleted messages and the replaced edits are redacted in the log, and that all other
+    /// events have the current content of their message.
     pub fn check_redactions(&self, events: &[Event]) -> Result<(), String> {
         let gone = Content { redacted: true, ..Content::default() };
         for event in events {
-            let content = match &event.body {
-                Some(Body::Posted(posted)) => posted.content.clone().unwrap_or_default(),
-                Some(Body::Edited(edited)) => edited.content.clone().unwrap_or_default(),
+            let (us, content) = match &event.body {
+                Some(Body::Posted(posted)) => (event.us, posted.content.clone().unwrap_or_default()),
+                Some(Body::Edited(edited)) => (edited.target_us, edited.content.clone().unwrap_or_default()),
                 _ => continue,
             };
             let deleted = self.redacted.contains(&event.seq);
             unless(!deleted || content == gone, event, || "still has deleted content".into())?;
             unless(deleted || !content.redacted, event, || "is redacted but was not deleted".into())?;
+            let current = self.messages.get(&us).map(|row| row.content.clone().unwrap_or_default());
+            unless(deleted || current == Some(content), event, || "still has an earlier version".into())?;
         }
         Ok(())
     }

@@ -133,6 +133,10 @@ pub const CASES: &[Case] = &[
         set_content(day.event(C1, 9), redacted());
         Ok(())
     }),
+    case(&deletion::INVARIANT, "a post keeps the text from before its edit", |day| {
+        set_content(day.event(C1, 2), content("hello"));
+        Ok(())
+    }),
     case(&deletion::INVARIANT, "an edit is redacted without a deletion", |day| {
         set_content(day.event(C1, 4), redacted());
         Ok(())

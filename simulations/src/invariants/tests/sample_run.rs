@@ -124,6 +124,7 @@ impl SampleRun {
             "k-delete",
             Body::Deleted(v1::Deleted { target_us: oops, ..Default::default() }),
         );
+        set_content(self.event(C1, 2), content("hello all"));
         set_content(self.event(C1, 6), redacted());
         self.execute(C1, "U2", "k-leave", leave("U2"));
         let left = v1::ConversationLeft { channel: "C1".into(), seq: 8 };
