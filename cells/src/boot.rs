@@ -304,8 +304,7 @@ async fn start_and_bootstrap(
     journal::open(&node, &config.node.data).await?;
     crate::notifications::start(&node, config).map_err(BootError::Notifications)?;
     crate::events::start(&node, &config.events).map_err(BootError::Events)?;
-    let is_gateway = config.node.has_role("gateway");
-    crate::search::start(&node, &config.search, &config.node.data, is_gateway).map_err(BootError::Search)?;
+    crate::search::start(&node, config).map_err(BootError::Search)?;
     Ok((node, seeded))
 }
 

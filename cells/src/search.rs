@@ -5,8 +5,9 @@ use actors_search::index::Index;
 use cells_search::embedded::EmbeddedIndex;
 use cells_search::opensearch::OpenSearchIndex;
 use serde::{Deserialize, Serialize};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// The embedded index's folder in the data directory.
 const FOLDER: &str = "search";
@@ -36,7 +37,8 @@ impl Default for Config {
 }
 
 /// Starts the node's indexing. It waits for neither the disk nor OpenSearch. The error names an invalid setting.
-pub(crate) fn start(node: &Node, config: &Config, directory: &Path, is_gateway: bool) -> Result<(), String> {
+pub(crate) fn start(node: &Node, all: &crate::config::Config) -> Result<(), String> {
+    let config = &all.search;
     if !config.enabled {
         return Ok(());
     }
@@ -45,8 +47,11 @@ pub(crate) fn start(node: &Node, config: &Config, directory: &Path, is_gateway: 
         Some(Arc::new(index.map_err(|error| error.to_string())?))
     } else if let Some(index) = node.home_index() {
         Some(index)
-    } else if is_gateway {
-        Some(Arc::new(EmbeddedIndex::new(node.context.host.clone(), directory.join(FOLDER))))
+    } else if all.node.has_role("gateway") {
+        let index = EmbeddedIndex::new(node.context.host.clone(), all.node.data.join(FOLDER));
+        let interval = Duration::from_millis(all.storage.erase_interval_ms);
+        node.context.host.spawn("search expunge", index.clone().expunge_periodically(interval));
+        Some(Arc::new(index))
     } else {
         None
     };

@@ -5,8 +5,8 @@ use actors_channel::router::{Router, back_off};
 use actors_store::identity::{StoreIdentity, log_id};
 use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, Store, StoreError};
 use anyhow::{Result, ensure};
+use cells_store_redb::RedbStore;
 use cells_store_redb::dump::OfflineStore;
-use cells_store_redb::{RedbStore, StorageConfig};
 use cluster::host::Host;
 use cluster::ownership::claims::{Claims, MembershipChange};
 use proto::v1::{Content, Event, Head, LayoutRow, Posted, event::Body};
@@ -109,7 +109,7 @@ pub(crate) async fn renew(host: &Host, store: &(impl Store + Claims)) -> Result<
 
 /// Like [`renew`], for a store file that is closed.
 pub(crate) async fn renew_file(host: &Host, file: &Path) -> Result<()> {
-    let store = RedbStore::open_file(host.clone(), file, StorageConfig::default())?;
+    let store = RedbStore::open_file_briefly(host.clone(), file)?;
     let renewed = Box::pin(renew(host, &store)).await;
     store.close().await;
     renewed?;

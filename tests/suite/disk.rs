@@ -1,6 +1,7 @@
 //! Disk failures in a real process: a full disk, a second process on the same data, and corrupted files.
 
 mod damage;
+mod full;
 
 use crate::native::fixture::{NodeFixture, TestUser, serve_options};
 use crate::native::raw::RawSocket;

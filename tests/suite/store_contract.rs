@@ -8,6 +8,7 @@ mod cassandra;
 mod claims;
 mod damage;
 mod differential;
+mod erasure;
 mod faults;
 mod group_commit;
 mod logs;
@@ -158,6 +159,8 @@ contract! {
         large_contents_come_back_whole_wherever_they_are_read,
         redaction_removes_only_the_content,
         append_can_redact_its_own_row;
+    erasure:
+        listed_events_take_the_content_of_their_message;
     retention:
         closed_buckets_are_dropped_by_age_and_heads_stay,
         the_newest_buckets_are_kept_whatever_their_age,

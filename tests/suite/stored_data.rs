@@ -4,6 +4,7 @@ mod backups;
 mod cassandra;
 mod copies;
 mod documents;
+mod erasure;
 mod file_texts;
 mod imported_files;
 mod installation;

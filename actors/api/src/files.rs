@@ -24,7 +24,7 @@ use actors_slack::json::file::FileShare;
 use actors_slack::json::{Object, file};
 use proto::id::FileId;
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, File, ItemKind, KeptFile, Upload};
+use proto::v1::{ConversationKind, File, ItemKind, KeptFile};
 use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "file_not_found" };
@@ -74,9 +74,7 @@ pub async fn info(call: &Call) -> ApiResult {
 pub async fn delete(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, OnFile::Delete).await?;
     let (store, names) = (store(call)?, BlobNames::new(call.workspace(), &id));
-    // Write the deletion record first. If a later step fails, the sweep finds the record and removes the orphaned
-    // blobs.
-    store.write_record(&names.deletion_record(), &Upload::default()).await?;
+    store.record_deletion(&names).await?;
     for channel in &found.channels {
         for share in access::sharing_messages(&call.context, call.workspace(), channel, &id).await? {
             let drop = Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };

@@ -100,7 +100,7 @@ pub struct Config {
     pub json_bytes_max: usize,
     /// Maximum number of messages that one search reads from the store while the index is behind, down or off.
     pub search_scan_max: usize,
-    /// Maximum number of edits per message. Each edit adds a row that a deletion must redact.
+    /// Maximum number of edits per message. Each piece of a streamed message counts as one.
     pub message_edits_max: usize,
     /// Average number of commands per second that one connection may send.
     pub rate_per_s: u32,

@@ -101,6 +101,14 @@ impl FileStore {
     pub async fn write_record(&self, name: &str, upload: &Upload) -> Result<bool, BlobError> {
         self.blobs.keep(name, upload.encode_to_vec().into()).await
     }
+    /// Records that a file is being deleted, so that the sweep removes its content if a later step fails. A full
+    /// storage does not prevent the deletion, which is the way to make room.
+    pub async fn record_deletion(&self, names: &BlobNames) -> Result<(), BlobError> {
+        match self.write_record(&names.deletion_record(), &Upload::default()).await {
+            Ok(_) | Err(BlobError::Full(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
     /// Reads an upload record.
     pub async fn read_record(&self, name: &str) -> Result<Option<Upload>, BlobError> {
         let Some(reading) = self.blobs.read(name, None).await? else { return Ok(None) };

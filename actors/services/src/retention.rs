@@ -20,7 +20,7 @@ use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, MessageKind, MessageRow, Upload};
+use proto::v1::{ItemKind, MessageKind, MessageRow};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -213,9 +213,8 @@ async fn expire_files(
                 continue 'files;
             }
         }
-        // If a later step fails, the upload sweep finds this record and removes the content.
         let names = BlobNames::new(workspace, &file);
-        files.write_record(&names.deletion_record(), &Upload::default()).await?;
+        files.record_deletion(&names).await?;
         let drop = Command::system("", Operation::Drop { kind: ItemKind::File, id });
         match context.execute(log.clone(), drop).await {
             Ok(_) => metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1),

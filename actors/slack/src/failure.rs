@@ -65,7 +65,14 @@ impl From<Refusal> for Failure {
             Refusal::Busy { retry_after_ms } => *retry_after_ms,
             _ => 0,
         };
-        Self { retry_after_ms, ..Self::named(refusal.code()) }
+        let failure = Self { retry_after_ms, ..Self::named(refusal.code()) };
+        match &refusal {
+            // The texts of other causes can name stored rows.
+            Refusal::Unavailable(why) if why.starts_with(&StoreError::Full(String::new()).to_string()) => {
+                failure.with("response_metadata", json!({ "messages": [format!("[ERROR] {why}")] }))
+            }
+            _ => failure,
+        }
     }
 }
 

@@ -19,7 +19,14 @@ use proto::id::WorkspaceId;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use tantivy::TantivyError;
+
+/// Maximum delay before the first removal of deleted words, and before a retry. A node that restarts often still runs
+/// one.
+const EXPUNGE_DELAY_MAX: Duration = Duration::from_secs(600);
+/// Minimum interval between those removals.
+const EXPUNGE_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
 /// An index in a local folder. Clones share it.
 #[derive(Clone)]
@@ -34,6 +41,17 @@ impl EmbeddedIndex {
     /// Uses this folder, which is opened or created in the background at the first use.
     pub fn new(host: Host, path: PathBuf) -> Self {
         Self { host, path, open: Arc::default() }
+    }
+
+    /// Removes the words of edited and deleted messages from the index's files, once per interval.
+    pub async fn expunge_periodically(self, interval: Duration) {
+        let (interval, mut is_complete) = (interval.max(EXPUNGE_INTERVAL_MIN), false);
+        loop {
+            self.host.sleep(if is_complete { interval } else { interval.min(EXPUNGE_DELAY_MAX) }).await;
+            let warn =
+                |error: &ConsumerError| tracing::warn!(%error, "cannot remove deleted words; will retry");
+            is_complete = self.run(OpenFolder::expunge).await.inspect_err(warn).unwrap_or(false);
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Arc<OpenFolder>>> {

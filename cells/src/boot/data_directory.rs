@@ -65,7 +65,11 @@ impl DataDirectory {
             lock.rewind()?;
             writeln!(lock, "{}", std::process::id())
         };
-        write(&mut lock).map_err(unusable)?;
+        match write(&mut lock) {
+            // The process id only improves an error message, so a full disk does not stop the start.
+            Err(e) if matches!(e.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) => {}
+            written => written.map_err(unusable)?,
+        }
         Ok(Self { path, _lock: lock })
     }
     /// Returns the absolute path.

@@ -6,7 +6,7 @@ use actors_store::bulk::{BulkStore, Part, Row};
 use actors_store::{Store, ViewWrite, audit_log};
 use anyhow::{Result, ensure};
 use cells_store_cassandra::CassandraStore;
-use cells_store_redb::{RedbStore, StorageConfig};
+use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use futures::future::try_join;
 use std::collections::BTreeSet;
@@ -56,7 +56,7 @@ pub(super) async fn record(host: &Host, store: Arc<dyn Store>, verb: &str) {
 
 /// Like [`record`], for a store file that is closed.
 pub(crate) async fn record_in_file(host: &Host, file: &Path, verb: &str) {
-    match RedbStore::open_file(host.clone(), file, StorageConfig::default()) {
+    match RedbStore::open_file_briefly(host.clone(), file) {
         Ok(store) => {
             record(host, Arc::new(store.clone()), verb).await;
             store.close().await;

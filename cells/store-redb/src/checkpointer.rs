@@ -47,10 +47,14 @@ impl Checkpointer {
         });
     }
 
-    /// Writes all appends to the database file. Only the writer may call it.
+    /// Writes all appends to the database file.
     pub async fn complete(&self) {
         let engine = self.engine.clone();
-        if let Some(Err(failure)) = self.host.blocking_write(move || engine.checkpoint()).await {
+        let checkpoint = move || {
+            let _writing = engine.lock_writes();
+            engine.checkpoint()
+        };
+        if let Some(Err(failure)) = self.host.blocking_write(checkpoint).await {
             report(&failure);
         }
     }

@@ -3,6 +3,7 @@
 //! redb abandons a backend after its first error. [`Disk`] keeps the real backend and records that error, so the engine
 //! can open a new database on the same file.
 
+use crate::reserve::Reserve;
 use redb::StorageBackend;
 use std::fs::File;
 use std::io;
@@ -56,17 +57,19 @@ pub struct DiskError {
 pub struct Disk {
     backend: Arc<dyn StorageBackend>,
     fault: Arc<Mutex<Option<DiskError>>>,
+    /// The space for writes that find the disk full.
+    pub reserve: Option<Arc<Reserve>>,
 }
 
 impl Disk {
     /// Wraps a backend.
     pub fn new(backend: impl StorageBackend) -> Self {
-        Self { backend: Arc::new(backend), fault: Arc::default() }
+        Self { backend: Arc::new(backend), fault: Arc::default(), reserve: None }
     }
 
-    /// Wraps another backend, whose errors are recorded with this one's.
+    /// Wraps another backend, which shares this one's record of errors and its reserve.
     pub fn sibling(&self, backend: impl StorageBackend) -> Self {
-        Self { backend: Arc::new(backend), fault: self.fault.clone() }
+        Self { backend: Arc::new(backend), ..self.clone() }
     }
 
     /// Takes the first error recorded since the last call.
@@ -104,6 +107,11 @@ impl Disk {
         self.set_len(0).map(|()| true)
     }
 
+    /// Runs a write that can be repeated.
+    fn change(&self, write: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        self.record_error(self.reserve.as_ref().map_or_else(&write, |reserve| reserve.cover(&write)))
+    }
+
     fn record_error<T>(&self, result: io::Result<T>) -> io::Result<T> {
         if let Err(error) = &result {
             use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
@@ -123,16 +131,19 @@ impl StorageBackend for Disk {
         self.record_error(self.backend.read(offset, out))
     }
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.record_error(self.backend.set_len(len))
+        self.change(|| self.backend.set_len(len))
     }
     fn sync_data(&self) -> io::Result<()> {
         if cluster::planted!(SkippedSync) {
             return Ok(());
         }
-        self.record_error(self.backend.sync_data())
+        // A second sync can succeed although the data of the first was dropped.
+        let synced = self.backend.sync_data();
+        self.reserve.iter().for_each(|reserve| reserve.note(&synced));
+        self.record_error(synced)
     }
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        self.record_error(self.backend.write(offset, data))
+        self.change(|| self.backend.write(offset, data))
     }
     fn close(&self) -> io::Result<()> {
         Ok(()) // the backend outlives each database; see `release`

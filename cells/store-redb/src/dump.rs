@@ -1,6 +1,6 @@
 //! Reads a whole store from one snapshot while it is in use, and writes such rows into a new file.
 
-use crate::engine::{Engine, EngineError, catch_panic, close};
+use crate::engine::{Engine, EngineError, SnapshotLease, catch_panic, close};
 use crate::keys::KeyReader;
 use crate::open::open_with_wal_file;
 use crate::tables::{Definition, defs, open, open_header};
@@ -100,14 +100,13 @@ pub enum FileReference<'a> {
 pub struct Snapshot {
     engine: Arc<Engine>,
     transaction: ReadTransaction,
-    opened: u64,
+    lease: SnapshotLease,
 }
 
 impl RedbStore {
     /// Takes a snapshot, which contains every append that was acknowledged before the call. Blocks.
     pub fn snapshot(&self) -> Result<Snapshot, StoreError> {
-        let (transaction, opened) = self.engine.long_snapshot()?;
-        Ok(Snapshot { engine: self.engine.clone(), transaction, opened })
+        Snapshot::of(&self.engine)
     }
 }
 
@@ -154,12 +153,17 @@ pub(crate) fn page(snapshot: &ReadTransaction, after: Option<&RawRow>) -> Result
 }
 
 impl Snapshot {
+    pub(crate) fn of(engine: &Arc<Engine>) -> Result<Self, StoreError> {
+        let (transaction, lease) = engine.long_snapshot()?;
+        Ok(Self { engine: engine.clone(), transaction, lease })
+    }
+
     fn read<T>(
         &self,
         work: impl FnOnce(&ReadTransaction) -> Result<T, EngineError>,
     ) -> Result<T, StoreError> {
         let result = catch_panic(|| work(&self.transaction));
-        if !self.engine.is_current(self.opened) {
+        if !self.engine.is_current(&self.lease) {
             return Err(StoreError::Unavailable("it was closed or reopened while it was being read".into()));
         }
         result.map_err(EngineError::refusal)

@@ -6,9 +6,12 @@
 
 mod checkpoint;
 mod commit;
+mod file;
 
 use crate::disk::Disk;
 use crate::pending::{Needs, Pending};
+use crate::rewrite::Backlog;
+use crate::space::Space;
 use crate::wal::{self, Wal};
 use crate::{StorageConfig, format};
 use actors_store::StoreError;
@@ -16,9 +19,14 @@ use checkpoint::Progress;
 use cluster::host::Host;
 use redb::{Database, ReadTransaction, ReadableDatabase};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
+/// The cause of a write that is refused for lack of space.
+pub const DISK_FULL: &str =
+    "its disk is full. Nothing was written; retry when an administrator has freed space";
 /// After a failed attempt to reopen the database, requests are refused for this long.
 const REOPEN_INTERVAL: Duration = Duration::from_millis(100);
 /// A read that hits a disk fault is retried once, on a reopened database.
@@ -135,13 +143,29 @@ impl Drop for State {
 /// A database and the disk that it is stored on.
 pub struct Engine {
     host: Host,
-    disk: Disk,
+    /// The store's file, unless it is on another backend.
+    pub path: Option<PathBuf>,
+    /// Whether the disk is full.
+    pub space: Space,
     wal: Option<Wal>,
+    /// Whether the write-ahead log may hold content that has been erased.
+    wal_has_erased: AtomicBool,
     config: StorageConfig,
+    /// See [`Self::lock_writes`]. It is taken before `state`.
+    writes: Mutex<Option<Backlog>>,
+    /// Each long snapshot holds a clone.
+    long_snapshots: Arc<()>,
     state: RwLock<State>,
 }
 
+/// Identifies the database of a long snapshot, and keeps its file from being replaced.
+pub struct SnapshotLease {
+    opened: u64,
+    _counted: Arc<()>,
+}
+
 struct State {
+    disk: Disk,
     database: Option<Database>,
     pending: Mutex<Pending>,
     progress: Mutex<Progress>,
@@ -163,21 +187,31 @@ struct State {
 }
 
 impl Engine {
-    /// Opens, or creates, the database on this disk.
+    /// Opens, or creates, the database on this disk. If the disk is too full for that, it serves only reads for now.
     pub fn open(
         host: Host,
         disk: Disk,
         wal: Option<Wal>,
+        path: Option<PathBuf>,
         config: StorageConfig,
     ) -> Result<Self, crate::OpenError> {
-        let database = format::open(&disk, wal.as_ref(), config.cache_bytes, config.verify_on_open)?;
-        let database = Some(database);
+        let (database, writable) =
+            match format::open(&disk, wal.as_ref(), config.cache_bytes, config.verify_on_open) {
+                Err(crate::OpenError::Io(_)) if disk.take_fault().is_some_and(|fault| fault.full) => {
+                    (format::open_read_only(&disk, wal.as_ref(), config.cache_bytes)?, false)
+                }
+                opened => (opened?, true),
+            };
+        let space = Space::new(disk.reserve.clone());
+        space.check();
+        space.record_commit(!writable);
         let state = State {
-            database,
+            disk,
+            database: Some(database),
             pending: Mutex::default(),
             progress: Mutex::default(),
             applying: Mutex::default(),
-            writable: true,
+            writable,
             unsettled: false,
             opened: 1,
             failed: None,
@@ -185,7 +219,35 @@ impl Engine {
             abandoned: 0,
             closed: false,
         };
-        Ok(Self { host, disk, wal, config, state: RwLock::new(state) })
+        let wal_has_erased = (path.is_some() && wal.as_ref().is_some_and(Wal::has_content)).into();
+        let (writes, long_snapshots, state) = (Mutex::default(), Arc::default(), RwLock::new(state));
+        Ok(Self { host, path, space, wal, wal_has_erased, config, writes, long_snapshots, state })
+    }
+
+    /// Excludes all other commits and whole checkpoints. While the file is being rewritten, the caller must add the
+    /// writes that it commits to the backlog.
+    pub fn lock_writes(&self) -> MutexGuard<'_, Option<Backlog>> {
+        self.writes.lock().unwrap_or_else(|poisoned| {
+            self.writes.clear_poison();
+            let mut backlog = poisoned.into_inner();
+            backlog.iter_mut().for_each(|backlog| backlog.abandon("a commit panicked"));
+            backlog
+        })
+    }
+
+    /// Records that a commit may have erased content.
+    pub fn record_erasure(&self) {
+        self.wal_has_erased.store(self.wal.is_some(), Relaxed);
+        self.space.record_deletion();
+    }
+
+    /// Returns whether the database has been closed. It does not wait for a database that is being replaced.
+    pub fn is_closed(&self) -> bool {
+        self.state.try_read().is_ok_and(|state| state.closed)
+    }
+
+    fn disk(&self) -> Disk {
+        self.state.read().unwrap_or_else(PoisonError::into_inner).disk.clone()
     }
 
     /// Runs `work` on a snapshot that has the needed appends.
@@ -234,15 +296,18 @@ impl Engine {
         Err(refusal)
     }
 
-    /// Opens a snapshot that outlives this call, and returns it with the number of its database.
-    pub fn long_snapshot(&self) -> Result<(ReadTransaction, u64), StoreError> {
-        self.with_database(|state, database| Ok((state.snapshot(database, &Needs::All)?, state.opened)))
+    /// Opens a snapshot that outlives this call.
+    pub fn long_snapshot(&self) -> Result<(ReadTransaction, SnapshotLease), StoreError> {
+        self.with_database(|state, database| {
+            let lease = SnapshotLease { opened: state.opened, _counted: self.long_snapshots.clone() };
+            Ok((state.snapshot(database, &Needs::All)?, lease))
+        })
     }
 
-    /// Returns whether this database is still the current one. A later one may reuse the pages of its snapshots.
-    pub fn is_current(&self, opened: u64) -> bool {
+    /// Returns whether a snapshot's database is still the current one. A later one may reuse its pages.
+    pub fn is_current(&self, lease: &SnapshotLease) -> bool {
         let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-        state.opened == opened && !state.closed
+        state.opened == lease.opened && !state.closed
     }
 
     /// Closes the database. Later calls are refused.
@@ -262,7 +327,7 @@ impl Engine {
             }
             state.drop_database();
             self.wal.iter().for_each(Wal::release);
-            self.disk.release();
+            state.disk.release();
         }
     }
 
@@ -294,7 +359,12 @@ impl Engine {
         }
         let now = self.host.monotonic();
         if state.failed.as_ref().is_none_or(|(at, _)| now >= *at + REOPEN_INTERVAL) {
-            match format::open(&self.disk, self.wal.as_ref(), self.config.cache_bytes, false) {
+            // The file may have been replaced, and a write to it is durable only if its name is.
+            let named =
+                self.path.as_deref().map_or(Ok(()), crate::open::sync_folder).map_err(crate::OpenError::Io);
+            match named
+                .and_then(|()| format::open(&state.disk, self.wal.as_ref(), self.config.cache_bytes, false))
+            {
                 Ok(database) => {
                     state.drop_database();
                     (state.database, state.writable, state.unsettled) = (Some(database), true, false);
@@ -303,13 +373,13 @@ impl Engine {
                     metrics::counter!("waggle_store_reopened_total").increment(1);
                     return Ok(());
                 }
-                Err(error) => state.failed = Some((now, self.reason(&error))),
+                Err(error) => state.failed = Some((now, Self::reason(&state.disk, &error))),
             }
         }
         if !write
             && !state.unsettled
             && let Ok(database) =
-                format::open_read_only(&self.disk, self.wal.as_ref(), self.config.cache_bytes)
+                format::open_read_only(&state.disk, self.wal.as_ref(), self.config.cache_bytes)
         {
             state.drop_database();
             (state.database, state.writable) = (Some(database), false);
@@ -319,9 +389,9 @@ impl Engine {
         Err(state.failed.as_ref().map_or(StoreError::Busy, |(_, why)| why.clone()))
     }
 
-    fn reason(&self, error: &crate::OpenError) -> StoreError {
-        match self.disk.take_fault() {
-            Some(fault) if fault.full => StoreError::Full(fault.text),
+    fn reason(disk: &Disk, error: &crate::OpenError) -> StoreError {
+        match disk.take_fault() {
+            Some(fault) if fault.full => StoreError::Full(format!("{DISK_FULL} ({})", fault.text)),
             _ => StoreError::Unavailable(error.to_string()),
         }
     }
@@ -341,8 +411,8 @@ impl Engine {
 
     /// Returns the disk's own error where there is one, because redb only knows that the operation failed.
     fn explain(&self, engine_error: EngineError) -> StoreError {
-        match self.disk.take_fault() {
-            Some(fault) if fault.full => StoreError::Full(fault.text),
+        match self.disk().take_fault() {
+            Some(fault) if fault.full => StoreError::Full(format!("{DISK_FULL} ({})", fault.text)),
             Some(fault) => StoreError::Unavailable(fault.text),
             None => engine_error.refusal(),
         }

@@ -8,7 +8,10 @@ use cluster::host::Host;
 use futures::FutureExt;
 use proto::record;
 use proto::v1::JournalRow;
-use redb::{Database, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
+use redb::{
+    Database, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition,
+    TableError,
+};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -32,7 +35,7 @@ pub struct RedbJournal {
 }
 
 impl RedbJournal {
-    /// Uses this file. It is created with mode 0600 at the first write, so most nodes never have one.
+    /// Uses this file. It is created with mode 0600 at the first write, and removed with the last post.
     pub fn in_file(host: Host, path: PathBuf) -> Self {
         Self { host, state: Arc::new(Mutex::new(State { path, disk: None, database: None })) }
     }
@@ -61,6 +64,15 @@ impl State {
         }
         let file = crate::open_locked(&self.path).map_err(|e| StoreError::Unavailable(e.to_string()))?;
         Ok(self.disk.insert(Disk::new(DiskFile(file))).clone())
+    }
+
+    /// Removes the file of an empty journal, because its free pages hold the text of posts. If that fails, or is undone
+    /// by a crash, the empty journal remains.
+    fn remove_file(&mut self) {
+        if std::fs::remove_file(&self.path).is_ok() {
+            let _ = self.database.take().map(crate::engine::close);
+            self.disk = None;
+        }
     }
 
     fn with_database<T>(
@@ -120,9 +132,10 @@ fn read_all(database: &Database) -> Result<Vec<(u64, JournalRow)>, EngineError> 
     Ok(posts)
 }
 
-fn write(database: &Database, change: &JournalChange) -> Result<(), EngineError> {
+/// Returns whether the journal is empty afterwards.
+fn write(database: &Database, change: &JournalChange) -> Result<bool, EngineError> {
     let transaction = database.begin_write()?;
-    {
+    let is_empty = {
         let mut table = transaction.open_table(POSTS)?;
         for (number, row) in &change.add {
             table.insert(number, record::seal_at(&number.to_be_bytes(), row).as_slice())?;
@@ -130,8 +143,10 @@ fn write(database: &Database, change: &JournalChange) -> Result<(), EngineError>
         for number in &change.remove {
             table.remove(number)?;
         }
-    }
-    Ok(transaction.commit()?)
+        table.is_empty()?
+    };
+    transaction.commit()?;
+    Ok(is_empty)
 }
 
 impl Journal for RedbJournal {
@@ -143,6 +158,11 @@ impl Journal for RedbJournal {
     }
 
     fn commit(&self, change: JournalChange) -> StoreFuture<()> {
-        self.run(move |state| state.with_database(|database| write(database, &change)))
+        self.run(move |state| {
+            if state.with_database(|database| write(database, &change))? {
+                state.remove_file();
+            }
+            Ok(())
+        })
     }
 }

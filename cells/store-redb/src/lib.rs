@@ -1,7 +1,7 @@
 //! The embedded storage engine. It keeps logs, views and claims in one redb file, and group-commits appends across
 //! channels.
 //!
-//! Owns: the file, and its write-ahead log.
+//! Owns: the file, its write-ahead log and its reserve of disk space.
 //! Promises: an acknowledged append is on disk; a refused one leaves no trace; reading a damaged row returns an error
 //! that names it, never substitute data.
 //! May lose: writes that were not acknowledged.
@@ -24,9 +24,12 @@ mod overlay;
 mod pages;
 mod pending;
 mod reads;
+mod reserve;
 mod retention;
+mod rewrite;
 mod slots;
 mod snapshots;
+mod space;
 mod store;
 mod tables;
 mod views;
@@ -76,6 +79,12 @@ pub struct StorageConfig {
     /// Size of the write-ahead log, in bytes, up to 256 MiB. A larger one makes writes cheaper, and the
     /// start after a crash slower. 0: every commit writes the database file.
     pub wal_bytes: u64,
+    /// Disk space that is set aside for signing in, deleting and restarting on a full disk, in bytes. At most an
+    /// eighth of the file system is taken. It should be twice `wal_bytes`.
+    pub reserve_bytes: u64,
+    /// Edited and deleted text leaves the store's file and the embedded search index within this time, in ms.
+    /// Both are rewritten in the background, which needs free space for a second copy.
+    pub erase_interval_ms: u64,
 }
 
 impl Default for StorageConfig {
@@ -88,6 +97,8 @@ impl Default for StorageConfig {
             commit_rows_max: 1024,
             commit_bytes_max: 8 * 1024 * 1024,
             wal_bytes: 32 * 1024 * 1024,
+            reserve_bytes: 64 * 1024 * 1024,
+            erase_interval_ms: 24 * 3600 * 1000,
         }
     }
 }
@@ -99,6 +110,7 @@ pub struct RedbStore {
     host: Host,
     engine: Arc<Engine>,
     writer: Writer,
+    unsaved: Arc<claims::UnsavedClaims>,
 }
 
 impl RedbStore {
@@ -157,22 +169,20 @@ fn count(operation: &'static str) {
 
 impl Claims for RedbStore {
     fn read(&self, partition: u16) -> BoxFuture<'static, Result<Vec<(Slot, SlotRow)>, ClaimsError>> {
-        let rows = Self::read(self, "claims_read", move |snapshot| slots::read(snapshot, partition));
-        rows.map(|rows| rows.map_err(|error| ClaimsError(error.to_string()))).boxed()
+        let unsaved = self.unsaved.clone();
+        let read = move |snapshot: &ReadTransaction| {
+            Ok(unsaved.overlay(partition, slots::read(snapshot, partition)?))
+        };
+        Self::read(self, "claims_read", read)
+            .map(|rows| rows.map_err(|error| ClaimsError(error.to_string())))
+            .boxed()
     }
     /// Returns true, because the file lock excludes other processes.
     fn is_exclusive(&self) -> bool {
         true
     }
     fn claim(&self, claims: Vec<Claim>) -> BoxFuture<'static, Result<Vec<ClaimOutcome>, ClaimsError>> {
-        claims.iter().for_each(Claim::assert_rising);
-        let done = self.submit("claim", WriteOp::Claim(claims));
-        done.map(|done| match done {
-            Ok(WriteOutcome::Claimed(outcomes)) => Ok(outcomes),
-            Ok(other) => unreachable!("unexpected result for claims: {other:?}"),
-            Err(error) => Err(ClaimsError(error.to_string())),
-        })
-        .boxed()
+        self.claim_exclusively(claims)
     }
     fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
         let row = Self::read(self, "layout", slots::layout);

@@ -84,7 +84,7 @@ impl RedbStore {
 
 impl Store for RedbStore {
     fn is_disk_full(&self) -> bool {
-        self.writer.is_full()
+        self.engine.space.is_full()
     }
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         self.append_shared(Arc::new(append))

@@ -171,7 +171,7 @@ pub fn open_header<R: HasBody>(table: &str, key: &[u8], bytes: &[u8]) -> Result<
 
 /// Decodes a row and fetches its content.
 pub fn open_with_body<R: HasBody>(
-    bodies: &ReadTable,
+    bodies: &impl ReadableTable<&'static [u8], &'static [u8]>,
     table: &str,
     key: &[u8],
     body: impl FnOnce() -> Key,

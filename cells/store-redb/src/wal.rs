@@ -171,6 +171,20 @@ impl Wal {
         Ok(Position { offset, file_len: at.file_len.max(padded_end), ..at })
     }
 
+    /// Returns whether the file is longer than that of a log without records.
+    pub fn has_content(&self) -> bool {
+        self.disk.len().is_ok_and(|len| len > SECTOR_BYTES as u64)
+    }
+
+    /// Removes the records of all earlier generations. `at` is the start of a restarted log that the database names.
+    pub fn wipe(&self, at: Position) -> io::Result<Position> {
+        assert_eq!(at.offset, 0, "the log has been restarted");
+        self.disk.write(0, &[0; SECTOR_BYTES])?;
+        self.disk.set_len(SECTOR_BYTES as u64)?;
+        self.disk.sync_data()?;
+        Ok(Position { file_len: SECTOR_BYTES as u64, ..at })
+    }
+
     /// Empties the log, once the database no longer depends on it.
     pub fn clear(&self) -> io::Result<()> {
         self.disk.set_len(0)

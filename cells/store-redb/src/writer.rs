@@ -5,12 +5,13 @@
 //! May lose: nothing that was acknowledged.
 
 use crate::checkpointer::Checkpointer;
-use crate::engine::{Engine, EngineError, TransactionFailure};
+use crate::engine::{DISK_FULL, Engine, EngineError, TransactionFailure};
 use crate::pending::Needs;
+use crate::reserve::{Room, is_essential};
 use crate::retention::RetentionStep;
 use crate::tables::Tables;
 use crate::{StorageConfig, reads, slots};
-use actors_store::{Append, Appended, LogId, StoreError};
+use actors_store::{Append, Appended, LogId, StoreError, ViewWrite};
 use cluster::host::{FaultPoint, Host};
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, MembershipChange};
@@ -22,7 +23,7 @@ use redb::ReadTransaction;
 use std::collections::BTreeSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
@@ -97,7 +98,6 @@ pub struct Writer {
     queue: mpsc::Sender<WriteJob>,
     queue_bytes: Arc<Semaphore>,
     counts: Arc<CommitStats>,
-    is_full: Arc<AtomicBool>,
 }
 
 impl WriteOp {
@@ -111,7 +111,8 @@ impl WriteOp {
         }
     }
 
-    fn bytes(&self) -> usize {
+    /// Returns the approximate size of the operation.
+    pub fn bytes(&self) -> usize {
         match self {
             // Each event is also written as a view row, so count it twice.
             Self::Append(append) => append.events.iter().map(|event| 2 * event.encoded_len()).sum(),
@@ -127,7 +128,19 @@ impl WriteOp {
         }
     }
 
-    fn run(&self, tables: &mut Tables) -> Result<(WriteOutcome, bool), EngineError> {
+    fn erases(&self) -> bool {
+        let is_redaction = |view: &ViewWrite| matches!(view, ViewWrite::Redact { .. });
+        matches!(self, Self::Append(append) if append.views.iter().any(is_redaction))
+    }
+
+    /// Returns whether the operation may run if the disk has this much room.
+    fn fits(&self, room: Room) -> bool {
+        let Self::Append(append) = self else { return true };
+        room == Room::All || (room == Room::Essential && is_essential(append))
+    }
+
+    /// Applies the operation. Also returns whether it wrote anything.
+    pub fn run(&self, tables: &mut Tables) -> Result<(WriteOutcome, bool), EngineError> {
         Ok(match self {
             Self::Append(append) => {
                 let outcome = tables.append(append)?;
@@ -184,7 +197,7 @@ impl Writer {
     pub fn start(host: &Host, engine: Arc<Engine>, config: &StorageConfig) -> Self {
         let (queue, jobs) = mpsc::channel(config.queue_jobs_max);
         let permit = Arc::new(Semaphore::new(config.queue_bytes_max.min(Semaphore::MAX_PERMITS)));
-        let writer = Self { queue, queue_bytes: permit, counts: Arc::default(), is_full: Arc::default() };
+        let writer = Self { queue, queue_bytes: permit, counts: Arc::default() };
         let group = GroupCommitter {
             host: host.clone(),
             checkpoints: Checkpointer::new(host.clone(), engine.clone()),
@@ -193,19 +206,13 @@ impl Writer {
             rows_max: config.commit_rows_max,
             bytes_max: config.commit_bytes_max,
             full: None,
-            is_full: writer.is_full.clone(),
         };
         host.spawn_critical("store.writer", group.run(jobs));
         writer
     }
 
-    /// Returns whether the last commit failed because the disk was full.
-    pub fn is_full(&self) -> bool {
-        self.is_full.load(Relaxed)
-    }
-
     /// Returns the commit statistics.
-    pub fn counts(&self) -> &CommitStats {
+    pub fn counts(&self) -> &Arc<CommitStats> {
         &self.counts
     }
 
@@ -267,11 +274,10 @@ struct GroupCommitter {
     bytes_max: usize,
     /// After a disk-full error: the time until which writes are refused, and the error.
     full: Option<(Duration, StoreError)>,
-    /// Whether the disk has been reported as full.
-    is_full: Arc<AtomicBool>,
 }
 
-type WriteResults = Vec<Result<WriteOutcome, StoreError>>;
+/// The result of each operation of a commit.
+pub type WriteResults = Vec<Result<WriteOutcome, StoreError>>;
 
 impl GroupCommitter {
     async fn run(mut self, mut jobs: mpsc::Receiver<WriteJob>) {
@@ -336,46 +342,58 @@ impl GroupCommitter {
         let refusal = self.full.take_if(|(until, _)| started < *until);
         self.host.fault(FaultPoint::StoreCommit);
         let answers = match &refusal {
-            Some((_, full)) => Some(refuse_all(&works, full)),
+            Some((_, full)) => Some((refuse_all(&works, full), None)),
             None => {
                 let (engine, counts) = (self.engine.clone(), self.counts.clone());
-                self.host.blocking_write(move || commit(&engine, &counts, &works)).await
+                self.host.blocking_write(move || admit_and_commit(&engine, &counts, works)).await
             }
         };
         self.host.fault(FaultPoint::StoreCommitted);
         let now = self.host.monotonic();
         metrics::histogram!("waggle_store_commit_seconds").record((now - started).as_secs_f64());
         metrics::histogram!("waggle_store_commit_duration_seconds").record(now - started);
-        let answers = answers.unwrap_or_default(); // on shutdown, callers get an unknown outcome
-        let full = answers.iter().find_map(|answer| match answer {
-            Err(full @ StoreError::Full(_)) => Some((now + FULL_RETRY, full.clone())),
-            _ => None,
-        });
+        let (answers, full) = answers.unwrap_or_default(); // on shutdown, callers get an unknown outcome
         // A batch that wrote nothing does not show whether the disk has space.
         if full.is_some() || self.counts.commits.load(Relaxed) > commits {
-            self.report_disk_full(full.as_ref().map(|(_, why)| why));
+            self.engine.space.record_commit(full.is_some());
         }
-        self.full = refusal.or(full);
+        self.full = refusal.or(full.map(|why| (now + FULL_RETRY, why)));
         for (answer, waiting) in answers.into_iter().zip(waiting) {
             let _ = waiting.send(answer); // the write stands even if the caller has stopped waiting
-        }
-    }
-
-    /// Logs and updates the gauge when the disk becomes full or has space again.
-    fn report_disk_full(&self, full: Option<&StoreError>) {
-        if full.is_some() == self.is_full.swap(full.is_some(), Relaxed) {
-            return;
-        }
-        metrics::gauge!("waggle_store_full").set(f64::from(u8::from(full.is_some())));
-        match full {
-            Some(why) => tracing::error!(%why, "the store's disk is full; refusing writes"),
-            None => tracing::info!("the store's disk has space again; accepting writes"),
         }
     }
 }
 
 fn refuse_all(works: &[WriteOp], why: &StoreError) -> WriteResults {
     works.iter().map(|_| Err(why.clone())).collect()
+}
+
+/// Commits the operations that the disk has room for, and refuses the others. Also returns the error of a commit that
+/// failed for lack of space.
+fn admit_and_commit(
+    engine: &Engine,
+    counts: &CommitStats,
+    mut works: Vec<WriteOp>,
+) -> (WriteResults, Option<StoreError>) {
+    let room = engine.space.check();
+    let refused: Vec<usize> = (0..works.len()).filter(|index| !works[*index].fits(room)).collect();
+    works.retain(|work| work.fits(room));
+    let mut backlog = engine.lock_writes();
+    let mut results = if works.is_empty() { Vec::new() } else { commit(engine, counts, &works) };
+    if works.iter().any(WriteOp::erases) {
+        engine.record_erasure();
+    }
+    if let Some(backlog) = &mut *backlog {
+        backlog.record(works, &results);
+    }
+    let full = results.iter().find_map(|result| match result {
+        Err(full @ StoreError::Full(_)) => Some(full.clone()),
+        _ => None,
+    });
+    for index in refused {
+        results.insert(index, Err(StoreError::Full(DISK_FULL.into())));
+    }
+    (results, full)
 }
 
 /// Commits all operations together. If one hits a damaged row, commits each separately.

@@ -105,6 +105,17 @@ async fn reads_return_what_the_released_binary_returned() -> Result<()> {
 }
 
 #[tokio::test]
+async fn text_from_before_an_edit_leaves_the_file() -> Result<()> {
+    let data = ScratchDir::new()?;
+    ZipArchive::new(File::open(fixture_path("data.zip"))?)?.extract(data.path())?;
+    let store = data.path().join("store.redb");
+    let has = |text: &str| Ok::<_, anyhow::Error>(String::from_utf8_lossy(&fs::read(&store)?).contains(text));
+    assert!(has("A tpyo")?);
+    let _upgraded = Upgraded::start_on(Arc::new(data)).await?;
+    crate::stored_data::eventually("the rewrite", async || Ok(!has("A tpyo")? && has("A typo")?)).await
+}
+
+#[tokio::test]
 async fn uploaded_files_are_served_unchanged() -> Result<()> {
     let upgraded = Upgraded::start().await?;
     let bearer = format!("Bearer {}", upgraded.token("bob")?);

@@ -166,3 +166,12 @@ fn agrees_with_the_memory_engine_on_random_histories() {
         });
     }
 }
+
+#[test]
+fn retention_erases_the_old_versions_of_the_previous_release() {
+    on_engine(async |store| {
+        let log = super::erasure::write_unerased(&store).await;
+        assert_eq!(actors_store::Store::retain_log(&store, &log.id, 0, 2).await, Ok(0));
+        super::erasure::assert_erased(&store, &log).await;
+    });
+}

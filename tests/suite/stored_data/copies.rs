@@ -25,7 +25,8 @@ fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
     TableDefinition::new(name)
 }
 
-/// Reads every table of a directory's store with redb itself. Leaves out the audit log, to which a copy adds.
+/// Reads every table of a directory's store with redb itself. Leaves out the audit log, to which a copy adds, and
+/// the time of the file's last rewrite.
 pub(super) fn tables(data: &Path) -> Result<BTreeMap<String, Rows>> {
     let database = redb::Database::open(data.join("store.redb"))?;
     let (snapshot, mut all) = (database.begin_read()?, BTreeMap::new());
@@ -34,7 +35,7 @@ pub(super) fn tables(data: &Path) -> Result<BTreeMap<String, Rows>> {
         let rows =
             opened.iter()?.map(|row| row.map(|(key, value)| (key.value().to_vec(), value.value().to_vec())));
         let mut rows: Rows = rows.collect::<Result<_, _>>()?;
-        rows.retain(|(key, _)| !key.windows(6).any(|part| part == b"TAUDIT"));
+        rows.retain(|(key, _)| !key.windows(6).any(|part| part == b"TAUDIT") && key != b"rewritten");
         all.insert(name.clone(), rows);
     }
     Ok(all)

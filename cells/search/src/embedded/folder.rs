@@ -15,6 +15,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 use tantivy::collector::{Count, DocSetCollector, TopDocs};
 use tantivy::directory::MmapDirectory;
+use tantivy::directory::error::OpenWriteError;
 use tantivy::indexer::IndexWriterOptions;
 use tantivy::schema::IndexRecordOption;
 use tantivy::{
@@ -52,13 +53,22 @@ fn damaged(what: &str) -> TantivyError {
     io::Error::new(io::ErrorKind::InvalidData, what).into()
 }
 
+fn is_disk_full(error: &TantivyError) -> bool {
+    let cause = match error {
+        TantivyError::IoError(cause)
+        | TantivyError::OpenWriteError(OpenWriteError::IoError { io_error: cause, .. }) => cause,
+        _ => return false,
+    };
+    matches!(cause.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
 impl OpenFolder {
     /// Opens the folder. If it is damaged or has another version, starts again with an empty one.
     pub(super) fn open_or_reset(path: &Path) -> tantivy::Result<Self> {
         let current = path.join(FORMAT);
         if current.exists() {
             match without_panic(|| Self::open(&current)) {
-                Err(error) if !matches!(error, TantivyError::LockFailure(..)) => {
+                Err(error) if !matches!(error, TantivyError::LockFailure(..)) && !is_disk_full(&error) => {
                     metrics::counter!("waggle_search_index_resets_total").increment(1);
                     tracing::warn!(%error, path = %path.display(), "the search index is damaged; rebuilding it");
                 }
@@ -174,6 +184,22 @@ impl OpenFolder {
             lock(&self.cursors).clear();
             writer.delete_all_documents().map(|_| Vec::new())
         })
+    }
+
+    /// Rewrites each segment that has deleted entries, because their words stay in its files. Returns false if another
+    /// merge, or the lack of space, prevented that for one of them.
+    pub(super) fn expunge(&self) -> tantivy::Result<bool> {
+        let index = self.reader.searcher().index().clone();
+        let segments = index.searchable_segment_metas()?.into_iter().filter(|segment| segment.has_deletes());
+        let mut is_complete = true;
+        for id in segments.map(|segment| segment.id()).collect::<Vec<_>>() {
+            let merge = lock(&self.writer).as_mut().map(|writer| writer.merge(&[id]));
+            is_complete &= merge.is_some_and(|merge| merge.wait().is_ok());
+        }
+        self.reader.reload()?;
+        let removal = lock(&self.writer).as_ref().map(|writer| writer.garbage_collect_files());
+        removal.map(|removal| removal.wait()).transpose()?;
+        Ok(is_complete)
     }
 
     pub(super) fn count(&self) -> tantivy::Result<u64> {

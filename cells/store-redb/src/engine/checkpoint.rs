@@ -7,6 +7,7 @@ use crate::wal::{self, Position};
 use actors_store::LogId;
 use redb::{Database, WriteTransaction};
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{MutexGuard, PoisonError};
 
 /// Maximum number of logs in one step. Each changes about four pages.
@@ -113,11 +114,15 @@ impl Engine {
         self.state.try_read().is_ok_and(|state| state.serves(true) && state.has_step())
     }
 
-    /// Returns whether the write-ahead log holds appends that this engine wrote since it started the log.
+    /// Returns whether the write-ahead log holds appends that this engine wrote since it started the log, or
+    /// erased content.
     pub fn has_logged(&self) -> bool {
         let has_logged =
             |progress: &Progress| progress.position.is_some_and(|position| !position.is_at_start());
-        self.state.try_read().is_ok_and(|state| state.serves(true) && has_logged(&state.progress()))
+        let has_erased = self.wal_has_erased.load(Relaxed);
+        self.state
+            .try_read()
+            .is_ok_and(|state| state.serves(true) && (has_erased || has_logged(&state.progress())))
     }
 
     /// Runs the next step of a checkpoint. It may run beside the writer. Its failure loses nothing.
@@ -128,11 +133,21 @@ impl Engine {
         self.write(step, |_, _| Ok(None))
     }
 
-    /// Writes all appends to the database file, and starts the write-ahead log again.
+    /// Writes all appends to the database file, and starts the write-ahead log again. Wipes the log if it may hold
+    /// erased content. The caller holds [`Self::lock_writes`].
     pub fn checkpoint(&self) -> Result<(), TransactionFailure> {
         let checkpoint = |state: &State, database: &Database, outcome: &mut Option<()>| {
             state.progress().position = None;
             self.commit_transaction(state, database, &Needs::All, |_| Ok(((), true)), &mut None)?;
+            if let Some(wal) = self.wal.as_ref().filter(|_| self.wal_has_erased.load(Relaxed)) {
+                let position = state.progress().position;
+                let wiped = match position {
+                    Some(at) => Some(wal.wipe(at)?),
+                    None => wal.clear().map(|()| None)?,
+                };
+                state.progress().position = wiped;
+            }
+            self.wal_has_erased.store(false, Relaxed);
             *outcome = Some(());
             Ok(())
         };

@@ -223,7 +223,7 @@ impl Engine {
         if self.usable(true).is_ok() {
             return self.read(&Needs::All, was_applied).ok().flatten();
         }
-        let read_only = format::open_read_only(&self.disk, self.wal.as_ref(), self.config.cache_bytes).ok();
+        let read_only = format::open_read_only(&self.disk(), self.wal.as_ref(), self.config.cache_bytes).ok();
         let mut state = self.write_state();
         let found = read_only.as_ref().map(|database| catch_panic(|| was_applied(&database.begin_read()?)));
         if let Some(Ok(Some(false))) = found {

@@ -1,0 +1,294 @@
+//! Rewrites the store into a new file at intervals, so that erased content leaves the disk.
+//!
+//! redb never overwrites a page that it frees, so a free page holds old rows until it is reused. The rewrite copies the
+//! rows of a snapshot while writes continue, repeats those writes in the copy, and renames the copy over the file.
+//! Writes wait only for the last step. A crash leaves either file complete.
+
+mod old_versions;
+
+use crate::dump::{OfflineStore, RawRow, Snapshot};
+use crate::engine::{Engine, EngineError, TransactionFailure};
+use crate::pending::Needs;
+use crate::tables::{Tables, defs, read_table};
+use crate::writer::{CommitStats, WriteOp, WriteResults};
+use actors_store::StoreError;
+use cluster::host::Host;
+use proto::ts::Micros;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// The row of the `format` table with the time at which the file's last rewrite began. An older release has none.
+const REWRITTEN_KEY: &[u8] = b"rewritten";
+/// Minimum interval between rewrites.
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+/// Maximum delay after a failed rewrite.
+const RETRY_DELAY: Duration = Duration::from_secs(600);
+/// Maximum size of the writes that wait to be repeated in the copy. Beyond it, the rewrite fails.
+const BACKLOG_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// An allowance for the memory of a write besides its events.
+const WRITE_BYTES: usize = 1024;
+/// The last step, for which writes wait, starts once a round has repeated at most this many bytes.
+const LAST_ROUND_BYTES: usize = 256 * 1024;
+/// Maximum number of rounds before the last step.
+const ROUNDS_MAX: usize = 100;
+/// A step of the copy needs this much free space.
+const STEP_FREE_BYTES: u64 = 4 * 1024 * 1024;
+
+/// The writes that were committed since a rewrite's snapshot, and that its copy lacks.
+#[derive(Debug, Default)]
+pub struct Backlog {
+    writes: Vec<WriteOp>,
+    bytes: usize,
+    /// Why the copy can no longer be completed.
+    lost: Option<&'static str>,
+}
+
+impl Backlog {
+    /// Adds the writes of a commit.
+    pub fn record(&mut self, writes: Vec<WriteOp>, results: &WriteResults) {
+        for (write, result) in writes.into_iter().zip(results) {
+            match result {
+                Ok(_) => {
+                    self.bytes += WRITE_BYTES + write.bytes();
+                    self.writes.push(write);
+                }
+                Err(StoreError::Unknown(_)) => self.abandon("the outcome of a write is unknown"),
+                Err(_) => {}
+            }
+        }
+        if self.bytes > BACKLOG_BYTES_MAX {
+            self.abandon("writes arrived faster than they were copied");
+        }
+    }
+
+    /// Makes the rewrite fail.
+    pub fn abandon(&mut self, why: &'static str) {
+        *self = Self { lost: Some(why), ..Self::default() };
+    }
+
+    /// Repeats the writes in the copy, and records when the rewrite began.
+    fn repeat(&self, copy: &OfflineStore, started_us: Micros) -> Result<(), StoreError> {
+        if let Some(why) = self.lost {
+            return Err(StoreError::Unavailable(why.into()));
+        }
+        copy.run(|database| {
+            let transaction = database.begin_write()?;
+            let mut tables = Tables::open(&transaction)?;
+            self.writes.iter().try_for_each(|write| write.run(&mut tables).map(drop))?;
+            tables.set_rewritten(started_us)?;
+            drop(tables);
+            Ok(transaction.commit()?)
+        })
+    }
+}
+
+impl Tables<'_> {
+    /// Records that the file holds nothing that was erased before this time.
+    pub fn set_rewritten(&mut self, us: Micros) -> Result<(), EngineError> {
+        self.format.insert(REWRITTEN_KEY, us.to_be_bytes().as_slice())?;
+        Ok(())
+    }
+}
+
+fn rewritten_us(engine: &Engine) -> Result<Option<Micros>, StoreError> {
+    engine.read(&Needs::Nothing, |snapshot| {
+        let row = read_table(snapshot, defs::format)?.get(REWRITTEN_KEY)?;
+        Ok(row.and_then(|row| row.value().try_into().ok()).map(Micros::from_be_bytes))
+    })
+}
+
+/// Returns the path of the copy of a store's file.
+pub fn copy_path(store: &Path) -> PathBuf {
+    store.with_added_extension("copy")
+}
+
+/// The task that rewrites one store.
+pub struct Rewriter {
+    pub host: Host,
+    pub engine: Weak<Engine>,
+    pub counts: Arc<CommitStats>,
+    pub path: PathBuf,
+}
+
+impl Rewriter {
+    /// Rewrites the file once per interval if it has changed, until the store closes.
+    pub async fn run(self, interval: Duration) {
+        let interval = interval.max(INTERVAL_MIN);
+        let (mut commits, mut has_old_versions) = (None, true);
+        while self.engine.upgrade().is_some_and(|engine| !engine.is_closed()) {
+            let last_us = self.step(|engine| rewritten_us(engine)).await;
+            if let Ok(Some(last_us)) = last_us {
+                let age = Duration::from_micros(self.host.now_us().saturating_sub(last_us));
+                let is_changed = commits != Some(self.counts.commits.load(Relaxed));
+                self.host.sleep(if is_changed { interval.saturating_sub(age) } else { interval }).await;
+                has_old_versions = false;
+            }
+            let now = Some(self.counts.commits.load(Relaxed));
+            if now == commits {
+                continue;
+            }
+            let rewritten = async {
+                last_us?;
+                if has_old_versions {
+                    self.erase_old_versions().await?;
+                    has_old_versions = false;
+                }
+                self.rewrite().await
+            };
+            match Box::pin(rewritten).await {
+                Ok(()) => {
+                    commits = now;
+                    metrics::counter!("waggle_store_rewrites_total").increment(1);
+                }
+                Err(_) if self.engine.upgrade().is_none_or(|engine| engine.is_closed()) => return,
+                Err(error) => {
+                    metrics::counter!("waggle_store_rewrite_failures_total").increment(1);
+                    tracing::warn!(%error, "cannot rewrite the store to remove erased text; will retry");
+                    self.host.sleep(interval.min(RETRY_DELAY)).await;
+                }
+            }
+        }
+    }
+
+    /// Runs a step on a blocking thread.
+    async fn step<T: Send + 'static>(
+        &self,
+        step: impl FnOnce(&Arc<Engine>) -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T, StoreError> {
+        let stopped = || StoreError::Unavailable("this node is stopping".into());
+        let engine = self.engine.upgrade().ok_or_else(stopped)?;
+        self.host.blocking(move || step(&engine)).await.ok_or_else(stopped)?
+    }
+
+    async fn erase_old_versions(&self) -> Result<(), StoreError> {
+        let mut next = Some(Vec::new());
+        while let Some(from) = next {
+            let erase = move |engine: &Arc<Engine>| {
+                let _writing = engine.lock_writes();
+                let erased = engine.transact(
+                    &Needs::Nothing,
+                    |tables| tables.erase_old_versions(&from),
+                    |_, _| Ok(None),
+                );
+                erased.map_err(|failure| match failure {
+                    TransactionFailure::NotApplied(error) => error,
+                    TransactionFailure::Unknown(why) => StoreError::Unknown(why),
+                })
+            };
+            next = self.step(erase).await?;
+        }
+        Ok(())
+    }
+
+    async fn rewrite(&self) -> Result<(), StoreError> {
+        let (path, started_us) = (self.path.clone(), self.host.now_us());
+        let mut copy = self.step(move |engine| FileCopy::start(engine.clone(), path, started_us)).await?;
+        while copy.snapshot.is_some() {
+            copy = self.step(move |_| copy.add_page().map(|()| copy)).await?;
+        }
+        for _ in 0..ROUNDS_MAX {
+            let bytes;
+            (bytes, copy) = self.step(move |_| Ok((copy.catch_up()?, copy))).await?;
+            if bytes <= LAST_ROUND_BYTES {
+                break;
+            }
+        }
+        self.step(move |_| copy.finish()).await
+    }
+}
+
+/// A copy in progress. Dropping it removes what it has written.
+struct FileCopy {
+    engine: Arc<Engine>,
+    /// The store's file.
+    path: PathBuf,
+    started_us: Micros,
+    store: Option<OfflineStore>,
+    /// `None` once its rows are copied.
+    snapshot: Option<Snapshot>,
+    last: Option<RawRow>,
+    rows: u64,
+}
+
+impl FileCopy {
+    fn start(engine: Arc<Engine>, path: PathBuf, started_us: Micros) -> Result<Self, StoreError> {
+        let mut copy = Self { engine, path, started_us, store: None, snapshot: None, last: None, rows: 0 };
+        copy.need_space(fs::metadata(&copy.path).map_or(0, |file| file.blocks() * 512))?;
+        if copy.engine.has_long_snapshot() {
+            return Err(StoreError::Unavailable("a backup is reading the store".into()));
+        }
+        let failed = |why: &dyn std::fmt::Display| StoreError::Unavailable(why.to_string());
+        match fs::remove_file(copy_path(&copy.path)) {
+            Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(failed(&error)),
+            _ => {
+                copy.store = Some(OfflineStore::open(&copy_path(&copy.path)).map_err(|error| failed(&error))?)
+            }
+        }
+        let engine = copy.engine.clone();
+        let mut backlog = engine.lock_writes();
+        copy.snapshot = Some(Snapshot::of(&engine)?);
+        *backlog = Some(Backlog::default());
+        Ok(copy)
+    }
+
+    fn need_space(&self, bytes: u64) -> Result<(), StoreError> {
+        match self.engine.space.has_free(bytes + STEP_FREE_BYTES) {
+            true => Ok(()),
+            false => {
+                Err(StoreError::Unavailable("its disk has no room for a second copy of its file".into()))
+            }
+        }
+    }
+
+    fn store(&self) -> &OfflineStore {
+        self.store.as_ref().expect("only `finish` closes the copy")
+    }
+
+    /// Copies the snapshot's next rows. Damage ends the rewrite, so that the damaged file remains.
+    fn add_page(&mut self) -> Result<(), StoreError> {
+        let Some(snapshot) = &self.snapshot else { return Ok(()) };
+        self.need_space(0)?;
+        let mut rows = snapshot.page(self.last.as_ref())?;
+        if rows.is_empty() {
+            let expected = snapshot.rows()?;
+            if expected != self.rows {
+                return Err(StoreError::Damaged(format!("only {} of {expected} rows were found", self.rows)));
+            }
+            self.snapshot = None;
+            return Ok(());
+        }
+        rows.iter().try_for_each(RawRow::verify)?;
+        self.store().insert(&rows)?;
+        self.rows += rows.len() as u64;
+        self.last = rows.pop();
+        Ok(())
+    }
+
+    /// Repeats the writes that have arrived so far, and returns their size.
+    fn catch_up(&self) -> Result<usize, StoreError> {
+        let backlog = self.engine.lock_writes().as_mut().map(std::mem::take).unwrap_or_default();
+        self.need_space(backlog.bytes as u64)?;
+        backlog.repeat(self.store(), self.started_us).map(|()| backlog.bytes)
+    }
+
+    fn finish(mut self) -> Result<(), StoreError> {
+        let engine = self.engine.clone();
+        let mut backlog = engine.lock_writes();
+        backlog.take().unwrap_or_default().repeat(self.store(), self.started_us)?;
+        self.store.take().map_or(Ok(()), OfflineStore::close)?;
+        engine.replace_file(&copy_path(&self.path), &self.path)
+    }
+}
+
+impl Drop for FileCopy {
+    fn drop(&mut self) {
+        *self.engine.lock_writes() = None;
+        // The next rewrite, or the next start, removes what these steps leave.
+        let _ = self.store.take().map(OfflineStore::close);
+        let _ = fs::remove_file(copy_path(&self.path));
+    }
+}

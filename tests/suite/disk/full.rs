@@ -1,0 +1,205 @@
+//! A file system that is really full: a small tmpfs with the store, the audit log, the files and the search index.
+
+use crate::accounts::browser::{Browser, code};
+use crate::native::fixture::metric;
+use crate::stored_data::eventually;
+use crate::up::cluster;
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use std::fs::{self, OpenOptions};
+use std::io::{ErrorKind, Write};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use tests::harness::{Node, ScratchDir, ServeOptions, step};
+use tokio::io::AsyncReadExt;
+use tokio::process::{Child, Command};
+
+const PASSWORD: &str = "correct horse battery";
+/// Mounts the file system, reports that, and waits until the test ends.
+const MOUNT: &str = r#"mount -t tmpfs -o size=48m,mode=700 tmpfs "$0" && echo && exec cat"#;
+/// A number of posts, of [`TEXT_BYTES`] each, that is certain to fill the disk.
+const POSTS_MAX: usize = 1000;
+const TEXT_BYTES: usize = 30_000;
+
+/// A data directory on a tmpfs in a mount namespace of its own. It disappears with its last process.
+struct SmallDisk {
+    /// An idle process that keeps the namespace alive. It exits when its stdin closes.
+    _holder: Child,
+    pid: u32,
+    data: Arc<ScratchDir>,
+}
+
+impl SmallDisk {
+    async fn new() -> Result<Self> {
+        let data = Arc::new(ScratchDir::new()?);
+        let mut command = Command::new("unshare");
+        command.args(["--user", "--map-root-user", "--mount", "sh", "-c", MOUNT]).arg(data.path());
+        let mut holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn()?;
+        let mounted = step("the mount", holder.stdout.as_mut().context("stdout")?.read_u8()).await?;
+        mounted.context("this test needs a kernel that lets this user create mount namespaces")?;
+        Ok(Self { pid: holder.id().context("a pid")?, _holder: holder, data })
+    }
+
+    /// Returns the path at which this process reaches a file of the data directory.
+    fn path(&self, name: impl AsRef<Path>) -> PathBuf {
+        PathBuf::from(format!("/proc/{}/root{}", self.pid, self.data.path().join(name).display()))
+    }
+
+    async fn serve(&self) -> Result<Node> {
+        let enter = format!("nsenter --target {} --user --mount --preserve-credentials", self.pid);
+        let mut node = Node::serve(ServeOptions {
+            data: Some(self.data.clone()),
+            command_prefix: enter.split(' ').map(str::to_owned).collect(),
+            args: vec!["--set=actors.api_rate_factor=0".into()],
+            ..ServeOptions::default()
+        })
+        .await?;
+        node.operator = self.path(&node.operator).display().to_string();
+        Ok(node)
+    }
+
+    /// Takes all free space except this many bytes, as another program would.
+    fn fill(&self, spared: u64) -> Result<()> {
+        let mut file = OpenOptions::new().append(true).create(true).open(self.path("filler"))?;
+        let error = std::iter::repeat_with(|| file.write_all(&[1; 64 * 1024])).find_map(Result::err);
+        ensure!(error.is_some_and(|error| error.kind() == ErrorKind::StorageFull));
+        Ok(file.set_len(file.metadata()?.len() - spared)?)
+    }
+}
+
+/// A member who posts in one channel, and remembers what was acknowledged.
+struct Poster {
+    token: String,
+    channel: Value,
+    /// The timestamps of the messages, oldest first.
+    posted: Vec<Value>,
+}
+
+impl Poster {
+    async fn new(node: &Node) -> Result<Self> {
+        let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+        let channel =
+            node.ok("conversations.create", &token, json!({ "name": "work" })).await?["channel"]["id"].take();
+        Ok(Self { token, channel, posted: Vec::new() })
+    }
+
+    /// Returns whether the post was accepted. A refusal must name its cause.
+    async fn post(&mut self, node: &Node, text: &str) -> Result<bool> {
+        let answer = node
+            .api("chat.postMessage", &self.token, json!({ "channel": self.channel, "text": text }))
+            .await?;
+        let cause = answer["response_metadata"]["messages"][0].as_str().unwrap_or_default();
+        let is_full = answer["error"] == "service_unavailable" && cause.contains("disk is full");
+        ensure!(answer["ok"] == true || is_full, "{answer}");
+        self.posted.extend((!is_full).then(|| answer["ts"].clone()));
+        Ok(!is_full)
+    }
+
+    async fn assert_history(&self, node: &Node) -> Result<()> {
+        let (mut shown, mut cursor) = (Vec::new(), json!(""));
+        loop {
+            let args = json!({ "channel": self.channel, "limit": 100, "cursor": cursor });
+            let mut page = node.ok("conversations.history", &self.token, args).await?;
+            let messages = page["messages"].as_array().into_iter().flatten();
+            let posts = messages.filter(|message| message["subtype"].is_null() && message["files"].is_null());
+            shown.extend(posts.map(|message| message["ts"].clone()));
+            if page["has_more"] != true {
+                break;
+            }
+            cursor = page["response_metadata"]["next_cursor"].take();
+        }
+        shown.reverse();
+        assert_eq!(shown, self.posted);
+        Ok(())
+    }
+}
+
+/// Waits until the gauge shows this state, and asserts that the other signals agree.
+async fn until_full(node: &Node, is_full: bool) -> Result<()> {
+    let shows = async || Ok((metric(&node.base_url, "waggle_store_full").await? > 0.5) == is_full);
+    eventually("the gauge of the disk", shows).await?;
+    let ready = node.get("readyz").await?;
+    let expected = if is_full { (503, json!("disk_full")) } else { (200, Value::Null) };
+    assert_eq!((ready.status, ready.json()?["reason"].clone()), expected);
+    let (code, health) = cluster(node, &["health"]).await?;
+    ensure!((code == Some(1) && health.contains("disk")) == is_full, "{code:?}: {health}");
+    Ok(())
+}
+
+async fn sign_in_by_link(node: &Node) -> Result<Browser> {
+    let link = node.admin(&["user", "link", "--workspace", "demo", "admin"]).await?;
+    let mut browser = Browser::at(&node.base_url);
+    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
+    Ok(browser)
+}
+
+#[tokio::test]
+async fn a_node_on_a_full_disk_restarts_signs_users_in_and_recovers() -> Result<()> {
+    let disk = SmallDisk::new().await?;
+    let mut node = disk.serve().await?;
+    let mut poster = Poster::new(&node).await?;
+    sign_in_by_link(&node).await?.ok("password", json!({ "password": PASSWORD })).await?;
+    let upload = json!({ "content": "x".repeat(100_000), "filename": "a.txt", "channels": poster.channel });
+    let file = node.ok("files.upload", &poster.token, upload).await?["file"]["id"].take();
+    assert!(poster.post(&node, "needle").await?);
+    for is_crash in [true, false] {
+        disk.fill(0)?;
+        match is_crash {
+            true => _ = node.kill().await?,
+            false => assert_eq!(node.stop().await?, 0),
+        }
+        disk.fill(0)?;
+        node = disk.serve().await?;
+        until_full(&node, true).await?;
+        assert!(!poster.post(&node, "refused").await?);
+        poster.assert_history(&node).await?;
+        disk.fill(0)?;
+        sign_in_by_link(&node).await?.ok("boot", json!({})).await?;
+        Browser::at(&node.base_url).ok("signin", json!({ "name": "admin", "password": PASSWORD })).await?;
+        let found = node.ok("search.messages", &poster.token, json!({ "query": "needle" })).await?;
+        assert_eq!(found["messages"]["total"], 1);
+    }
+    node.ok("files.delete", &poster.token, json!({ "file": file })).await?;
+    node.admin(&["workspace", "retention", "90d", "--workspace", "demo"]).await?;
+
+    // As after an upgrade from a release that kept no reserve.
+    node.kill().await?;
+    fs::remove_file(disk.path("store.redb.reserve"))?;
+    disk.fill(0)?;
+    let node = disk.serve().await?;
+    until_full(&node, true).await?;
+    poster.assert_history(&node).await?;
+
+    fs::remove_file(disk.path("filler"))?;
+    until_full(&node, false).await?;
+    assert!(poster.post(&node, "needle again").await?);
+    let indexed = async || Ok(node.admin(&["search", "status"]).await?.contains("current"));
+    eventually("the index to catch up", indexed).await?;
+    node.kill().await?;
+    poster.assert_history(&disk.serve().await?).await
+}
+
+#[tokio::test]
+async fn deleting_messages_makes_room_on_a_disk_that_posts_have_filled() -> Result<()> {
+    let disk = SmallDisk::new().await?;
+    let node = disk.serve().await?;
+    let (mut poster, text) = (Poster::new(&node).await?, "x".repeat(TEXT_BYTES));
+    disk.fill(12 * 1024 * 1024)?;
+    while poster.post(&node, &text).await? {
+        ensure!(poster.posted.len() < POSTS_MAX, "the disk did not become full");
+    }
+    // Another program takes whatever is left, also what the node frees by itself.
+    let stays_full =
+        async || Ok(disk.fill(0).is_ok() && fs::metadata(disk.path("store.redb.wal"))?.len() <= 512);
+    eventually("the node to compact its files", stays_full).await?;
+    disk.fill(0)?;
+    poster.assert_history(&node).await?;
+    for ts in poster.posted.split_off(1) {
+        node.ok("chat.delete", &poster.token, json!({ "channel": poster.channel, "ts": ts })).await?;
+    }
+    until_full(&node, false).await?;
+    assert!(poster.post(&node, &text).await?);
+    node.kill().await?;
+    poster.assert_history(&disk.serve().await?).await
+}
