@@ -5,6 +5,7 @@ use crate::serve::{text, waggle};
 use crate::up::{cluster, readiness::until_unready};
 use anyhow::{Result, ensure};
 use rcgen::{CertificateParams, KeyPair};
+use scylla::client::SelfIdentity;
 use scylla::client::session_builder::SessionBuilder;
 use serde_json::{Value, json};
 use tests::harness::cassandra::{Cassandra, new_url, shared_contact};
@@ -70,6 +71,24 @@ async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() ->
     assert!(!first.node.kill().await?.path().join("store.redb").exists());
     let second = NodeFixture::reopen(on_database(&url, &[PATIENT])).await?;
     assert_eq!(history(&second, &ann.token, &channel).await?, ["kept"]);
+    Box::pin(assert_copy_counts_the_users(&url)).await
+}
+
+/// Checks that `store copy` sees one running node, a client that is listed only by its driver as on ScyllaDB before
+/// 2026.1, and a client that introduces itself as older builds do.
+async fn assert_copy_counts_the_users(url: &str) -> Result<()> {
+    let name = format!("waggle/{}", url.rsplit('/').next().unwrap_or_default());
+    let connect = async |identity| {
+        let builder =
+            SessionBuilder::new().known_nodes(shared_contact().split(',')).custom_identity(identity);
+        Box::pin(builder.build()).await
+    };
+    let _by_driver = connect(SelfIdentity::new().with_custom_driver_name(name.clone())).await?;
+    let _older = connect(SelfIdentity::new().with_application_name(name).with_client_id("older")).await?;
+    let target = ScratchDir::new()?;
+    let words = ["admin", "store", "copy", "--from", url, "--to", &target.path().display().to_string()];
+    let error = text(&waggle(&words, &[PATIENT]).await?.stderr);
+    assert!(error.contains("in use by 3 other") && !error.contains("does not list"), "{error}");
     Ok(())
 }
 

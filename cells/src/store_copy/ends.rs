@@ -118,7 +118,12 @@ impl Source {
     /// Fails if the database reports that nodes are connected to the keyspace.
     pub(super) async fn check_unused(&self, request: &CopyRequest) -> Result<()> {
         let Self::Keyspace { database, .. } = self else { return Ok(()) };
-        let others = database.other_users().await;
+        let (others, silent) = database.listed_users().await;
+        for node in silent {
+            eprintln!(
+                "waggle: warning: database node {node} does not list its clients; make sure that all nodes are stopped"
+            );
+        }
         ensure!(
             others == 0,
             "{} is in use by {others} other waggle processes. Stop all nodes before a copy",

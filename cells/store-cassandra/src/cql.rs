@@ -228,6 +228,11 @@ pub const COMMIT_LOG_CASSANDRA: &str =
     "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'";
 /// The same on ScyllaDB, where the value is a JSON string.
 pub const COMMIT_LOG_SCYLLA: &str = "SELECT value FROM system.config WHERE name = 'commitlog_sync'";
-/// The connections to the node that receives the statement, on Cassandra 4.1 and later, and on ScyllaDB.
+/// The version of the ScyllaDB node that receives the statement. `system.local` names a version of Cassandra instead.
+pub const VERSION_SCYLLA: &str = "SELECT version FROM system.versions";
+/// The drivers of the connections to the node that receives the statement.
+pub const DRIVERS_CASSANDRA: &str = "SELECT driver_name, driver_version FROM system_views.clients";
+pub const DRIVERS_SCYLLA: &str = "SELECT driver_name, driver_version FROM system.clients";
+/// The options of those connections, on Cassandra 4.1 and ScyllaDB 2026.1, and later.
 pub const CLIENTS_CASSANDRA: &str = "SELECT client_options FROM system_views.clients";
 pub const CLIENTS_SCYLLA: &str = "SELECT client_options FROM system.clients";

@@ -6,7 +6,6 @@ use crate::schema::{self, Report};
 use crate::statement::Statements;
 use crate::{Config, OpenError, tls, users};
 use cluster::host::Host;
-use scylla::client::SelfIdentity;
 use scylla::client::execution_profile::ExecutionProfile;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -43,10 +42,9 @@ impl Database {
         let timeout = config.limits().timeout;
         let mut profile = ExecutionProfile::builder().build().into_handle();
         let client_id = format!("{:016x}", host.entropy().next_u64());
-        let identity = SelfIdentity::new().with_application_name(users::application_name(&address.keyspace));
         let mut builder = SessionBuilder::new()
             .known_nodes(&address.hosts)
-            .custom_identity(identity.with_client_id(client_id.clone()))
+            .custom_identity(users::identity(&address.keyspace, &client_id))
             .default_execution_profile_handle(profile.clone())
             .keyspaces_to_fetch([address.keyspace.clone()])
             .schema_agreement_interval(Duration::from_millis(50))
@@ -96,6 +94,7 @@ impl Database {
     pub fn verify(&self, report: &Report) -> Result<(), OpenError> {
         let (keyspace, found) = (self.keyspace.clone(), report.schema_version);
         schema::refuse_newer(&keyspace, found)?;
+        report.require_conditional_writes()?;
         report.require_durability(&self.config)?;
         if found < schema::VERSION {
             return Err(OpenError::OlderSchema { keyspace, found, needed: schema::VERSION });

@@ -35,6 +35,13 @@ pub enum OpenError {
          cassandra.accept_periodic_commit_log = true"
     )]
     NotDurable(String, &'static str),
+    #[error("database node {address} runs ScyllaDB {found}, which is too old; upgrade it to {needed}")]
+    OlderScylla { address: String, found: String, needed: &'static str },
+    #[error(
+        "keyspace {keyspace} uses tablets, on which lightweight transactions need ScyllaDB 2025.4, but {cause}. Name a \
+         keyspace that was created with `tablets = {{'enabled': false}}`, or a new one"
+    )]
+    Tablets { keyspace: String, cause: String },
     #[error(
         "keyspace {keyspace} has schema version {found}, but this build supports versions up to {supported}. Nothing \
          was changed; run a newer version of Waggle"

@@ -1,6 +1,7 @@
 //! Inspects a keyspace, and brings it to the schema version of this build.
 
 mod migrate;
+mod scylladb;
 
 pub use migrate::Step;
 
@@ -36,12 +37,16 @@ pub struct Report {
     pub replicas: usize,
     /// Whether the keyspace's writes pass through the commit log.
     pub durable_writes: bool,
+    /// Whether the keyspace uses ScyllaDB's tablets.
+    pub tablets: bool,
     /// The nodes of the local data centre.
     pub nodes: Vec<NodeReport>,
     /// The keyspace's schema version. 0 if its tables have not been created.
     pub schema_version: usize,
     /// The schema version that this build needs.
     pub needed_version: usize,
+    /// Whether the database is ScyllaDB.
+    pub is_scylla: bool,
 }
 
 /// A node of the database.
@@ -54,6 +59,8 @@ pub struct NodeReport {
     pub rack: String,
     /// `batch`, `group` or `periodic`. `None` if the node did not say.
     pub commit_log: Option<String>,
+    /// The version of ScyllaDB. `None` on Cassandra, or if the node did not say.
+    pub scylla_version: Option<String>,
 }
 
 impl Report {
@@ -70,7 +77,7 @@ impl Report {
         let periodic: Vec<&str> = periodic.map(|node| node.address.as_str()).collect();
         if !periodic.is_empty() {
             let risk = format!("the commit log is periodic on {}", periodic.join(", "));
-            return Some((risk, "Set `commitlog_sync: batch` on every database node"));
+            return Some((risk, "Set `commitlog_sync: batch`, in lower case, on every database node"));
         }
         if self.nodes.iter().all(|node| node.commit_log.is_none()) {
             let risk = "no database node reported its commit log mode, which may be periodic".to_owned();
@@ -100,6 +107,7 @@ impl Report {
         warnings.extend(
             silent.map(|node| format!("database node {} did not report its commit log mode", node.address)),
         );
+        warnings.extend(self.version_warnings());
         let risk = self.durability_risk();
         warnings.extend(
             risk.map(|(risk, _)| format!("{risk}, so a power failure could lose acknowledged messages")),
@@ -131,15 +139,19 @@ impl Database {
         let nodes = join_all(nodes).await;
         let schema_version = self.schema_version().await?;
         let needed_version = VERSION;
+        let tablets =
+            self.session.get_cluster_state().get_keyspace(&keyspace).is_some_and(|it| it.tablet_based);
         Ok(Report {
             keyspace,
             datacenter,
             replication,
             replicas,
             durable_writes,
+            tablets,
             nodes,
             schema_version,
             needed_version,
+            is_scylla: self.is_scylla(),
         })
     }
 
@@ -150,15 +162,23 @@ impl Database {
     }
 
     async fn node_report(&self, node: Arc<Node>) -> NodeReport {
-        let mut statement =
-            local(if self.is_scylla() { cql::COMMIT_LOG_SCYLLA } else { cql::COMMIT_LOG_CASSANDRA });
-        let target = SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(node.clone()), None);
-        statement.set_load_balancing_policy(Some(target));
-        let mode = self.query::<(String,)>(statement, ()).await.ok().and_then(|mut rows| rows.pop());
+        let read = |text: &str| {
+            let statement = on_node(text, &node);
+            async move { Some(self.query::<(String,)>(statement, ()).await.ok()?.pop()?.0) }
+        };
+        let (commit_log, scylla_version) = if self.is_scylla() {
+            let mode = read(cql::COMMIT_LOG_SCYLLA)
+                .await
+                .map(|setting| scylladb::commit_log_mode(&setting).to_owned());
+            (mode, read(cql::VERSION_SCYLLA).await)
+        } else {
+            (read(cql::COMMIT_LOG_CASSANDRA).await, None)
+        };
         NodeReport {
             address: node.address.to_string(),
             rack: node.rack.clone().unwrap_or_default(),
-            commit_log: mode.map(|(mode,)| mode.trim_matches('"').to_owned()),
+            commit_log,
+            scylla_version,
         }
     }
 
@@ -201,9 +221,17 @@ impl Database {
 }
 
 /// Returns a query of a table that each node keeps for itself.
-pub(crate) fn local(text: &str) -> Statement {
+fn local(text: &str) -> Statement {
     let mut statement = Statement::new(text);
     statement.set_consistency(Consistency::One);
     statement.set_is_idempotent(true);
+    statement
+}
+
+/// Returns such a query for one particular node.
+pub(crate) fn on_node(text: &str, node: &Arc<Node>) -> Statement {
+    let mut statement = local(text);
+    let target = SingleTargetLoadBalancingPolicy::new(NodeIdentifier::Node(node.clone()), None);
+    statement.set_load_balancing_policy(Some(target));
     statement
 }

@@ -1,34 +1,54 @@
 //! Finds the other processes that are connected to a keyspace.
 
-use crate::schema::local;
+use crate::schema::on_node;
 use crate::{Database, cql};
-use scylla::policies::load_balancing::{NodeIdentifier, SingleTargetLoadBalancingPolicy};
+use scylla::client::SelfIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns the application name with which Waggle's connections to a keyspace introduce themselves.
-pub(crate) fn application_name(keyspace: &str) -> String {
+fn application_name(keyspace: &str) -> String {
     format!("waggle/{keyspace}")
+}
+
+/// Returns how Waggle's connections to a keyspace introduce themselves. The name and the id also stand in for the
+/// driver's name and version, because ScyllaDB lists nothing else before 2026.1.
+pub(crate) fn identity(keyspace: &str, client_id: &str) -> SelfIdentity<'static> {
+    SelfIdentity::new()
+        .with_application_name(application_name(keyspace))
+        .with_client_id(client_id.to_owned())
+        .with_custom_driver_name(application_name(keyspace))
+        .with_custom_driver_version(client_id.to_owned())
 }
 
 impl Database {
     /// Counts the other Waggle processes that use this keyspace. A database node that does not list its clients to this
     /// role adds none, so 0 is no proof.
     pub async fn other_users(&self) -> usize {
-        let (name, mut others) = (application_name(&self.keyspace), BTreeSet::new());
+        self.listed_users().await.0
+    }
+
+    /// Returns [`Self::other_users`], and the addresses of the database nodes that do not list their clients.
+    pub async fn listed_users(&self) -> (usize, Vec<String>) {
+        let (drivers, options) = match self.is_scylla() {
+            true => (cql::DRIVERS_SCYLLA, cql::CLIENTS_SCYLLA),
+            false => (cql::DRIVERS_CASSANDRA, cql::CLIENTS_CASSANDRA),
+        };
+        let (name, mut others, mut silent) = (application_name(&self.keyspace), BTreeSet::new(), Vec::new());
         for node in self.nodes() {
-            let mut statement =
-                local(if self.is_scylla() { cql::CLIENTS_SCYLLA } else { cql::CLIENTS_CASSANDRA });
-            statement.set_load_balancing_policy(Some(SingleTargetLoadBalancingPolicy::new(
-                NodeIdentifier::Node(node),
-                None,
-            )));
-            let clients = self.query::<(Option<BTreeMap<String, String>>,)>(statement, ()).await;
-            for mut options in clients.into_iter().flatten().filter_map(|(options,)| options) {
-                if options.get("APPLICATION_NAME") == Some(&name) {
-                    others.extend(options.remove("CLIENT_ID").filter(|id| *id != self.client_id));
-                }
+            let listed = self.query::<(Option<String>, Option<String>)>(on_node(drivers, &node), ()).await;
+            let mut clients = listed.unwrap_or_default();
+            // A node that lists its clients lists at least this one.
+            silent.extend(clients.is_empty().then(|| node.address.to_string()));
+            // Older builds of Waggle leave the driver's name unchanged.
+            let listed = self.query::<(Option<BTreeMap<String, String>>,)>(on_node(options, &node), ()).await;
+            for mut options in listed.into_iter().flatten().filter_map(|(options,)| options) {
+                clients.push((options.remove("APPLICATION_NAME"), options.remove("CLIENT_ID")));
             }
+            let ids = clients
+                .into_iter()
+                .filter(|client| client.0.as_ref() == Some(&name))
+                .filter_map(|(_, id)| id);
+            others.extend(ids.filter(|id| *id != self.client_id));
         }
-        others.len()
+        (others.len(), silent)
     }
 }

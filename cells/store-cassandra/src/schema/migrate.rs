@@ -49,6 +49,7 @@ impl Database {
         if pending.is_empty() {
             return Ok(pending);
         }
+        Box::pin(self.check()).await?.require_conditional_writes()?;
         for statement in self.preparation().await? {
             self.change_schema(statement).await?;
         }
