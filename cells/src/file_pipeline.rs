@@ -1,6 +1,7 @@
 //! Connects the file pipeline to the virus scanner, the text extractor and the CDN's settings.
 
 mod clamd;
+mod encrypted_zip;
 pub(crate) mod text;
 
 use crate::blobs::Config;

@@ -20,11 +20,22 @@ fn eicar() -> Vec<u8> {
     [r"X5O!P%@AP[4\PZX54(P^)7CC)7}$EICAR-STANDARD-", "ANTIVIRUS-TEST-FILE!$H+H*"].join("").into_bytes()
 }
 
+/// Returns a ZIP archive whose headers say that its entry is encrypted.
+fn encrypted_zip() -> Result<Vec<u8>> {
+    let mut archive = zip(&[("secret", &bytes(100))])?;
+    let directory =
+        archive.windows(4).rposition(|part| part == b"PK\x01\x02").context("a central directory")?;
+    archive[6] |= 1;
+    archive[directory + 8] |= 1;
+    Ok(archive)
+}
+
 /// Starts the daemon, which runs until it is dropped.
-async fn clamd(folder: &ScratchDir, port: u16) -> Result<Child> {
+async fn clamd(folder: &ScratchDir, port: u16, alert_encrypted: &str) -> Result<Child> {
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/servers/clamav"));
     command
         .args(["run", &text(folder.root()), &port.to_string()])
+        .env("CLAMD_ALERT_ENCRYPTED", alert_encrypted)
         .stdout(folder.log()?)
         .stderr(folder.log()?);
     let child = command.kill_on_drop(true).spawn()?;
@@ -102,7 +113,8 @@ async fn eicar_is_never_served_even_if_the_node_is_killed_during_its_scan() -> R
     let (scanner, secret) = (format!("files.scanner=127.0.0.1:{port}"), format!("files.cdn_secret={SECRET}"));
     let settings =
         [scanner.as_str(), &secret, "files.cdn_url=https://cdn.invalid", "files.scan_timeout_ms=200"];
-    let (daemon, node) = tokio::try_join!(clamd(&folder, port), Node::serve(options(&data, &settings)))?;
+    let (daemon, node) =
+        tokio::try_join!(clamd(&folder, port, "yes"), Node::serve(options(&data, &settings)))?;
     // The stopped daemon accepts streams and gives no verdict.
     send_signal(daemon.id().context("a pid")?, libc::SIGSTOP)?;
     let mut infected = Vec::new();
@@ -160,8 +172,16 @@ async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()>
     let node = Node::serve(options(&data, &[&scanner])).await?;
     let installation = Installation::new(&node).await?;
     let bomb = zip(&[("zeros", &[vec![0; 20 << 20], eicar()].concat())])?;
+    let names: Vec<String> = (0..30).map(|number| format!("entry number {number}")).collect();
+    let many = zip(&names.iter().map(|name| (name.as_str(), name.as_bytes())).collect::<Vec<_>>())?;
     let mut files = Vec::new();
-    for (name, content) in [("a.bin", bytes(1000)), ("large.bin", bytes(3 << 20)), ("bomb.zip", bomb)] {
+    for (name, content) in [
+        ("a.bin", bytes(1000)),
+        ("large.bin", bytes(3 << 20)),
+        ("bomb.zip", bomb),
+        ("many.zip", many),
+        ("nested.zip", zip(&[("inner.zip", &encrypted_zip()?)])?),
+    ] {
         files.push(installation.upload(&node, name, content).await?["url_private"].take());
     }
     let failed = "waggle_file_scans_total{result=\"failed\"}";
@@ -169,13 +189,24 @@ async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()>
     Box::pin(assert_withheld(&installation, &node, &files, &[409])).await?;
     assert_eq!(set_photo(&installation, &node, png()).await?["error"], "service_unavailable");
 
-    let _daemon = clamd(&folder, stable_port()?).await?;
+    let mut daemon = clamd(&folder, stable_port()?, "yes").await?;
     until_processed(&node).await?;
-    assert_eq!(statuses(&installation, &node).await?, ["clean", "unscannable", "unscannable"]);
+    assert_eq!(
+        statuses(&installation, &node).await?,
+        ["clean", "unscannable", "unscannable", "unscannable", "unscannable"]
+    );
     assert_eq!(installation.download(&node, &files[0]).await?, bytes(1000));
     Box::pin(assert_withheld(&installation, &node, &files[1..], &[403])).await?;
-    assert_eq!(notices(&installation, &node).await?.len(), 2);
+    assert_eq!(notices(&installation, &node).await?.len(), 4);
     assert_eq!(set_photo(&installation, &node, [png(), eicar()].concat()).await?["error"], "bad_image");
     assert_eq!(set_photo(&installation, &node, png()).await?["ok"], true);
+
+    daemon.kill().await?;
+    let _careless = clamd(&folder, stable_port()?, "no").await?;
+    installation.upload(&node, "encrypted.zip", encrypted_zip()?).await?;
+    installation.upload(&node, "plain.zip", zip(&[("plain", &bytes(100))])?).await?;
+    let results = async || Ok(statuses(&installation, &node).await?[5..] == ["unscannable", "clean"]);
+    eventually("the results of a daemon that ignores encryption", results).await?;
+    tests::harness::until("advice", || Ok(data.log_tail(20_000).contains("AlertEncrypted yes"))).await?;
     Ok(())
 }

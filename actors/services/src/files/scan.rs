@@ -16,7 +16,7 @@ pub enum Verdict {
     Clean,
     /// The content matches the signature with this name.
     Infected(String),
-    /// The content exceeds a limit of the scanner, so a repeated scan would not help.
+    /// The content is encrypted or exceeds a limit of the scanner, so a repeated scan would not help.
     Unscannable(String),
 }
 

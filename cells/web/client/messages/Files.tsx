@@ -15,7 +15,7 @@ const TEXT_LINES_MAX = 6;
 const SCAN_NOTES: Record<string, string> = {
   pending: "Scanning for viruses…",
   infected: "Quarantined: the virus scanner found malware",
-  unscannable: "Quarantined: too large for the virus scanner",
+  unscannable: "Quarantined: encrypted, or too large for the virus scanner",
 };
 
 function Picture({ file, name }: { file: FileInfo; name: string }) {

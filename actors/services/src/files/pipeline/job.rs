@@ -148,7 +148,7 @@ impl Job {
         }
         let why = match file.scan() {
             FileScan::Infected => "the virus scanner found malware in it",
-            _ => "it is too large or too deeply nested for the virus scanner",
+            _ => "it is encrypted, or too large or too deeply nested for the virus scanner",
         };
         // A name that looks like a mention or a link must stay text.
         let name =
