@@ -64,7 +64,8 @@ pub(crate) fn start(node: &Node, all: &crate::config::Config) -> Result<(), Stri
         push_delay: delay("push_delay_ms", config.push_delay_ms)?,
     };
     if !config.smtp_url.is_empty() {
-        settings.mailer = Some(Arc::new(smtp::SmtpMailer::new(config)?) as Arc<dyn Mailer>);
+        settings.mailer =
+            Some(Arc::new(smtp::SmtpMailer::new(config, &all.actors.public_url)?) as Arc<dyn Mailer>);
     }
     if config.push {
         let pusher = push::WebPusher::new(node.context.host.clone(), &all.courier, &all.actors.public_url);

@@ -8,19 +8,37 @@ use serde_json::json;
 use tests::harness::{Node, http};
 
 #[tokio::test]
-async fn a_refused_mail_is_counted_and_sent_later() -> Result<()> {
+async fn a_refused_mail_is_sent_later_unless_the_refusal_is_permanent() -> Result<()> {
     let mail = MailServer::start().await?;
     let office = Office::open(options(Some(&mail), &[])).await?;
     let (bob, refused) = (office.person("bob").await?, series("failed", "mail", "refused"));
     mail.refuse(Some("451 try again later"))?;
     office.say(&bob.id, "hello").await?;
     office.until(&refused, 1).await?;
-    mail.refuse(Some("554 relay access denied"))?;
-    let log = || Ok(office.server.node.data.log_tail(20_000).contains("relay access denied"));
+    mail.refuse(Some("530 5.7.0 authentication required"))?;
+    let log = || Ok(office.server.node.data.log_tail(20_000).contains("authentication required"));
     tests::harness::until("the server's reply in the log", log).await?;
     mail.refuse(None)?;
     office.resume(&bob).await?;
-    mail.expect("bob", &["hello"]).await
+    mail.expect("bob", &["hello"]).await?;
+    assert_eq!(mail.mails("bob")[0]["hello"], "example.org");
+
+    office.until(SENT, 1).await?;
+    let (attempts, dropped) = (office.metric(&refused).await?, series("dropped", "mail", "no_destination"));
+    mail.refuse(Some("550 5.1.1 no such mailbox"))?;
+    office.say(&bob.id, "rejected").await?;
+    office.until(&dropped, 1).await?;
+    mail.refuse(None)?;
+    office.say(&bob.id, "again").await?;
+    mail.expect("bob", &["hello", "again"]).await?;
+    // This server does not offer SMTPUTF8.
+    let zoe = ["user", "create", "--workspace", WORKSPACE, "zoe", "--email", "zoë@example.org"];
+    office.say(&office.server.node.admin(&zoe).await?, "undeliverable").await?;
+    office.until(&dropped, 2).await?;
+    assert_eq!(office.metric("waggle_notifications_rejected_total").await?, 2);
+    assert_eq!(office.metric(&refused).await?, attempts);
+    let log = || Ok(office.server.node.data.log_tail(20_000).contains("no such mailbox"));
+    tests::harness::until("the rejection in the log", log).await
 }
 
 #[tokio::test]

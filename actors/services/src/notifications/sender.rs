@@ -221,7 +221,7 @@ impl Attempt<'_> {
         match context.host.timeout(SEND_TIMEOUT, exchange).await {
             Ok(Ok(())) => self.finished.clone_from(&self.queue.messages),
             Ok(Err(SendError::Gone(reason))) => {
-                tracing::info!(%workspace, %user, %reason, "dropped notifications that cannot be delivered");
+                tracing::warn!(%workspace, %user, %reason, "dropped notifications that cannot be delivered");
                 self.drop_rest("no_destination");
                 if let Some(device) = self.id.strip_prefix(PUSH_QUEUE) {
                     Box::pin(devices::remove(context, workspace, &user, device)).await?;

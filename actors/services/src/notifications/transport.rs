@@ -23,10 +23,11 @@ pub struct Mail {
 /// The reason why a notification was not sent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SendError {
-    /// The destination can never receive it: the address is invalid, or the subscription has expired.
+    /// The destination can never receive it: the address is invalid, the mail server rejects it permanently, or the
+    /// subscription has expired.
     #[error("{0}")]
     Gone(String),
-    /// The server answered with an error.
+    /// The server answered with an error that may pass.
     #[error("{0}")]
     Refused(String),
     /// The server did not answer.
