@@ -42,19 +42,22 @@ impl Control {
             return self.on_all_nodes(command).await;
         }
         // No node may write while the index is cleared, or a cursor could end up ahead of its documents.
-        let mut steps = vec![self.on_all_nodes("pause").await];
-        let is_shared = |indexing: &Indexing| indexing.index.is_shared() && !indexing.index.is_forwarded();
-        steps.push(match self.search.indexing().is_some_and(is_shared) {
-            true => vec![self.step("clear").await],
-            false => self.on_all_nodes("clear").await,
-        });
-        let mut nodes = self.on_all_nodes("resume").await;
-        for failed in steps.iter().flatten().filter(|status| status["state"] == "failed") {
-            nodes
-                .iter_mut()
-                .filter(|status| status["node"] == failed["node"])
-                .for_each(|status| *status = failed.clone());
+        let is_failed = |status: &Value| status["state"] == "failed";
+        let mut failures: Vec<Value> =
+            self.on_all_nodes("pause").await.into_iter().filter(is_failed).collect();
+        if failures.is_empty() {
+            let is_shared =
+                |indexing: &Indexing| indexing.index.is_shared() && !indexing.index.is_forwarded();
+            failures = match self.search.indexing().is_some_and(is_shared) {
+                true => vec![self.step("clear").await],
+                false => self.on_all_nodes("clear").await,
+            };
+            failures.retain(is_failed);
         }
+        let mut nodes = self.on_all_nodes("resume").await;
+        nodes.retain(|status| failures.iter().all(|failure| failure["node"] != status["node"]));
+        nodes.extend(failures);
+        nodes.sort_by_key(|status| status["node"].to_string());
         nodes
     }
 

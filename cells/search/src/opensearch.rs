@@ -11,6 +11,7 @@ use futures::FutureExt;
 use proto::id::{ConversationId, WorkspaceId};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use url::Url;
 
@@ -22,6 +23,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum number of operations in one bulk request.
 const BULK_OPERATIONS_MAX: usize = 2000;
+/// Maximum size of a bulk request with several operations, in bytes. OpenSearch accepts 100 MB by default.
+const BULK_BYTES_MAX: usize = 5 * 1024 * 1024;
+/// An operation that fails unless the alias exists. OpenSearch ignores `require_alias` for deletions, so a request that
+/// has only those would create a plain index under the alias's name. After the first time, it is a version conflict.
+const REQUIRE_ALIAS: &str = "{\"create\":{\"_id\":\"alias\"}}\n{}\n";
 /// Maximum length of the server's text in an error, in characters.
 const ERROR_CHARS_MAX: usize = 300;
 
@@ -32,6 +38,8 @@ pub struct OpenSearchIndex {
     name: String,
     /// The user name and password.
     credentials: Option<(String, String)>,
+    /// The size of bulk requests, in bytes. It shrinks if the server or a proxy has a lower limit.
+    bulk_bytes_max: AtomicUsize,
 }
 
 impl OpenSearchIndex {
@@ -52,7 +60,7 @@ impl OpenSearchIndex {
         let client = client.connect_timeout(CONNECT_TIMEOUT).timeout(REQUEST_TIMEOUT).build();
         let client =
             client.map_err(|error| ConsumerError(format!("cannot create an HTTP client: {error}")))?;
-        Ok(Self { client, url, name: name.to_owned(), credentials })
+        Ok(Self { client, url, name: name.to_owned(), credentials, bulk_bytes_max: BULK_BYTES_MAX.into() })
     }
 
     fn error(&self, why: impl std::fmt::Display) -> ConsumerError {
@@ -80,13 +88,24 @@ impl OpenSearchIndex {
         if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status) {
             return Err(self.error("access was denied; check search.username and search.password_file"));
         }
+        if status == StatusCode::PAYLOAD_TOO_LARGE {
+            return Ok((status, Value::Null));
+        }
         let body = serde_json::from_slice(&response.bytes().await.map_err(failed)?);
         Ok((status, body.map_err(|_| self.error(format!("the response ({status}) is not JSON")))?))
     }
 
     /// Calls an endpoint of the index.
     async fn call(&self, endpoint: &str, body: String) -> Result<Value, ConsumerError> {
-        let (status, body) = self.send(Method::POST, &format!("{}/{endpoint}", self.name), body).await?;
+        self.check(self.send(Method::POST, &format!("{}/{endpoint}", self.name), body).await?).await
+    }
+
+    /// Returns the body of a response that reports a complete success.
+    async fn check(&self, (status, body): (StatusCode, Value)) -> Result<Value, ConsumerError> {
+        if status == StatusCode::PAYLOAD_TOO_LARGE {
+            return Err(self
+                .error("a request is too large (413); raise http.max_content_length, or the proxy's limit"));
+        }
         if !status.is_success() {
             return Err(self.recover(&body["error"]).await);
         }
@@ -108,7 +127,23 @@ impl OpenSearchIndex {
         }
     }
 
+    /// Creates the index and its alias, or whichever is missing.
     async fn create(&self) -> Result<(), ConsumerError> {
+        let mut error = self.try_create().await?;
+        if error["type"] == "invalid_alias_name_exception" {
+            self.remove_plain_index().await?;
+            error = self.try_create().await?;
+        }
+        match error {
+            Value::Null => Ok(()),
+            _ => {
+                Err(self.error(format!("cannot create the index: {}", error.get("reason").unwrap_or(&error))))
+            }
+        }
+    }
+
+    /// Returns the server's error, or null.
+    async fn try_create(&self) -> Result<Value, ConsumerError> {
         let (keyword, long) = (json!({ "type": "keyword" }), json!({ "type": "long" }));
         let words = json!({ "type": "text", "analyzer": "whitespace" });
         let properties = json!({ "workspace": keyword, "tags": keyword, "words": words, "us": long });
@@ -117,20 +152,48 @@ impl OpenSearchIndex {
             "settings": { "gc_deletes": format!("{}s", TOMBSTONE_LIFETIME.as_secs()) },
             "mappings": { "dynamic": false, "properties": properties },
         });
-        let (status, body) =
-            self.send(Method::PUT, &format!("{}-{FORMAT}", self.name), index.to_string()).await?;
-        match status.is_success() || body["error"]["type"] == "resource_already_exists_exception" {
-            true => Ok(()),
-            false => Err(self.error(format!("cannot create the index: {}", body["error"]["reason"]))),
+        let path = format!("{}-{FORMAT}", self.name);
+        let (mut status, mut body) = self.send(Method::PUT, &path, index.to_string()).await?;
+        if body["error"]["type"] == "resource_already_exists_exception" {
+            (status, body) =
+                self.send(Method::PUT, &format!("{path}/_alias/{}", self.name), String::new()).await?;
+        }
+        let error = || body.get("error").cloned().unwrap_or_else(|| status.to_string().into());
+        Ok(if status.is_success() { Value::Null } else { error() })
+    }
+
+    /// Removes an index that has the alias's name, if it has never held a field. An older build's deletions create one.
+    async fn remove_plain_index(&self) -> Result<(), ConsumerError> {
+        let name = &self.name;
+        let (_, found) = self.send(Method::GET, &format!("{name}/_mapping"), String::new()).await?;
+        match &found[name]["mappings"] {
+            // Another node has removed it.
+            Value::Null => Ok(()),
+            mappings if *mappings == json!({}) => self.send(Method::DELETE, name, String::new()).await.map(drop),
+            _ => Err(self.error(format!(
+                "the index {name} is not Waggle's and was left unchanged; delete it, or choose another search.index"
+            ))),
         }
     }
 
     /// Runs operations, each given as its lines. A version conflict means that a newer write exists, and is no error.
-    async fn bulk(&self, operations: &[String], refresh: bool) -> Result<(), ConsumerError> {
-        for chunk in operations.chunks(BULK_OPERATIONS_MAX) {
-            // Requiring the alias stops the server from creating a missing index without our mapping.
-            let reply =
-                self.call(&format!("_bulk?require_alias=true&refresh={refresh}"), chunk.concat()).await?;
+    async fn bulk(&self, mut operations: &[String], refresh: bool) -> Result<(), ConsumerError> {
+        // Requiring the alias stops the server from creating a missing index without our mapping.
+        let path = format!("{}/_bulk?require_alias=true&refresh={refresh}", self.name);
+        while !operations.is_empty() {
+            let (chunk, rest) = split_request(operations, self.bulk_bytes_max.load(Ordering::Relaxed));
+            let mut body = chunk.concat();
+            let bytes = body.len();
+            if chunk.iter().all(|operation| operation.starts_with("{\"delete\"")) {
+                body.push_str(REQUIRE_ALIAS);
+            }
+            let response = self.send(Method::POST, &path, body).await?;
+            if response.0 == StatusCode::PAYLOAD_TOO_LARGE && chunk.len() > 1 {
+                self.bulk_bytes_max.fetch_min(bytes / 2, Ordering::Relaxed);
+                continue;
+            }
+            operations = rest;
+            let reply = self.check(response).await?;
             let results = reply["items"].as_array().into_iter().flatten().filter_map(Value::as_object);
             let mut results = results.flat_map(|item| item.values());
             if let Some(failed) =
@@ -158,6 +221,16 @@ impl OpenSearchIndex {
             None => Ok(found),
         }
     }
+}
+
+/// Splits off the operations of the next bulk request. It has at least one.
+fn split_request(operations: &[String], bytes_max: usize) -> (&[String], &[String]) {
+    let mut bytes = 0;
+    let fitting = operations.iter().take(BULK_OPERATIONS_MAX).take_while(|operation| {
+        bytes += operation.len();
+        bytes <= bytes_max
+    });
+    operations.split_at(fitting.count().max(1))
 }
 
 fn cursor_address(log: &LogId) -> Value {

@@ -8,6 +8,7 @@ mod cluster;
 mod console;
 mod limit;
 mod list;
+mod search;
 mod store;
 mod store_copy;
 
@@ -17,6 +18,7 @@ use app::App;
 use archive::{Export, Import};
 use clap::{Args, Subcommand, ValueEnum};
 use cluster::Cluster;
+use search::Search;
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode};
 use store::{DatabaseCommand, StoreCommand};
@@ -263,18 +265,6 @@ enum Emoji {
     },
 }
 
-#[derive(Debug, Subcommand)]
-enum Search {
-    /// Show how far each node's indexing has got.
-    Status,
-    /// Stop indexing until `resume`, or until a node restarts. Searches read newer messages from the store.
-    Pause,
-    /// Continue indexing.
-    Resume,
-    /// Empty the index and rebuild it in the background. Searches may be partial until then.
-    Reindex,
-}
-
 impl Admin {
     pub(super) fn run(mut self) -> ExitCode {
         if let Err(code) = self.remote.apply(&mut self.node) {
@@ -290,6 +280,8 @@ impl Admin {
             Err(SpecialCommand::Restore(restore)) => return restore.run(self.json),
             Err(SpecialCommand::Export(export)) => return export.run(self.node, self.json),
         };
+        let search_order =
+            request.verb.strip_prefix("search.").filter(|verb| *verb != "status").map(str::to_owned);
         let result = match list::request_all_pages(self.node, request) {
             Ok(result) => result,
             Err(code) => return code,
@@ -298,7 +290,7 @@ impl Admin {
             eprintln!("waggle: warning: {}", super::terminal::escape_lines(warning));
         }
         println!("{}", super::terminal::escape_lines(&format_result(&result, self.json)));
-        ExitCode::SUCCESS
+        search_order.map_or(ExitCode::SUCCESS, |order| search::exit_code(&order, &result))
     }
 }
 

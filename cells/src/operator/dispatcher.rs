@@ -137,7 +137,10 @@ impl Dispatcher {
 }
 
 fn outcome(reply: &Reply) -> Outcome {
+    let nodes = reply.result.as_ref().and_then(|result| result["nodes"].as_array());
     match reply.kind {
+        // A command for all nodes may have taken effect in part.
+        _ if nodes.into_iter().flatten().any(|node| node["state"] == "failed") => Outcome::Unknown,
         _ if reply.ok => Outcome::Done,
         Some(OperatorErrorKind::Unknown) => Outcome::Unknown,
         _ => Outcome::Refused(reply.error.clone().unwrap_or_default()),
