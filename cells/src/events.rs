@@ -1,13 +1,17 @@
 //! The `[events]` settings, and the connection of a node's log consumers to Kafka.
 
+mod context;
 mod cursors;
 mod group;
+mod progress;
 mod publisher;
+mod security;
 mod topics;
 
 use actors::node::Node;
 use actors_channel::consumer::broker;
 use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 /// Maximum length of `events.topic`. Kafka allows 249 characters, and other names are derived from this one.
@@ -26,11 +30,36 @@ pub struct Config {
     pub topic: String,
     /// Number of partitions with which a missing topic is created. It limits how many nodes share the work.
     pub partitions: u16,
+    /// Connect with TLS, and trust the system's CA certificates unless `ca_file` is set.
+    pub tls: bool,
+    /// PEM file with the CA certificates of the brokers. Setting it enables TLS.
+    pub ca_file: PathBuf,
+    /// PEM file with a client certificate, if the brokers require one.
+    pub certificate_file: PathBuf,
+    /// PEM file with the key of that certificate.
+    pub key_file: PathBuf,
+    /// The user to log in as, with SASL. Empty: no login.
+    pub username: String,
+    /// File that contains that user's password.
+    pub password_file: PathBuf,
+    /// The mechanism of the login: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+    pub sasl_mechanism: String,
 }
 
 impl Default for Config {
     fn default() -> Self {
-        Self { kafka: String::new(), topic: "waggle-events".to_owned(), partitions: 16 }
+        Self {
+            kafka: String::new(),
+            topic: "waggle-events".to_owned(),
+            partitions: 16,
+            tls: false,
+            ca_file: PathBuf::new(),
+            certificate_file: PathBuf::new(),
+            key_file: PathBuf::new(),
+            username: String::new(),
+            password_file: PathBuf::new(),
+            sasl_mechanism: "SCRAM-SHA-512".to_owned(),
+        }
     }
 }
 
@@ -65,8 +94,9 @@ pub(crate) fn start(node: &Node, config: &Config) -> Result<(), String> {
         return Ok(());
     }
     config.validate()?;
-    let context = &node.context;
-    let topics = topics::Topics::start(context.host.clone(), config.clone(), node.me.id.to_string());
+    let (context, security) = (&node.context, security::settings(config)?);
+    let topics =
+        topics::Topics::start(context.host.clone(), config.clone(), security, node.me.id.to_string());
     let publisher = Arc::new(publisher::Publisher::start(topics.clone()));
     broker::connect(&context.router, context.store.clone(), publisher, Arc::new(topics));
     Ok(())

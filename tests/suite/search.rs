@@ -1,7 +1,9 @@
 //! Search: the index contract, the query language, and indexing across failures.
 
 mod contract;
+mod kafka;
 mod language;
+mod opensearch;
 mod recovery;
 mod restores;
 mod servers;

@@ -19,8 +19,8 @@ use prost::Message;
 use proto::id::WorkspaceId;
 use proto::v1::Event;
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Mutex, watch};
 
@@ -131,8 +131,8 @@ struct Shared {
     sink: Arc<dyn Sink>,
     backlog: Arc<Backlog>,
     is_paused: AtomicBool,
-    /// Whether new events come from a broker. The backlog then holds only logs that the broker left a gap in.
-    has_broker: AtomicBool,
+    /// The broker that new events come from. The backlog then holds only logs that the broker left a gap in.
+    broker: OnceLock<Arc<dyn broker::Broker>>,
     /// The time at which the oldest record that the broker has delivered and the sink has not was published, or 0.
     undelivered_since_us: AtomicU64,
     /// Held during a delivery.
@@ -167,7 +167,7 @@ impl Consumer {
         sink: Arc<dyn Sink>,
     ) -> Self {
         let (host, backlog) = (router.host().clone(), router.changes().subscribe(scope));
-        let (is_paused, has_broker, undelivered_since_us, round, error) = Default::default();
+        let (is_paused, broker, undelivered_since_us, round, error) = Default::default();
         let this = Self(Arc::new(Shared {
             purpose,
             scope,
@@ -176,7 +176,7 @@ impl Consumer {
             sink,
             backlog,
             is_paused,
-            has_broker,
+            broker,
             undelivered_since_us,
             round,
             error,
@@ -205,6 +205,7 @@ impl Consumer {
         Status {
             logs_behind: own.logs_behind + publishing.logs_behind,
             lag: own.lag.max(publishing.lag),
+            is_sweeping: own.is_sweeping || publishing.is_sweeping,
             error: own.error.or(publishing.error),
             ..own
         }
@@ -212,8 +213,9 @@ impl Consumer {
 
     fn own_status(&self) -> Status {
         let (mut logs_behind, mut lag) = self.0.backlog.size_and_lag();
-        let since_us = self.0.undelivered_since_us.load(Ordering::Acquire);
-        if since_us != 0 {
+        let reader = self.0.broker.get().map(|broker| broker.status(self.0.purpose)).unwrap_or_default();
+        let undelivered = Some(self.0.undelivered_since_us.load(Ordering::Acquire)).filter(|us| *us != 0);
+        if let Some(since_us) = undelivered.into_iter().chain(reader.behind_since_us).min() {
             logs_behind = logs_behind.max(1);
             lag = lag.max(Duration::from_micros(self.0.router.host().now_us().saturating_sub(since_us)));
         }
@@ -222,7 +224,7 @@ impl Consumer {
             lag,
             is_sweeping: self.0.backlog.is_sweeping(),
             is_paused: self.0.is_paused.load(Ordering::Acquire),
-            error: self.0.error.borrow().clone(),
+            error: self.0.error.borrow().clone().or(reader.error).or_else(|| self.0.backlog.damage()),
         }
     }
 
@@ -280,7 +282,7 @@ impl Consumer {
         if self.0.is_paused.load(Ordering::Acquire) {
             return Ok(ROUND_INTERVAL);
         }
-        let has_broker = self.0.has_broker.load(Ordering::Acquire);
+        let has_broker = self.0.broker.get().is_some();
         let logs = backlog.begin(ROUND_LOGS_MAX);
         let (is_full, mut has_more) = (logs.len() == ROUND_LOGS_MAX, false);
         let ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
@@ -302,7 +304,7 @@ impl Consumer {
                 Ok(_) => backlog.finish(&log, false),
                 Err(error @ StoreError::Damaged(_)) => {
                     tracing::error!(purpose, ?log, %error, "a log consumer skips a damaged log until the next sweep");
-                    backlog.finish(&log, false);
+                    backlog.skip(&log, error.into());
                 }
                 Err(error) => return Err(error.into()),
             }

@@ -1,12 +1,16 @@
 //! The two Kafka topics: one for events, and a compacted one for how far each log has been published.
 
 use super::Config;
+use super::context::Context;
 use actors_channel::consumer::ConsumerError;
+use actors_channel::consumer::broker::ReaderStatus;
 use cluster::host::Host;
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
 use rdkafka::client::DefaultClientContext;
-use rdkafka::error::RDKafkaErrorCode;
+use rdkafka::consumer::{BaseConsumer, Consumer};
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::thread;
 use std::time::Duration;
@@ -18,6 +22,8 @@ const RETENTION_MS: &str = "604800000";
 const CURSOR_SEGMENT_BYTES: &str = "16777216";
 /// Timeout of a request.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
+/// Time after which a new client looks whether the brokers have refused its connection.
+const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause after a failed attempt to create the topics or a client.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -28,24 +34,35 @@ pub(super) struct Topics {
     pub(super) config: Config,
     /// The node's name.
     pub(super) node: String,
-    exist: watch::Sender<bool>,
+    /// The status of the node's member of each purpose's group.
+    pub(super) readers: watch::Sender<BTreeMap<&'static str, ReaderStatus>>,
+    /// The settings for TLS and SASL, with the password.
+    security: ClientConfig,
+    /// The result of the first successful attempt to find or create the topics, or else of the latest one.
+    creation: watch::Sender<Option<Result<(), ConsumerError>>>,
 }
 
 impl Topics {
     /// Creates the topics in the background, unless they exist.
-    pub(super) fn start(host: Host, config: Config, node: String) -> Self {
-        let topics = Self { host, config, node, exist: watch::Sender::new(false) };
+    pub(super) fn start(host: Host, config: Config, security: ClientConfig, node: String) -> Self {
+        let (readers, creation) = Default::default();
+        let topics = Self { host, config, node, readers, security, creation };
         let this = topics.clone();
         topics.host.spawn_critical("kafka topics", async move {
-            let mut is_reported = false;
             while let Err(error) = this.create().await {
-                if !std::mem::replace(&mut is_reported, true) {
+                if this.creation.send_replace(Some(Err(error.clone()))).is_none() {
                     tracing::warn!(%error, "search and notifications wait for Kafka; posts are not affected");
                 }
                 this.host.sleep(RETRY_INTERVAL).await;
             }
+            this.creation.send_replace(Some(Ok(())));
         });
         topics
+    }
+
+    /// Returns the reason why the readers have not started, if it is known.
+    pub(super) fn creation_error(&self) -> Option<ConsumerError> {
+        self.creation.borrow().clone()?.err()
     }
 
     pub(super) fn cursor_topic(&self) -> String {
@@ -58,15 +75,38 @@ impl Topics {
 
     /// Returns the settings that all clients share.
     pub(super) fn client(&self) -> ClientConfig {
-        let mut client = ClientConfig::new();
+        let mut client = self.security.clone();
         client.set("bootstrap.servers", &self.config.kafka).set("client.id", format!("waggle-{}", self.node));
         client.set("allow.auto.create.topics", "false").set("reconnect.backoff.max.ms", "1000");
         client.set("topic.metadata.refresh.interval.ms", "30000");
         client
     }
 
-    /// Creates whichever topic is missing, with the brokers' default replication.
+    /// Returns whether both topics exist. Unlike the admin client, a consumer learns why a connection was refused.
+    fn exist(&self) -> Result<bool, ConsumerError> {
+        let consumer: BaseConsumer<Context> = self
+            .client()
+            .create_with_context(Context::default())
+            .map_err(|error| self.error("connect", error))?;
+        let find = |timeout: Duration| -> Result<bool, KafkaError> {
+            let found = has_topic(&consumer, &self.config.topic, timeout)
+                .and_then(|found| Ok(found && has_topic(&consumer, &self.cursor_topic(), timeout)?));
+            // This passes the queued errors to the context.
+            while found.is_err() && consumer.poll(REFUSAL_TIMEOUT / 10).is_some() {}
+            found
+        };
+        let context = consumer.context();
+        find(REFUSAL_TIMEOUT)
+            .or_else(|error| if context.is_refused() { Err(error) } else { find(TIMEOUT) })
+            .map_err(|error| self.error("connect", context.explain(&error)))
+    }
+
+    /// Creates whichever topic is missing, with the brokers' default replication. If both exist, the user needs no
+    /// permission to create them.
     pub(super) async fn create(&self) -> Result<(), ConsumerError> {
+        if self.on_thread(Self::exist).await? {
+            return Ok(());
+        }
         let failed = |cause: &dyn Display| self.error("create the topics", cause);
         let admin: AdminClient<DefaultClientContext> =
             self.client().create().map_err(|error| failed(&error))?;
@@ -86,31 +126,42 @@ impl Topics {
         if let Some((topic, code)) = errors.find(|(_, code)| *code != RDKafkaErrorCode::TopicAlreadyExists) {
             return Err(failed(&format_args!("{topic}: {code}")));
         }
-        self.exist.send_replace(true);
         Ok(())
     }
 
-    /// Runs a reader on a thread of its own once the topics exist, and again whenever it fails. librdkafka's consumers
-    /// block, also when they are closed, so they cannot run on the node's runtime.
+    /// Runs a reader once the topics exist, and again whenever it fails.
     pub(super) fn spawn_reader(
         &self,
         read: impl Fn(&Self) -> Result<(), ConsumerError> + Clone + Send + Sync + 'static,
     ) {
         let this = self.clone();
         self.host.spawn_critical("kafka reader", async move {
-            let _ = this.exist.subscribe().wait_for(|exist| *exist).await.map(drop);
-            loop {
-                let (topics, read) = (this.clone(), read.clone());
-                let (result, ended) = tokio::sync::oneshot::channel();
-                let thread = thread::Builder::new().name("waggle-kafka".into());
-                // If no thread starts, the sender is dropped.
-                drop(thread.spawn(move || result.send(read(&topics))));
-                match ended.await.unwrap_or_else(|_| Err(this.error("read", "the reader's thread failed"))) {
-                    Ok(()) => return,
-                    Err(error) => tracing::warn!(%error, "a Kafka reader failed; restarting it"),
-                }
+            let _ = this.creation.subscribe().wait_for(|result| *result == Some(Ok(()))).await.map(drop);
+            while let Err(error) = this.on_thread(read.clone()).await {
+                tracing::warn!(%error, "a Kafka reader failed; restarting it");
                 this.host.sleep(RETRY_INTERVAL).await;
             }
         });
     }
+
+    /// Runs work on a thread of its own. librdkafka's consumers block, also when they are closed, so they cannot run on
+    /// the node's runtime.
+    async fn on_thread<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> Result<T, ConsumerError> + Send + 'static,
+    ) -> Result<T, ConsumerError> {
+        let (topics, (result, ended)) = (self.clone(), tokio::sync::oneshot::channel());
+        // If no thread starts, the sender is dropped.
+        drop(thread::Builder::new().name("waggle-kafka".into()).spawn(move || result.send(work(&topics))));
+        ended.await.unwrap_or_else(|_| Err(self.error("read", "the client's thread failed")))
+    }
+}
+
+/// Returns whether the brokers list a topic to this client.
+pub(super) fn has_topic(
+    consumer: &BaseConsumer<Context>,
+    topic: &str,
+    timeout: Duration,
+) -> Result<bool, KafkaError> {
+    Ok(consumer.fetch_metadata(Some(topic), timeout)?.topics().iter().any(|topic| topic.error().is_none()))
 }

@@ -21,7 +21,7 @@ fn channel(number: u64) -> ConversationId {
     ConversationId::parse(&format!("C{number}")).unwrap()
 }
 
-fn change(us: u64, version: u64, text: Option<&str>) -> Change {
+pub(super) fn change(us: u64, version: u64, text: Option<&str>) -> Change {
     let channel = channel(us % 3);
     let document = text.map(|text| Document::of_parts(&channel, us, "UANN", &[text.to_owned()]));
     Change { workspace: workspace(1), channel, us, version, document }

@@ -2,7 +2,7 @@
 
 use super::recovery::Load;
 use super::restores::Setup;
-use super::{SearchFixture, contract, language};
+use super::{SearchFixture, contract, kafka, language, opensearch};
 use crate::native::fixture::NodeFixture;
 use crate::stored_data::eventually;
 use anyhow::{Result, ensure};
@@ -16,13 +16,18 @@ use tokio::process::{Child, Command};
 struct Server {
     name: &'static str,
     process: Option<Child>,
-    ports: [u16; 2],
+    ports: [u16; 3],
     folder: ScratchDir,
 }
 
 impl Server {
     fn new(name: &'static str) -> Result<Self> {
-        Ok(Self { name, process: None, ports: [stable_port()?, stable_port()?], folder: ScratchDir::new()? })
+        Ok(Self {
+            name,
+            process: None,
+            ports: [stable_port()?, stable_port()?, stable_port()?],
+            folder: ScratchDir::new()?,
+        })
     }
 
     fn address(&self) -> String {
@@ -68,6 +73,10 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     language::check_cases(&fixture).await?;
     let status = fixture.control("status").await?.remove(0);
     assert!(status["state"] == "retrying" && status["error"].to_string().contains(&url), "{status}");
+    let error = fixture.control("reindex").await.expect_err("reindex cannot empty the index").to_string();
+    assert!(error.contains("search reindex failed on node-1") && error.contains(&url), "{error}");
+    let audit = fixture.server.node.admin(&["audit"]).await?;
+    assert!(audit.lines().any(|line| line.contains("search.reindex") && line.contains("unknown")), "{audit}");
 
     search.start()?;
     search.until_healthy().await?;
@@ -83,6 +92,8 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
 
     let env = [("WAGGLE_SEARCH__URL", url.as_str()), ("WAGGLE_SEARCH__INDEX", "restored")];
     Box::pin(Setup { launch: LaunchMode::Up(2), env: &env, store: "store", nodes: 2 }.check()).await?;
+    Box::pin(opensearch::large_batches_are_split(&url)).await?;
+    Box::pin(opensearch::the_alias_is_kept_or_repaired(&url)).await?;
 
     // The contract has a runtime of its own.
     let check = || contract::check(|_| Box::new(OpenSearchIndex::new(&url, "contract", None).unwrap()));
@@ -115,11 +126,12 @@ async fn until_events_come_from_kafka(load: &mut Load) -> Result<()> {
 #[tokio::test]
 async fn killing_a_node_the_broker_and_the_index_loses_nothing() -> Result<()> {
     let (mut search, mut kafka) = (Server::new("opensearch")?, Server::new("kafka")?);
+    let broker = kafka::Broker::prepare(kafka.folder.path(), kafka.ports[0], kafka.ports[2])?;
     search.start()?;
     kafka.start()?;
-    let (url, brokers) = (search.url(), kafka.address());
-    let mut load =
-        Box::pin(Load::start(&[("WAGGLE_SEARCH__URL", &url), ("WAGGLE_EVENTS__KAFKA", &brokers)])).await?;
+    let settings = broker.settings(&[("WAGGLE_SEARCH__URL", &search.url())]);
+    let mut load = Box::pin(Load::start(&kafka::env(&settings))).await?;
+    Box::pin(broker.check()).await?;
     search.until_healthy().await?;
     Box::pin(until_events_come_from_kafka(&mut load)).await?;
     load.write(20).await?;

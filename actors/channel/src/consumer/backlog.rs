@@ -1,5 +1,6 @@
 //! The logs that a consumer still has to read, in order of urgency.
 
+use super::ConsumerError;
 use actors_store::LogId;
 use cluster::FastMap;
 use cluster::host::Host;
@@ -31,6 +32,8 @@ struct State {
     demand: VecDeque<WorkspaceId>,
     is_sweep_due: bool,
     is_sweep_running: bool,
+    /// The reason why a log was skipped since the last sweep began. The next sweep finds that log again.
+    damage: Option<ConsumerError>,
 }
 
 /// A bounded set of logs that may have unread events. It holds no events.
@@ -95,6 +98,7 @@ impl Backlog {
         let was_due = state.is_sweep_due;
         state.is_sweep_due &= !is_running;
         state.is_sweep_running = is_running;
+        state.damage.take_if(|_| is_running);
         was_due
     }
 
@@ -128,6 +132,16 @@ impl Backlog {
         if state.logs.is_empty() {
             state.logs.shrink_to_fit();
         }
+    }
+
+    /// Removes a log that cannot be read.
+    pub(super) fn skip(&self, log: &LogId, damage: ConsumerError) {
+        self.lock().damage = Some(damage);
+        self.finish(log, false);
+    }
+
+    pub(super) fn damage(&self) -> Option<ConsumerError> {
+        self.lock().damage.clone()
     }
 
     pub(super) fn size_and_lag(&self) -> (usize, Duration) {

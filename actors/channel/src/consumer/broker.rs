@@ -12,7 +12,11 @@ use proto::v1::Event;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
+
+/// Interval at which a consumer that receives nothing updates its gauges.
+const GAUGE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// One entry of the broker's topic.
 #[derive(Debug, Clone, PartialEq)]
@@ -38,10 +42,24 @@ pub struct Delivery {
     pub done: oneshot::Sender<()>,
 }
 
+/// What a group member knows about the records that it has not received.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReaderStatus {
+    /// The time since which records have waited, or may have. `None` if the member is known to keep up.
+    pub behind_since_us: Option<Micros>,
+    /// The reason why the member cannot read, if it is known.
+    pub error: Option<ConsumerError>,
+}
+
 /// A topic that groups of consumers read.
 pub trait Broker: Send + Sync + 'static {
     /// Joins the group of a purpose. With [`Scope::All`], the node has a group of its own.
     fn join(&self, purpose: &'static str, scope: Scope) -> mpsc::Receiver<Delivery>;
+    /// Returns the status of this node's member of a purpose's group.
+    fn status(&self, _purpose: &'static str) -> ReaderStatus {
+        ReaderStatus::default()
+    }
 }
 
 /// The node's publishing consumer.
@@ -62,9 +80,8 @@ impl Consumer {
         let (shared, host) = (&*self.0, self.0.router.host());
         let broker = shared.router.changes().wait_for_broker().await;
         shared.router.changes().unsubscribe(&shared.backlog);
-        shared.has_broker.store(true, Ordering::Release);
-        let mut deliveries = broker.join(shared.purpose, shared.scope);
-        while let Some(delivery) = deliveries.recv().await {
+        let mut deliveries = shared.broker.get_or_init(|| broker).join(shared.purpose, shared.scope);
+        while let Some(delivery) = self.next_delivery(&mut deliveries).await {
             // A member that left may have had logs in its backlog.
             if delivery.is_reassigned && shared.scope == Scope::Owned {
                 shared.backlog.request_sweep();
@@ -87,6 +104,15 @@ impl Consumer {
                 host.sleep(ROUND_INTERVAL).await;
             }
             let _ = delivery.done.send(());
+        }
+    }
+
+    async fn next_delivery(&self, deliveries: &mut mpsc::Receiver<Delivery>) -> Option<Delivery> {
+        loop {
+            match self.0.router.host().timeout(GAUGE_INTERVAL, deliveries.recv()).await {
+                Ok(delivery) => return delivery,
+                Err(_) => self.publish_gauges(),
+            }
         }
     }
 
