@@ -144,6 +144,7 @@ contract! {
         workspaces_never_mix;
     views:
         a_page_of_messages_runs_across_buckets_in_both_directions,
+        a_page_of_large_messages_ends_early,
         message_is_replaced_and_removed,
         replies_are_paged_by_parent_and_found_by_their_own_time,
         reactions_are_counted_in_full_and_listed_up_to_the_limit,

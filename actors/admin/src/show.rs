@@ -2,7 +2,7 @@
 
 use crate::{AdminError, AdminRequest, find, list, retention, write_behind};
 use actors_services::context::Context;
-use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
+use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, message_pages};
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::{self, Micros};
@@ -41,8 +41,8 @@ pub(super) async fn channel(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
         listed.push(json!({ "id": user.as_str(), "name": row.unwrap_or_default().name }));
     }
     let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: MESSAGES_MAX };
-    let message = |row: &MessageRow| json!({ "ts": ts::format(row.us), "seq": row.seq, "user": row.sender });
-    let messages: Vec<Value> = store.messages(&log, range).await?.iter().map(message).collect();
+    let message = |row: MessageRow| json!({ "ts": ts::format(row.us), "seq": row.seq, "user": row.sender });
+    let messages: Vec<Value> = message_pages::map(&**store, &log, 0, range, message).await?;
     Ok(json!({
         "id": id.as_str(), "name": row.name, "kind": kind(&row), "archived": row.archived,
         "created_us": row.created_us, "events": head.tail, "last_us": head.last_us,

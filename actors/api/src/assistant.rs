@@ -8,7 +8,7 @@ use crate::{ApiResult, Call, access, args};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, MessageKind, MessageRow, Preference};
@@ -144,5 +144,6 @@ async fn has_replied(
     from_us: Micros,
 ) -> Result<bool, Failure> {
     let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
-    Ok(call.context.store.thread(log, thread_us, range).await?.iter().any(|reply| reply.sender == bot))
+    let by_bot = message_pages::map(&*call.context.store, log, thread_us, range, |reply| reply.sender == bot);
+    Ok(by_bot.await?.contains(&true))
 }

@@ -6,7 +6,7 @@ use actors_channel::channel::load;
 use actors_model::access::InConversation;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_store::{MessageRange, READ_ROWS_MAX};
+use actors_store::{MessageRange, READ_ROWS_MAX, message_pages};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
@@ -53,11 +53,11 @@ impl MessageScan {
             };
             let limit = budget.min(READ_ROWS_MAX);
             let range = MessageRange { from_us: 0, to_us, newest_first: true, limit };
-            let rows = call.context.store.messages(&call.log(&conversation.id), range).await?;
+            let rows = call.context.store.message_page(&call.log(&conversation.id), 0, range).await?;
             self.remaining -= rows.len();
             let Some(last) = rows.last().map(|row| row.us) else { continue };
-            if rows.len() == limit && budget > limit && last > 0 {
-                self.current = Some((conversation.clone(), last - 1, budget - limit));
+            if (rows.len() == limit || message_pages::is_full(&rows)) && budget > rows.len() && last > 0 {
+                self.current = Some((conversation.clone(), last - 1, budget - rows.len()));
             }
             return Ok(Some((conversation, rows)));
         }

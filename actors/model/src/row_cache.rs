@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Rows are evicted because of their size only while more than this many are left. One command may need several.
+const ROWS_MIN: usize = 8;
+
 /// A cache of rows by key that pins rows until they are durable.
 ///
 /// A row that an event changed is pinned until that event is durable, because the store would return an older version.
@@ -11,6 +14,10 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug)]
 pub struct RowCache<K, V> {
     max: usize,
+    /// The size of all values, its limit, and the function that measures one.
+    bytes: usize,
+    bytes_max: usize,
+    size: fn(&V) -> usize,
     entries: BTreeMap<K, Entry<V>>,
     /// The keys in the order in which they were written or loaded.
     order: BTreeMap<u64, K>,
@@ -30,8 +37,12 @@ struct Entry<V> {
 impl<K: Ord + Clone, V> RowCache<K, V> {
     /// Creates an empty cache for `max` rows, plus any pinned rows.
     pub fn new(max: usize) -> Self {
+        Self::with_bytes_max(max, usize::MAX, |_| 0)
+    }
+    /// Like [`Self::new`], and also evicts rows while the sizes of the values add up to more than `bytes_max`.
+    pub(crate) fn with_bytes_max(max: usize, bytes_max: usize, size: fn(&V) -> usize) -> Self {
         let (entries, order, unsaved) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
-        Self { max, entries, order, unsaved, clock: 0, durable: 0 }
+        Self { max, bytes: 0, bytes_max, size, entries, order, unsaved, clock: 0, durable: 0 }
     }
     /// Returns the value if it is cached.
     pub fn get(&self, key: &K) -> Option<&V> {
@@ -44,8 +55,10 @@ impl<K: Ord + Clone, V> RowCache<K, V> {
     /// Caches the value that the store will hold once event `touched` is durable.
     pub fn put(&mut self, key: K, value: V, touched: u64) {
         self.clock += 1;
+        self.bytes += (self.size)(&value);
         self.order.insert(self.clock, key.clone());
         if let Some(old) = self.entries.insert(key.clone(), Entry { value, touched, at: self.clock }) {
+            self.bytes -= (self.size)(&old.value);
             self.order.remove(&old.at);
             self.unsaved.remove(&(old.touched, key.clone()));
         }
@@ -62,7 +75,8 @@ impl<K: Ord + Clone, V> RowCache<K, V> {
     }
     /// Removes all entries whose key matches the predicate.
     pub fn remove_if(&mut self, should_remove: impl Fn(&K) -> bool) {
-        self.entries.retain(|key, _| !should_remove(key));
+        let removed = self.entries.extract_if(.., |key, _| should_remove(key));
+        self.bytes -= removed.map(|(_, entry)| (self.size)(&entry.value)).sum::<usize>();
         self.order.retain(|_, key| !should_remove(key));
         self.unsaved.retain(|(_, key)| !should_remove(key));
     }
@@ -76,22 +90,37 @@ impl<K: Ord + Clone, V> RowCache<K, V> {
     }
 
     fn evict(&mut self) {
-        let excess = (self.entries.len() - self.unsaved.len()).saturating_sub(self.max);
-        if excess == 0 {
-            return;
+        let (mut saved, mut evicted) = (self.entries.len() - self.unsaved.len(), Vec::new());
+        for (at, key) in &self.order {
+            if saved <= self.max && (self.bytes <= self.bytes_max || saved <= ROWS_MIN) {
+                break;
+            }
+            if self.entries.get(key).is_none_or(|entry| entry.touched <= self.durable) {
+                self.bytes -= self.entries.remove(key).map_or(0, |entry| (self.size)(&entry.value));
+                saved -= 1;
+                evicted.push(*at);
+            }
         }
-        let saved = |key: &K| self.entries.get(key).is_none_or(|entry| entry.touched <= self.durable);
-        let should_remove = self.order.iter().filter(|(_, key)| saved(key)).take(excess);
-        for (at, key) in should_remove.map(|(at, key)| (*at, key.clone())).collect::<Vec<_>>() {
-            self.order.remove(&at);
-            self.entries.remove(&key);
-        }
+        evicted.iter().for_each(|at| _ = self.order.remove(at));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn evicts_by_size_but_keeps_a_few_rows() {
+        let mut cache = RowCache::with_bytes_max(100, 1000, |size: &usize| *size);
+        let cached = |cache: &RowCache<u64, usize>| (0..40).filter(|key| cache.get(key).is_some()).count();
+        (0..20).for_each(|key| cache.load(key, 100));
+        assert_eq!((cached(&cache), cache.get(&9), cache.get(&10)), (10, None, Some(&100)));
+        (20..40).for_each(|key| cache.load(key, 5000));
+        assert_eq!(cached(&cache), ROWS_MIN);
+        cache.put(39, 7, 1);
+        cache.remove_if(|key| *key != 39);
+        assert_eq!(cache.bytes, 7);
+    }
 
     #[test]
     fn pins_rows_until_they_are_durable() {

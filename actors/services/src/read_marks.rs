@@ -65,7 +65,7 @@ async fn counts_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<(
     };
     let mut left = COUNTED_MAX;
     while left > 0 {
-        let shown = store.messages(log, range).await?;
+        let shown = store.message_page(log, 0, range).await?;
         let Some(last) = shown.last() else { break };
         range.to_us = last.us.saturating_sub(1);
         left = left.saturating_sub(shown.len() as u64);

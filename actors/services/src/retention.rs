@@ -110,7 +110,7 @@ impl Retention {
         imported_tail: Option<u64>,
     ) -> Result<(), PassError> {
         let context = &self.context;
-        let mut page = context.store.messages(log, oldest(0, before_us)).await?;
+        let mut page = context.store.message_page(log, 0, oldest(0, before_us)).await?;
         if page.is_empty() {
             return Ok(());
         }
@@ -132,10 +132,10 @@ impl Retention {
                 expire_replies(context, log, parent.us, before_us).await?;
             }
             delete(context, log, &page).await?;
-            page = context.store.messages(log, oldest(next_us, before_us)).await?;
+            page = context.store.message_page(log, 0, oldest(next_us, before_us)).await?;
         }
         // A parent that outlived its deletion because of younger replies has no content. Drop it once they are gone.
-        let left = context.store.messages(log, oldest(0, before_us)).await?;
+        let left = context.store.message_page(log, 0, oldest(0, before_us)).await?;
         let needed = left.iter().find(|row| row.kind() != MessageKind::Tombstone || row.reply_count > 0);
         let end_us = needed.map(|row| row.us).or(left.last().map(|row| row.us + 1)).unwrap_or(before_us);
         context.store.retain_views(log, end_us).await?;
@@ -169,7 +169,7 @@ async fn expire_replies(
 ) -> Result<(), PassError> {
     let mut from_us = 0;
     loop {
-        let replies = context.store.thread(log, parent_us, oldest(from_us, before_us)).await?;
+        let replies = context.store.message_page(log, parent_us, oldest(from_us, before_us)).await?;
         let Some(last) = replies.last() else { return Ok(()) };
         from_us = last.us + 1;
         delete(context, log, &replies).await?;

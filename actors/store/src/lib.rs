@@ -15,6 +15,7 @@ pub mod identity;
 pub mod journal;
 pub mod link;
 pub mod memory;
+pub mod message_pages;
 pub mod page;
 pub mod peer_codec;
 pub mod remote;
@@ -295,6 +296,16 @@ pub trait Store: Send + Sync + 'static {
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>>;
     /// Returns a page of a thread's replies. Takes one read.
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>>;
+    /// Like [`Self::thread`], or like [`Self::messages`] if `parent_us` is 0, but stops once the rows fill a
+    /// [`message_pages::PageSize`]. Use it wherever users decide the size of the rows.
+    fn message_page(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
+        if parent_us == 0 { self.messages(log, range) } else { self.thread(log, parent_us, range) }
+    }
     /// Returns the message, or the reply (found through `reply_of`), with this timestamp.
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>>;
     /// Returns the reactions to all messages in a time range. Takes one read.

@@ -5,6 +5,7 @@ mod log;
 mod reads;
 mod views;
 
+use crate::message_pages::PageSize;
 use crate::{
     ActivationSnapshot, AggregateRows, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot,
     MembershipSnapshot, MessageRange, READ_ROWS_MAX, ReactionCount, Store, StoreError, StoreFuture,
@@ -139,10 +140,21 @@ impl Store for MemoryStore {
         self.ready_with(|state| state.logs.directory(log, limit))
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.ready_with(|state| state.views.messages(log, range))
+        self.ready_with(|state| state.views.messages(log, range, PageSize::UNBOUNDED))
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.ready_with(|state| state.views.thread(log, parent_us, range))
+        self.ready_with(|state| state.views.thread(log, parent_us, range, PageSize::UNBOUNDED))
+    }
+    fn message_page(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
+        self.ready_with(|state| match parent_us {
+            0 => state.views.messages(log, range, PageSize::BOUNDED),
+            _ => state.views.thread(log, parent_us, range, PageSize::BOUNDED),
+        })
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
         self.ready_with(|state| state.views.message(log, us))

@@ -32,7 +32,7 @@ use proto::v1::{
     StoreGetTokens, StoreGetUser, StoreGetUsers, StoreGetWaking, StoreGetWorkspaces, StoreRefusal,
     StoreRefusalKind, StoreRetainLog, StoreRetainViews, TokenRow, UserRow, WorkspaceRow, store_answer,
 };
-use proto::v1::{LayoutRow, StoreGetLayout, StoreLayoutReplaced};
+use proto::v1::{LayoutRow, StoreGetLayout, StoreLayoutReplaced, StoreRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -212,6 +212,18 @@ impl Store for RemoteStore {
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
         let (log, range) = (Some(log.into()), Some(range.into()));
         self.get(Call::Thread(StoreGetThread { log, parent_us, range }))
+    }
+    fn message_page(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
+        let (log, range) = (Some(log.into()), Some(StoreRange { is_bounded: true, ..range.into() }));
+        self.get(match parent_us {
+            0 => Call::Messages(StoreGetMessages { log, range }),
+            _ => Call::Thread(StoreGetThread { log, parent_us, range }),
+        })
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
         self.get(Call::Message(StoreGetMessage { log: Some(log.into()), us }))

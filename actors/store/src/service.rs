@@ -20,7 +20,7 @@ use proto::v1::{
     Head, StoreAnswer, StoreCall, StoreEnrol, StoreGetLastActive, StoreRefusal, StoreRefusalKind,
     store_answer,
 };
-use proto::v1::{LayoutRow, StoreLayoutReplaced};
+use proto::v1::{LayoutRow, MessageRow, StoreLayoutReplaced, StoreRange};
 use std::sync::Arc;
 
 /// Serves a store and its slot table to other nodes.
@@ -88,8 +88,8 @@ impl StoreService {
             Call::LastActive(of) => respond(last_active(&**store, of)?),
             Call::Claims(of) => respond_to_claims(claims.read(partition(of.partition)?)),
 
-            Call::Messages(of) => respond(store.messages(&log(of.log)?, range(of.range)?)),
-            Call::Thread(of) => respond(store.thread(&log(of.log)?, of.parent_us, range(of.range)?)),
+            Call::Messages(of) => respond(messages(&**store, &log(of.log)?, None, of.range)?),
+            Call::Thread(of) => respond(messages(&**store, &log(of.log)?, Some(of.parent_us), of.range)?),
             Call::Message(of) => respond(store.message(&log(of.log)?, of.us)),
             Call::Reactions(of) => respond(store.reactions(&log(of.log)?, of.from_us, of.to_us)),
             Call::Reaction(of) => respond(store.reaction(&log(of.log)?, of.us, &of.name, &user(&of.user)?)),
@@ -133,6 +133,21 @@ impl StoreService {
 
 fn non_empty(text: String) -> Option<String> {
     (!text.is_empty()).then_some(text)
+}
+
+/// Reads a page of a thread, or of the timeline. An older version does not expect a page to end early.
+fn messages(
+    store: &dyn Store,
+    log: &LogId,
+    parent_us: Option<u64>,
+    wanted: Option<StoreRange>,
+) -> Result<StoreFuture<Vec<MessageRow>>, MalformedMessage> {
+    let (is_bounded, range) = (wanted.is_some_and(|wanted| wanted.is_bounded), range(wanted)?);
+    Ok(match parent_us {
+        _ if is_bounded => store.message_page(log, parent_us.unwrap_or(0), range),
+        Some(parent_us) => store.thread(log, parent_us, range),
+        None => store.messages(log, range),
+    })
 }
 
 fn last_active(

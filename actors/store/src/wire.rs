@@ -153,13 +153,13 @@ impl TryFrom<StoreLog> for LogId {
 impl From<MessageRange> for StoreRange {
     fn from(range: MessageRange) -> Self {
         let MessageRange { from_us, to_us, newest_first, limit } = range;
-        Self { from_us, to_us, newest_first, limit: count_to_wire(limit) }
+        Self { from_us, to_us, newest_first, limit: count_to_wire(limit), is_bounded: false }
     }
 }
 
 impl From<StoreRange> for MessageRange {
     fn from(range: StoreRange) -> Self {
-        let StoreRange { from_us, to_us, newest_first, limit } = range;
+        let StoreRange { from_us, to_us, newest_first, limit, .. } = range;
         Self { from_us, to_us, newest_first, limit: count_from_wire(limit) }
     }
 }

@@ -23,6 +23,7 @@ mod rows;
 mod snapshots;
 
 use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned};
+use actors_store::message_pages::PageSize;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
     ReactionCount, Store, StoreFuture,
@@ -129,10 +130,24 @@ impl Store for CassandraStore {
         on_log!(self.read_directory(log, limit))
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        on_log!(self.read_messages(log, range))
+        let size = PageSize::UNBOUNDED;
+        on_log!(self.read_messages(log, range, size))
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.message_rows(keys::of_log(Table::Thread, log, parent_us), range)
+        let size = PageSize::UNBOUNDED;
+        on_log!(self.read_thread(log, parent_us, range, size))
+    }
+    fn message_page(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
+        let size = PageSize::BOUNDED;
+        match parent_us {
+            0 => on_log!(self.read_messages(log, range, size)),
+            _ => on_log!(self.read_thread(log, parent_us, range, size)),
+        }
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
         on_log!(self.read_message(log, us))

@@ -3,6 +3,7 @@
 use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Definition, damaged, defs, get, open, open_with_body, read_table};
+use actors_store::message_pages::PageSize;
 use actors_store::page::{ReactionCounter, rows_max};
 use actors_store::{ListPage, LogId, MessageRange, ReactionCount};
 use proto::record::Record;
@@ -16,9 +17,10 @@ pub fn messages(
     snapshot: &ReadTransaction,
     log: &LogId,
     range: MessageRange,
+    size: PageSize,
 ) -> Result<Vec<MessageRow>, EngineError> {
     let at = Key::log(log);
-    page(snapshot, defs::message, &at, range, |us| BodyKey::Message(us).key(&at))
+    page(snapshot, defs::message, &at, range, size, |us| BodyKey::Message(us).key(&at))
 }
 
 /// Returns a page of a thread's replies.
@@ -27,9 +29,10 @@ pub fn thread(
     log: &LogId,
     parent_us: Micros,
     range: MessageRange,
+    size: PageSize,
 ) -> Result<Vec<MessageRow>, EngineError> {
     let log = Key::log(log);
-    page(snapshot, defs::thread, &log.clone().u64(parent_us), range, |us| BodyKey::Reply(us).key(&log))
+    page(snapshot, defs::thread, &log.clone().u64(parent_us), range, size, |us| BodyKey::Reply(us).key(&log))
 }
 
 fn page(
@@ -37,6 +40,7 @@ fn page(
     table: Definition,
     at: &Key,
     range: MessageRange,
+    mut size: PageSize,
     body: impl Fn(Micros) -> Key,
 ) -> Result<Vec<MessageRow>, EngineError> {
     if range.from_us > range.to_us {
@@ -46,12 +50,14 @@ fn page(
     let (from, to) = (at.clone().u64(range.from_us), at.clone().u64(range.to_us));
     let mut found = ReadableTable::range::<&[u8]>(&rows, from.bytes()..=to.bytes())?;
     let mut messages = Vec::new();
-    while messages.len() < rows_max(range.limit) {
+    while messages.len() < rows_max(range.limit) && !size.is_full() {
         let next = if range.newest_first { found.next_back() } else { found.next() };
         let Some(row) = next else { break };
         let (key, row) = row?;
         let us = KeyReader::after(at, key.value()).and_then(|mut parts| parts.u64()).unwrap_or_default();
-        messages.push(open_with_body(&bodies, table.name(), key.value(), || body(us), row.value())?);
+        let message = open_with_body(&bodies, table.name(), key.value(), || body(us), row.value())?;
+        size.add(&message);
+        messages.push(message);
     }
     Ok(messages)
 }

@@ -7,6 +7,7 @@ use crate::retention::RetentionStep;
 use crate::tables::{defs, get, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
 use crate::{RedbStore, pages, reads, snapshots, views};
+use actors_store::message_pages::PageSize;
 use actors_store::page::rows_max;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
@@ -125,11 +126,29 @@ impl Store for RedbStore {
         self.read_log("directory", log, move |snapshot, log| reads::directory(snapshot, log, limit))
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.read_log("messages", log, move |snapshot, log| pages::messages(snapshot, log, range))
+        self.read_log("messages", log, move |snapshot, log| {
+            pages::messages(snapshot, log, range, PageSize::UNBOUNDED)
+        })
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
         let log = log.clone();
-        self.read("thread", move |snapshot| pages::thread(snapshot, &log, parent_us, range))
+        self.read("thread", move |snapshot| {
+            pages::thread(snapshot, &log, parent_us, range, PageSize::UNBOUNDED)
+        })
+    }
+    fn message_page(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
+        let size = PageSize::BOUNDED;
+        if parent_us == 0 {
+            return self
+                .read_log("messages", log, move |snapshot, log| pages::messages(snapshot, log, range, size));
+        }
+        let log = log.clone();
+        self.read("thread", move |snapshot| pages::thread(snapshot, &log, parent_us, range, size))
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
         self.read_log("message", log, move |snapshot, log| pages::message(snapshot, log, us))

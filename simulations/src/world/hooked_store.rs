@@ -192,6 +192,7 @@ store_behind_a_hook! {
     directory(log: &LogId, limit: usize) -> Vec<(u32, BucketRow)>;
     messages(log: &LogId, range: MessageRange) -> Vec<MessageRow>;
     thread(log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow>;
+    message_page(log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow>;
     message(log: &LogId, us: Micros) -> Option<MessageRow>;
     reactions(log: &LogId, from_us: Micros, to_us: Micros) -> Vec<ReactionCount>;
     reaction(log: &LogId, us: Micros, name: &str, user: &UserId) -> bool;

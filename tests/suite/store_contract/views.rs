@@ -4,6 +4,7 @@ use super::Engine;
 use super::builders::{
     LogBuilder, STEP_US, conversation, everything, log_id, row, text, texts, user, workspace,
 };
+use actors_store::message_pages::{self, MESSAGE_PAGE_BYTES};
 use actors_store::{
     APPEND_ROWS_MAX, INLINE_BODY_MAX, ListPage, LoginSnapshot, MembershipSnapshot, MessageRange,
     REACTION_USERS_MAX, ViewWrite, fence,
@@ -40,6 +41,38 @@ pub async fn a_page_of_messages_runs_across_buckets_in_both_directions(store: im
     let backwards = MessageRange { from_us: 9, to_us: 3, ..within };
     assert_eq!(store.messages(&log.id, backwards).await, Ok(Vec::new()));
     assert_eq!(store.messages(&log.id, everything(0)).await, Ok(Vec::new()));
+}
+
+pub async fn a_page_of_large_messages_ends_early(store: impl Engine) {
+    let mut log = LogBuilder::new("C1");
+    let (parent_us, large) = (log.next_us(), "x".repeat(MESSAGE_PAGE_BYTES / 3));
+    log.fill(&store, 20).await;
+    for _ in 0..4 {
+        log.roll();
+        let us = log.next_us();
+        log.view(&store, vec![ViewWrite::Message(message(us, &large))]).await;
+        let us = log.next_us();
+        log.view(&store, vec![ViewWrite::Reply(reply(parent_us, us, &large))]).await;
+    }
+    // Each case has the rows in all, and the rows up to the third large one.
+    for (parent_us, newest_first, all, fitting) in
+        [(0, false, 24, 23), (0, true, 24, 3), (parent_us, true, 4, 3)]
+    {
+        let range = MessageRange { newest_first, ..everything(100) };
+        let whole = if parent_us == 0 {
+            store.messages(&log.id, range)
+        } else {
+            store.thread(&log.id, parent_us, range)
+        };
+        let whole = whole.await.expect("all rows");
+        assert_eq!(whole.len(), all, "only a bounded read ends early");
+        let page = store.message_page(&log.id, parent_us, range).await.expect("a page");
+        assert!(page == whole[..fitting], "{} rows", page.len());
+        let (shown, next) = message_pages::read(&store, &log.id, parent_us, range).await.expect("a page");
+        assert_eq!((shown.len(), next), (fitting - 1, Some(whole[fitting - 1].us)));
+        let times = message_pages::map(&store, &log.id, parent_us, range, |row| row.us).await;
+        assert_eq!(times, Ok(whole.iter().map(|row| row.us).collect()));
+    }
 }
 
 pub async fn message_is_replaced_and_removed(store: impl Engine) {

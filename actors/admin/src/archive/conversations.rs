@@ -16,7 +16,7 @@ use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_model::{follow_ups, names};
 use actors_services::context::Context;
 use actors_services::create_conversation;
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::{ID_EPOCH_US, Micros};
@@ -166,9 +166,9 @@ async fn find_destination(
 /// Returns whether a conversation has only system messages, such as joins.
 async fn has_no_posts(context: &Context, log: &LogId) -> Result<bool, AdminError> {
     let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: true, limit: READ_ROWS_MAX };
-    let rows = context.store.messages(log, range).await?;
-    let is_post = |row: &MessageRow| matches!(row.kind(), MessageKind::Plain | MessageKind::Tombstone);
-    Ok(rows.len() < READ_ROWS_MAX && !rows.iter().any(is_post))
+    let is_post = |row: MessageRow| matches!(row.kind(), MessageKind::Plain | MessageKind::Tombstone);
+    let are_posts = message_pages::map(&*context.store, log, 0, range, is_post).await?;
+    Ok(are_posts.len() < READ_ROWS_MAX && !are_posts.contains(&true))
 }
 
 /// Renames and archives a channel without posts, such as a new workspace's default channels. The imported channel takes

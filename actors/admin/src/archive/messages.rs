@@ -7,7 +7,7 @@ use actors_model::command::Command;
 use actors_model::conversation::is_reaction_name;
 use actors_model::names;
 use actors_services::context::Context;
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use futures::{StreamExt, stream};
 use proto::id::UserId;
 use proto::refusal::Refusal;
@@ -96,7 +96,7 @@ async fn existing_times(
         return Ok(BTreeSet::new());
     }
     let range = MessageRange { from_us, to_us, newest_first: false, limit: READ_ROWS_MAX };
-    Ok(context.store.messages(log, range).await?.into_iter().map(|row| row.us).collect())
+    Ok(message_pages::map(&*context.store, log, 0, range, |row| row.us).await?.into_iter().collect())
 }
 
 /// Sends the messages in order, pipelined. Each waits until its predecessor is applied. If one fails temporarily, it

@@ -2,14 +2,19 @@
 //!
 //! Most events are never replayed. A post is therefore kept encoded until its first replay, at a tenth of the memory.
 
+use super::replay::size_of_delivery;
 use actors_model::command::EventContext;
 use actors_slack::delivery::Delivery;
+use actors_store::page::LOG_PAGE_BYTES;
 use actors_store::{LogId, erasure, redact};
 use prost::Message;
 use proto::v1::Event;
 use proto::v1::event::Body;
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
+
+/// Maximum size of the cached events, in bytes. The newest event is kept regardless of its size.
+const BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// An event. It has a delivery, an encoding, or both.
 #[derive(Debug)]
@@ -32,22 +37,32 @@ pub struct RecentEvents {
     /// The log and the seq of the oldest entry.
     first: Option<(LogId, u64)>,
     events: VecDeque<Entry>,
+    /// The size of each event when it was added, and their sum.
+    sizes: VecDeque<u32>,
+    bytes: usize,
 }
 
 impl RecentEvents {
     /// Creates an empty cache for at most `max` events.
     pub fn new(max: usize) -> Self {
-        Self { max, first: None, events: VecDeque::new() }
+        Self { max, first: None, events: VecDeque::new(), sizes: VecDeque::new(), bytes: 0 }
     }
     /// Adds the next event, evicting the oldest if the cache is full.
     pub fn push(&mut self, delivery: Arc<Delivery>) {
-        if self.events.len() == self.max {
-            self.events.pop_front();
-        }
-        self.first = Some((delivery.log.clone(), delivery.event.seq - self.events.len() as u64));
         // The frames of a post need no context, unless it is a reply.
         let is_plain =
             matches!(delivery.event.body, Some(Body::Posted(_))) && delivery.aside.parent.is_none();
+        let size = if is_plain { delivery.event.encoded_len() } else { size_of_delivery(&delivery) };
+        while (self.events.len() == self.max || self.bytes + size > BYTES_MAX)
+            && let Some(oldest) = self.sizes.pop_front()
+        {
+            self.events.pop_front();
+            self.bytes -= oldest as usize;
+        }
+        let size = u32::try_from(size).unwrap_or(u32::MAX);
+        self.sizes.push_back(size);
+        self.bytes += size as usize;
+        self.first = Some((delivery.log.clone(), delivery.event.seq - self.events.len() as u64));
         self.events.push_back(match is_plain {
             true => Entry { encoded: delivery.event.encode_to_vec().into(), delivery: OnceLock::new() },
             false => Entry::decoded(delivery),
@@ -104,12 +119,20 @@ impl RecentEvents {
     pub(super) fn newest_changes_first(&self) -> impl Iterator<Item = &Event> {
         self.events.iter().rev().filter_map(|entry| Some(&entry.delivery.get()?.event))
     }
-    /// Returns up to `limit` events after `after`, or `None` if the cache does not reach back that far.
+    /// Returns up to `limit` events after `after`, or `None` if the cache does not reach back that far. Like a page
+    /// from the store, they end at [`LOG_PAGE_BYTES`].
     pub fn after(&self, after: u64, limit: usize) -> Option<Vec<Arc<Delivery>>> {
         let (log, first) = self.first.as_ref()?;
         let off = u64::from(cluster::planted!(RecentOffByOne));
         let skip = usize::try_from((after + 1 + off).checked_sub(*first)?.saturating_sub(off)).ok()?;
-        Some(self.events.iter().skip(skip).take(limit).map(|entry| delivery_of(log, entry).clone()).collect())
+        let mut bytes = 0;
+        let fits = |size: &&u32| {
+            let is_first = bytes == 0;
+            bytes += **size as usize;
+            is_first || bytes <= LOG_PAGE_BYTES
+        };
+        let count = self.sizes.iter().skip(skip).take(limit).take_while(fits).count();
+        Some(self.events.iter().skip(skip).take(count).map(|entry| delivery_of(log, entry).clone()).collect())
     }
 }
 
@@ -151,6 +174,19 @@ mod tests {
         }
         assert!(Arc::ptr_eq(&recent.after(7, 1).unwrap()[0], &replayed[2]));
         assert!(recent.newest_first().map(|event| event.seq).eq([8, 7, 6]));
+    }
+
+    #[test]
+    fn large_events_shorten_the_cache_and_its_replays() {
+        let mut recent = RecentEvents::new(1000);
+        for seq in 1..=40 {
+            let small = post(seq, false);
+            let event = Event { key: "k".repeat(LOG_PAGE_BYTES / 3), ..small.event.clone() };
+            recent.push(Arc::new(Delivery::new(small.log.clone(), event, EventContext::default())));
+        }
+        assert!(recent.after(16, 9).is_none(), "24 events exceed {BYTES_MAX} bytes");
+        let seqs = |after| Vec::from_iter(recent.after(after, 9).unwrap().iter().map(|one| one.event.seq));
+        assert_eq!((seqs(17), seqs(39)), (vec![18, 19], vec![40]));
     }
 
     #[test]

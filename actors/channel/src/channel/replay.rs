@@ -35,9 +35,7 @@ impl Replay {
     pub fn truncate(&mut self, bytes_max: usize) {
         let mut bytes = 0;
         let fits = |delivery: &&Arc<Delivery>| {
-            let EventContext { message, previous, parent } = &delivery.aside;
-            let rows = [message, previous, parent].into_iter().flatten().map(|row| row.encoded_len());
-            bytes += delivery.event.encoded_len() + rows.sum::<usize>();
+            bytes += size_of_delivery(delivery);
             bytes <= bytes_max
         };
         let count = self.events.iter().take_while(fits).count();
@@ -50,6 +48,13 @@ impl Replay {
         let events = page.events.into_iter().map(delivery).collect();
         Self { events, first: page.first, tail: page.tail, stale_since: None }
     }
+}
+
+/// Returns the encoded size of an event and of the rows that come with it, in bytes.
+pub(super) fn size_of_delivery(delivery: &Delivery) -> usize {
+    let EventContext { message, previous, parent } = &delivery.aside;
+    let rows = [message, previous, parent].into_iter().flatten().map(|row| row.encoded_len());
+    delivery.event.encoded_len() + rows.sum::<usize>()
 }
 
 /// A request for events.

@@ -8,6 +8,9 @@ use proto::ts::Micros;
 use proto::v1::MessageRow;
 use std::sync::Arc;
 
+/// Maximum size of the cached messages, in bytes.
+const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
+
 /// The result of a cache lookup for a message.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum MessageLookup {
@@ -39,6 +42,12 @@ enum CachedMessage {
 }
 
 impl CachedMessage {
+    fn bytes(&self) -> usize {
+        match self {
+            Self::Decoded(row) => row.encoded_len(),
+            Self::Encoded(bytes) => bytes.len(),
+        }
+    }
     fn row(&self) -> Arc<MessageRow> {
         match self {
             Self::Decoded(row) => row.clone(),
@@ -61,7 +70,9 @@ impl MessageCache {
     /// Creates a cache for `max` messages and `max` reactions. Rows that are not yet durable do not count toward the
     /// limit.
     pub(super) fn new(max: usize) -> Self {
-        Self { messages: RowCache::new(max), reactions: RowCache::new(max), previous: None }
+        let size = |cached: &Option<CachedMessage>| cached.as_ref().map_or(0, CachedMessage::bytes);
+        let messages = RowCache::with_bytes_max(max, MESSAGE_BYTES_MAX, size);
+        Self { messages, reactions: RowCache::new(max), previous: None }
     }
     pub(super) fn get(&self, us: Micros) -> Option<Arc<MessageRow>> {
         self.messages.get(&us)?.as_ref().map(CachedMessage::row)

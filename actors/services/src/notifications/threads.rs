@@ -5,7 +5,7 @@
 
 use super::logs;
 use crate::context::Context;
-use actors_store::{LogId, MessageRange, StoreError};
+use actors_store::{LogId, MessageRange, StoreError, message_pages};
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -90,6 +90,6 @@ pub(super) async fn has_read(
     }
     let (from_us, to_us) = (reply.us + 1, Micros::MAX);
     let range = MessageRange { from_us, to_us, newest_first: true, limit: LATER_REPLIES_MAX };
-    let later = context.store.thread(log, reply.thread_us, range).await?;
-    Ok(later.iter().any(|row| row.sender == user.as_str()))
+    let is_own = |row: MessageRow| row.sender == user.as_str();
+    Ok(message_pages::map(&*context.store, log, reply.thread_us, range, is_own).await?.contains(&true))
 }

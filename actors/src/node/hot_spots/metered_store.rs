@@ -53,6 +53,16 @@ impl Store for MeteredStore {
         self.store.is_disk_full()
     }
 
+    fn message_page(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+    ) -> StoreFuture<Vec<MessageRow>> {
+        self.meter.count_call(if parent_us == 0 { "messages" } else { "thread" });
+        self.store.message_page(log, parent_us, range)
+    }
+
     counted! {
         head(log: &LogId) -> Option<(u32, Head)>;
         heads(logs: Vec<LogId>) -> Vec<Option<Head>>;

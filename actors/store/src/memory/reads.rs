@@ -1,6 +1,7 @@
 //! Reads of the in-memory views.
 
 use super::views::{Views, sort_key};
+use crate::message_pages::PageSize;
 use crate::page::{ReactionCounter, rows_max};
 use crate::{ListPage, LogId, MessageRange, ReactionCount, row_keys};
 use proto::id::{ConversationId, UserId, WorkspaceId};
@@ -11,20 +12,26 @@ use proto::v1::{
 };
 
 impl Views {
-    pub fn messages(&self, log: &LogId, range: MessageRange) -> Vec<MessageRow> {
+    pub fn messages(&self, log: &LogId, range: MessageRange, size: PageSize) -> Vec<MessageRow> {
         if range.from_us > range.to_us {
             return Vec::new();
         }
         let within = (log.clone(), range.from_us)..=(log.clone(), range.to_us);
-        page(self.messages.range(within).map(|(_, row)| row), range)
+        page(self.messages.range(within).map(|(_, row)| row), range, size)
     }
 
-    pub fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow> {
+    pub fn thread(
+        &self,
+        log: &LogId,
+        parent_us: Micros,
+        range: MessageRange,
+        size: PageSize,
+    ) -> Vec<MessageRow> {
         if range.from_us > range.to_us {
             return Vec::new();
         }
         let at = |us| (log.clone(), parent_us, us);
-        page(self.replies.range(at(range.from_us)..=at(range.to_us)).map(|(_, row)| row), range)
+        page(self.replies.range(at(range.from_us)..=at(range.to_us)).map(|(_, row)| row), range, size)
     }
 
     pub fn message(&self, log: &LogId, us: Micros) -> Option<MessageRow> {
@@ -141,13 +148,18 @@ impl Views {
     }
 }
 
-fn page<'a>(rows: impl DoubleEndedIterator<Item = &'a MessageRow>, range: MessageRange) -> Vec<MessageRow> {
-    let limit = rows_max(range.limit);
-    if range.newest_first {
-        rows.rev().take(limit).cloned().collect()
-    } else {
-        rows.take(limit).cloned().collect()
+fn page<'a>(
+    mut rows: impl DoubleEndedIterator<Item = &'a MessageRow>,
+    range: MessageRange,
+    mut size: PageSize,
+) -> Vec<MessageRow> {
+    let mut page = Vec::new();
+    while page.len() < rows_max(range.limit) && !size.is_full() {
+        let Some(row) = (if range.newest_first { rows.next_back() } else { rows.next() }) else { break };
+        size.add(row);
+        page.push(row.clone());
     }
+    page
 }
 
 fn listed<K: Ord, V>(rows: impl Iterator<Item = (K, V)>, after: Option<K>, limit: usize) -> ListPage<K, V> {

@@ -11,9 +11,6 @@ use futures::future::try_join;
 use prost::Message;
 use proto::v1::{BucketRow, Event, Head, LogRow};
 
-/// The first query for a page of a log takes at most this many rows, because their size is not known yet.
-const FIRST_PAGE_ROWS: usize = 128;
-
 impl CassandraStore {
     pub(super) async fn read_log(
         &self,
@@ -57,7 +54,7 @@ impl CassandraStore {
         let mut next = from;
         while next <= last && !is_full {
             let end = last.min((u64::from(bucket_of(next)) + 1) * BUCKET_ROWS);
-            let rows = FIRST_PAGE_ROWS.min((end - next + 1) as usize);
+            let rows = (end - next + 1) as usize;
             let select = keys::of_log(Table::Log, log, bucket_of(next)).between(next, end, rows);
             let visit = |partition: &Partition, row: &Row| {
                 let row: LogRow = partition.open(row)?;
@@ -68,7 +65,7 @@ impl CassandraStore {
                 next += 1;
                 Ok(!is_full && next <= end)
             };
-            self.scan(select, visit).await?;
+            self.scan_large_rows(select, visit).await?;
             if !is_full && next <= end {
                 return Ok(Err(next));
             }

@@ -3,12 +3,27 @@
 use super::rows::{PAGE_ROWS_MAX, VIEWS_FIRST};
 use super::{CassandraStore, keys};
 use crate::statement::{Partition, Row, Select, Table};
+use actors_store::message_pages::PageSize;
 use actors_store::page::{ReactionCounter, rows_max};
-use actors_store::{LogId, MessageRange, ReactionCount, StoreError, StoreFuture};
+use actors_store::{LogId, MessageRange, ReactionCount, StoreError};
 use futures::future::try_join;
 use proto::id::UserId;
 use proto::ts::Micros;
 use proto::v1::{MessageRow, ReactionRow, ReplyOfRow};
+
+/// A page of messages under construction.
+struct MessagePage {
+    range: MessageRange,
+    size: PageSize,
+    rows: Vec<MessageRow>,
+}
+
+impl MessagePage {
+    /// Returns the maximum number of rows that the page still takes.
+    fn missing(&self) -> usize {
+        if self.size.is_full() { 0 } else { rows_max(self.range.limit) - self.rows.len() }
+    }
+}
 
 impl CassandraStore {
     /// Returns the bucket that holds the rows with this time, if there are any.
@@ -38,43 +53,60 @@ impl CassandraStore {
         Ok(self.progress(log, VIEWS_FIRST).await?.bucket.clamp(first, last))
     }
 
-    pub(super) fn message_rows(
+    /// Adds rows of one partition to a page. Returns whether the page is complete.
+    async fn fill(&self, page: &mut MessagePage, partition: Partition) -> Result<bool, StoreError> {
+        let MessageRange { from_us, to_us, newest_first, .. } = page.range;
+        let select = Select { descending: newest_first, ..partition.between(from_us, to_us, page.missing()) };
+        let is_bounded = page.size.is_bounded();
+        let visit = |partition: &Partition, row: &Row| {
+            let row = partition.open(row)?;
+            page.size.add(&row);
+            page.rows.push(row);
+            Ok(page.missing() > 0)
+        };
+        match is_bounded {
+            true => self.scan_large_rows(select, visit).await?,
+            false => self.scan(select, visit).await?,
+        }
+        Ok(page.missing() == 0)
+    }
+
+    pub(super) async fn read_thread(
         &self,
-        partition: Partition,
+        log: &LogId,
+        parent_us: Micros,
         range: MessageRange,
-    ) -> StoreFuture<Vec<MessageRow>> {
-        let select = partition.between(range.from_us, range.to_us, PAGE_ROWS_MAX);
-        self.records(Select { descending: range.newest_first, ..select }, rows_max(range.limit))
+        size: PageSize,
+    ) -> Result<Vec<MessageRow>, StoreError> {
+        let mut page = MessagePage { range, size, rows: Vec::new() };
+        self.fill(&mut page, keys::of_log(Table::Thread, log, parent_us)).await?;
+        Ok(page.rows)
     }
 
     pub(super) async fn read_messages(
         &self,
         log: &LogId,
         range: MessageRange,
+        size: PageSize,
     ) -> Result<Vec<MessageRow>, StoreError> {
-        let limit = rows_max(range.limit);
-        if range.from_us > range.to_us || limit == 0 {
-            return Ok(Vec::new());
+        let mut page = MessagePage { range, size, rows: Vec::new() };
+        if range.from_us > range.to_us || range.limit == 0 {
+            return Ok(page.rows);
         }
         let (first, last) = self.buckets_between(log, range.from_us, range.to_us).await?;
-        let read = |bucket: u32, limit| {
-            self.message_rows(keys::of_log(Table::Message, log, bucket), MessageRange { limit, ..range })
-        };
         // The most frequent read, that of the newest messages, usually ends in the first bucket.
-        let mut rows = if range.newest_first { read(last, limit).await? } else { Vec::new() };
-        if rows.len() == limit {
-            return Ok(rows);
+        if range.newest_first && self.fill(&mut page, keys::of_log(Table::Message, log, last)).await? {
+            return Ok(page.rows);
         }
         let first = self.skip_dropped(log, first, last).await?;
         let buckets: Vec<u32> =
             if range.newest_first { (first..last).rev().collect() } else { (first..=last).collect() };
         for bucket in buckets {
-            rows.extend(read(bucket, limit - rows.len()).await?);
-            if rows.len() == limit {
+            if self.fill(&mut page, keys::of_log(Table::Message, log, bucket)).await? {
                 break;
             }
         }
-        Ok(rows)
+        Ok(page.rows)
     }
 
     pub(super) async fn read_message(

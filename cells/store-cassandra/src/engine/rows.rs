@@ -12,6 +12,11 @@ use std::str::FromStr;
 
 /// The pages of a scan double in size up to this number of rows.
 pub const PAGE_ROWS_MAX: usize = 1024;
+/// The number of rows in the first query for messages or events, whose size is not known yet.
+const LARGE_QUERY_ROWS_FIRST: usize = 16;
+/// Each later query asks for about this many bytes, and for at most this many rows.
+const LARGE_QUERY_BYTES: usize = 512 * 1024;
+const LARGE_QUERY_ROWS_MAX: usize = 128;
 /// Maximum number of concurrent requests in each step of one store operation.
 pub const FAN_OUT_MAX: usize = 32;
 /// A batch takes no further write beyond this size in bytes. ScyllaDB rejects large batches that span tables.
@@ -92,7 +97,35 @@ impl CassandraStore {
     /// Passes the rows of a range to `visit` until it returns false. Skips soft-deleted rows.
     pub(super) async fn scan(
         &self,
+        select: Select,
+        visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
+    ) -> Result<(), StoreError> {
+        self.scan_by(select, |limit, _| limit.max((limit * 2).min(PAGE_ROWS_MAX)), visit).await
+    }
+
+    /// Like [`Self::scan`], for about `select.limit` rows that may be large. CQL limits a query only by rows, so the
+    /// first query takes few, and the size of those decides how many the next one takes.
+    pub(super) async fn scan_large_rows(
+        &self,
+        select: Select,
+        visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
+    ) -> Result<(), StoreError> {
+        let mut wanted = select.limit;
+        let next_limit = |_, rows: &[Row]| {
+            wanted = wanted.saturating_sub(rows.iter().filter(|row| !row.value.is_empty()).count());
+            let largest = rows.iter().map(|row| row.value.len()).max().unwrap_or_default();
+            let fitting = (LARGE_QUERY_BYTES / largest.max(1)).clamp(1, LARGE_QUERY_ROWS_MAX);
+            fitting.min(wanted.max(LARGE_QUERY_ROWS_FIRST))
+        };
+        let limit = select.limit.min(LARGE_QUERY_ROWS_FIRST);
+        self.scan_by(Select { limit, ..select }, next_limit, visit).await
+    }
+
+    /// Scans a range. `next_limit` gets the limit and the rows of one query, and returns the limit of the next.
+    async fn scan_by(
+        &self,
         mut select: Select,
+        mut next_limit: impl FnMut(usize, &[Row]) -> usize + Send,
         mut visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
     ) -> Result<(), StoreError> {
         // A bound may come from a client. No stored key is this long, so shortening it selects the same rows.
@@ -111,7 +144,7 @@ impl CassandraStore {
                 Some(last) if select.descending => select.before.clone_from(&last.key),
                 Some(last) => select.from = keys::after(&last.key),
             }
-            select.limit = select.limit.max((select.limit * 2).min(PAGE_ROWS_MAX));
+            select.limit = next_limit(select.limit, &rows);
         }
         Ok(())
     }

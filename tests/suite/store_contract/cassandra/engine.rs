@@ -191,6 +191,8 @@ fn appends_and_history_pages_cost_the_same_in_a_long_log() {
         assert_eq!(["get", "select", "swap"].map(|kind| connection.count(kind)), [0, 0, 3]);
         assert_eq!(store.messages(&log.id, newest(100)).await.expect("rows").len(), 100);
         assert_eq!(connection.count("select"), 2);
+        assert_eq!(store.message_page(&log.id, 0, newest(100)).await.expect("rows").len(), 100);
+        assert_eq!(connection.count("select"), 2 + 3, "a bounded page first learns the size of its rows");
         assert_eq!(store.logs(None, 9).await, Ok(vec![log.id.clone()]));
         assert_eq!(store.logs(Some(&log.id), 9).await, Ok(Vec::new()));
     });
