@@ -45,8 +45,9 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
         return Err(FileUploadError::TooLarge(store.limits.size_max).failure());
     }
     let metadata = upload_metadata(call, "alt_txt", "snippet_type");
-    let (id, address) =
-        upload::reserve(&call.context, &call.me, metadata).await.map_err(FileUploadError::failure)?;
+    let (id, address) = upload::reserve_exactly(&call.context, &call.me, metadata, length)
+        .await
+        .map_err(FileUploadError::failure)?;
     let url = format!("{}upload/v1/{address}", account::base_url(&call.context));
     Ok(json::object(json!({ "upload_url": url, "file_id": id.as_str() })))
 }

@@ -6,7 +6,7 @@ use crate::{Closing, Gateway, HttpResponse, count_refusal, multipart, page};
 use actors_api::args;
 use actors_services::context::Context as Actors;
 use actors_services::files::blobs::BlobError;
-use actors_services::files::upload::{FileUpload, FileUploadError, UploadMetadata};
+use actors_services::files::upload::{FileUpload, FileUploadError, TOO_LONG, TOO_SHORT, UploadMetadata};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use hyper::{
@@ -78,6 +78,13 @@ pub(super) async fn upload(gateway: &Gateway, address: &str, request: Request<In
     };
     let (status, message) = match receive_file(gateway, &node.context, address, request).await {
         Ok(size) => return page::answer(StatusCode::OK, TEXT, format!("OK - {size}")),
+        Err(UploadError::Intake(FileUploadError::Refused(why)))
+            if [TOO_LONG, TOO_SHORT].contains(&&*why.code) =>
+        {
+            let status =
+                if why.code == TOO_LONG { StatusCode::PAYLOAD_TOO_LARGE } else { StatusCode::BAD_REQUEST };
+            (status, format!("{}\n", why.detail["message"].as_str().unwrap_or_default()))
+        }
         Err(error) => (status(&error), format!("{error}\n")),
     };
     page::answer(status, TEXT, message).closing()

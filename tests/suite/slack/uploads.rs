@@ -88,7 +88,7 @@ async fn every_upload_encoding_round_trips() -> Result<()> {
 #[tokio::test]
 async fn downloads_are_sandboxed_attachments_and_support_ranges() -> Result<()> {
     let desk = UploadFixture::start(&[]).await?;
-    let (url, id) = desk.request_upload("evil.html", 20).await?;
+    let (url, id) = desk.request_upload("evil.html", 18).await?;
     http::send("POST", &url, &[], b"<script>1</script>".to_vec()).await?;
     let file = desk.complete(&id).await?;
     let reply = desk.get(&file["url_private"], &[]).await?;
@@ -116,7 +116,7 @@ async fn downloads_are_sandboxed_attachments_and_support_ranges() -> Result<()> 
 #[tokio::test]
 async fn rejects_oversized_and_repeated_uploads() -> Result<()> {
     let desk = UploadFixture::start(&["--set", "files.size_max=1000000"]).await?;
-    let (url, _) = desk.request_upload("a.bin", 1000).await?;
+    let (url, _) = desk.request_upload("a.bin", 1_000_000).await?;
     for large in [1_000_001, 3_000_000] {
         let reply = http::send("POST", &url, &[], bytes(large)).await?;
         assert_eq!(reply.status, 413);
@@ -131,13 +131,32 @@ async fn rejects_oversized_and_repeated_uploads() -> Result<()> {
         (200, "OK - 1000000"),
         "the first response may be lost"
     );
-    let again = http::send("POST", &url, &[], bytes(10)).await?;
+    let again = http::send("POST", &url, &[], vec![0; 1_000_000]).await?;
     assert_eq!(again.status, 404, "{}", again.text());
     let uploads = desk.node.data.path().join("files/new");
     let left = std::fs::read_dir(uploads)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let left = left.collect::<Result<Vec<_>>>()?;
     assert_eq!(left.len(), 3, "refused uploads leave no files: {left:?}");
     Ok(())
+}
+
+#[tokio::test]
+async fn an_upload_must_have_its_declared_length() -> Result<()> {
+    let desk = UploadFixture::start(&[]).await?;
+    let text = "Grüße 👋";
+    let (url, id) = desk.request_upload("a.txt", text.len()).await?;
+    for (size, status) in [(text.len() + 1, 413), (200_000, 413), (text.len() - 1, 400), (0, 400)] {
+        let multipart = parts("name=\"file\"; filename=\"a.txt\"", &bytes(size));
+        for (kind, body) in [("text/plain", bytes(size)), (MULTIPART, multipart)] {
+            let reply = http::send("POST", &url, &[("content-type", kind)], body).await?;
+            assert_eq!(reply.status, status, "{size} bytes of {kind}");
+            assert!(reply.text().contains("the declared length of 12 bytes"), "{}", reply.text());
+        }
+    }
+    assert_eq!(http::send("POST", &url, &[], text.into()).await?.status, 200);
+    assert_eq!(desk.get(&desk.complete(&id).await?["url_private"], &[]).await?.text(), text);
+    let uploads = desk.node.data.path().join("files/new");
+    until("an empty folder", || Ok(std::fs::read_dir(&uploads)?.next().is_none())).await
 }
 
 #[tokio::test]

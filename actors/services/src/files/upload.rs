@@ -15,6 +15,10 @@ use subtle::ConstantTimeEq;
 
 /// The scope required to upload files.
 pub const SCOPE: &str = "files:write";
+/// The code of a refusal for content that exceeds its declared length. The failure's `message` explains it.
+pub const TOO_LONG: &str = "file_longer_than_declared";
+/// The same for content that ends before its declared length.
+pub const TOO_SHORT: &str = "file_shorter_than_declared";
 /// Maximum size of a text file that is shown inline as a snippet, in bytes.
 const SNIPPET_BYTES_MAX: u64 = 1024 * 1024;
 /// Maximum length of a file's name or title, in characters.
@@ -37,7 +41,7 @@ pub enum FileUploadError {
     /// The blob store failed.
     #[error(transparent)]
     Blobs(#[from] BlobError),
-    /// The caller is not authorized.
+    /// The caller is not authorized, or the content does not have its declared length.
     #[error(transparent)]
     Refused(#[from] Failure),
 }
@@ -107,18 +111,36 @@ pub async fn reserve(
     me: &Identity,
     metadata: UploadMetadata,
 ) -> Result<(FileId, String), FileUploadError> {
+    reserve_exactly(context, me, metadata, 0).await
+}
+
+/// Like [`reserve`], for content of exactly `length` bytes. With a length of 0, it may have any size.
+pub async fn reserve_exactly(
+    context: &Context,
+    me: &Identity,
+    metadata: UploadMetadata,
+    length: u64,
+) -> Result<(FileId, String), FileUploadError> {
     let store = context.files.store().ok_or(FileUploadError::Off)?;
     let id = new_id(context, &me.login.user);
     let names = BlobNames::new(&me.login.workspace, &id);
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let upload =
-        Upload { file: Some(metadata.file(&id)), secret_hash: auth::hash(&secret), bytes: String::new() };
+    let (file, secret_hash) = (Some(metadata.file(&id)), auth::hash(&secret));
+    let upload = Upload { file, secret_hash, length, ..Upload::default() };
     store.write_record(&names.request_record(), &upload).await?;
     Ok((id, format!("{}/{secret}", names.as_str())))
 }
 
 fn new_id(context: &Context, owner: &UserId) -> FileId {
     FileId::new(context.host.now_us(), context.host.entropy().next_u64(), owner)
+}
+
+fn wrong_length(code: &'static str, how: &str, length: u64) -> FileUploadError {
+    let message = format!(
+        "the file {how} than the declared length of {length} bytes; nothing was stored. Send the declared content, or \
+         request a new URL with the file's length in bytes, not characters"
+    );
+    Failure::named(code).with("message", message).into()
 }
 
 /// One attempt to upload a file's content. If dropped before it finishes, it leaves nothing visible.
@@ -128,6 +150,8 @@ pub struct FileUpload {
     id: FileId,
     names: BlobNames,
     file: File,
+    /// The size that the client declared, or 0.
+    length: u64,
     bytes: String,
     writing: Box<dyn BlobWriter>,
     head: Vec<u8>,
@@ -150,7 +174,8 @@ impl FileUpload {
         if !super::access::may_be_uploaded(context, &workspace, &id).await.map_err(Failure::from)? {
             return Err(FileUploadError::Unknown);
         }
-        Self::begin(context, store, (id, names), metadata.file.unwrap_or_default()).await
+        let upload = Self::begin(context, store, (id, names), metadata.file.unwrap_or_default()).await?;
+        Ok(Self { length: metadata.length, ..upload })
     }
     /// Starts an upload for a token that may upload files or a profile photo. The method that uses the upload checks
     /// its own scope.
@@ -194,13 +219,18 @@ impl FileUpload {
         let bytes = names.attempt_content(context.host.entropy().next_u64());
         let writing = store.blobs.write(&bytes).await?;
         let (context, store, head) = (context.clone(), store.clone(), Vec::new());
-        Ok(Self { context, store, id, names, file, bytes, writing, head, lines: 0, digest: Sha256::new() })
+        let digest = Sha256::new();
+        Ok(Self { context, store, id, names, file, length: 0, bytes, writing, head, lines: 0, digest })
     }
 
-    /// Checks a size against the limit, so that an oversized upload can be rejected early.
+    /// Checks a size against the limit and the declared length, so that an oversized upload can be rejected early.
     pub fn check_size(&self, bytes: u64) -> Result<(), FileUploadError> {
         let max = self.store.limits.size_max;
-        if bytes > max { Err(FileUploadError::TooLarge(max)) } else { Ok(()) }
+        match self.length {
+            _ if bytes > max => Err(FileUploadError::TooLarge(max)),
+            length @ 1.. if bytes > length => Err(wrong_length(TOO_LONG, "is longer", length)),
+            _ => Ok(()),
+        }
     }
     /// Returns the number of bytes written so far.
     pub(super) fn size(&self) -> u64 {
@@ -220,9 +250,12 @@ impl FileUpload {
     /// Finishes the upload and returns the file's id and size. If several attempts use one URL, the first to finish
     /// wins. A later attempt with the same content also succeeds, because clients retry when a response is lost.
     pub async fn finish(self) -> Result<(FileId, u64), FileUploadError> {
-        let Self { context, store, id, names, mut file, bytes, writing, head, lines, digest } = self;
+        let Self { context, store, id, names, mut file, length, bytes, writing, head, lines, digest } = self;
         if !store.is_upload_open(&id, context.host.now_us()) {
             return Err(FileUploadError::Unknown);
+        }
+        if file.size < length {
+            return Err(wrong_length(TOO_SHORT, &format!("has {} bytes and is shorter", file.size), length));
         }
         writing.finish().await?;
         let (kind, size) = (file_type::detect(&file.name, &file.filetype, &head), file.size);
@@ -233,7 +266,7 @@ impl FileUpload {
             file.snippet = size <= SNIPPET_BYTES_MAX;
             file.lines = lines + 1;
         }
-        let upload = Upload { file: Some(file), secret_hash: String::new(), bytes: bytes.clone() };
+        let upload = Upload { file: Some(file), bytes: bytes.clone(), ..Upload::default() };
         if !store.write_record(&names.arrival_record(), &upload).await? {
             store.blobs.remove(&bytes).await?;
             let first = store.read_record(&names.arrival_record()).await?.and_then(|first| first.file);
