@@ -15,8 +15,9 @@ import machine
 OPERATORS = 24
 # Nothing is made at the start.
 PLAIN = {"node.bootstrap": "none"}
-# Posts of a benchmark come faster than people write.
-RATES = {"actors.rate_per_s": 1000000, "actors.rate_burst": 1000000, "actors.api_rate_factor": 0}
+# Posts of a benchmark come faster than people write, and a few users stand for many.
+RATES = {"actors.rate_per_s": 1000000, "actors.rate_burst": 1000000, "actors.api_rate_factor": 0,
+         "actors.sessions_per_user_max": 0}
 
 
 def varint(value):

@@ -40,6 +40,9 @@ pub struct Config {
     /// Maximum number of connections per node. Also the number of lost connections whose state is cached for
     /// resuming.
     pub sessions_max: usize,
+    /// Maximum number of native and RTM connections of one user to one node. Each browser tab has one. Further ones are
+    /// closed with code 4007. 0: no limit.
+    pub sessions_per_user_max: usize,
     /// Maximum number of commands and events queued for one connection. On overflow they are dropped, and the
     /// connection resumes from its cursors.
     pub session_mailbox_max: usize,
@@ -170,6 +173,7 @@ impl Default for Config {
             dormant_after_ms: 300_000,
             edge_cache_bytes_max: 512 * 1024 * 1024,
             sessions_max: 100_000,
+            sessions_per_user_max: 256,
             session_mailbox_max: 128,
             posts_in_flight_max: 32,
             write_behind_after_ms: 200,

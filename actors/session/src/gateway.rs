@@ -1,7 +1,7 @@
 //! A node's gateway: admits sessions and assigns them to shards.
 //!
 //! Owns: the session count and the assignment of sessions to shards.
-//! Promises: the session limit is never exceeded; every session's start and end is counted.
+//! Promises: the limits on sessions, in all and per user, are never exceeded; every session's start and end is counted.
 //! May lose: nothing. Sessions hold their own state.
 //! Never does: open a socket.
 
@@ -12,14 +12,16 @@ use crate::shard::{GoAway, ShardMessage};
 use crate::watches::PresenceWatches;
 use crate::write_behind::WriteBehind;
 use actors_channel::mailbox_limiter::{MailboxLimiter, Permit};
+use actors_model::login::Login;
 use actors_services::context::Context;
 use actors_services::dormancy::{Awake, Dormancy};
-use actors_store::StoreError;
 use actors_store::journal::Journal;
+use actors_store::{StoreError, key_hash};
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc};
 
@@ -37,6 +39,8 @@ pub struct SessionPermit {
     has_client: bool,
     _registration: Option<Registration>,
     _awake: Option<Awake>,
+    /// The key under which the session counts towards its user's limit.
+    user: Option<u64>,
 }
 
 impl SessionPermit {
@@ -48,6 +52,21 @@ impl SessionPermit {
     /// Returns whether the session is part of this node's own work.
     pub(crate) fn is_pinned(&self) -> bool {
         self.is_pinned
+    }
+    /// Counts the session towards its user's limit. Returns false if the user has reached it.
+    pub(crate) fn count_for(&mut self, login: &Login) -> bool {
+        let max = self.context().config.sessions_per_user_max;
+        if self.is_pinned || max == 0 {
+            return true;
+        }
+        let user = key_hash(login.workspace.as_str(), login.user.as_str()) as u64;
+        let mut users = self.gateway.0.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let count = users.entry(user).or_default();
+        if *count < max {
+            *count += 1;
+            self.user = Some(user);
+        }
+        self.user.is_some()
     }
     /// Makes a client's connection move with its workspace's home, and keep the workspace awake.
     pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
@@ -98,6 +117,13 @@ impl SessionPermit {
 impl Drop for SessionPermit {
     fn drop(&mut self) {
         self.gateway.0.active.decrement(1.0);
+        if let Some(user) = self.user {
+            let mut users = self.gateway.0.users.lock().unwrap_or_else(PoisonError::into_inner);
+            match users.get_mut(&user) {
+                Some(count @ 2..) => *count -= 1,
+                _ => _ = users.remove(&user),
+            }
+        }
         if self.has_client {
             let is_moved = self._registration.as_ref().is_some_and(Registration::is_departing);
             self.gateway.0.disconnects.record(self.context(), is_moved || self.gateway.is_draining());
@@ -112,6 +138,8 @@ struct GatewayInner {
     node: Arc<str>,
     boot: u64,
     limiter: MailboxLimiter,
+    /// The number of sessions of each connected user, by a hash of the workspace and the user.
+    users: Mutex<BTreeMap<u64, usize>>,
     admission: Admission,
     write_behind: OnceLock<WriteBehind>,
     active: metrics::Gauge,
@@ -148,6 +176,7 @@ impl Gateway {
             node,
             boot,
             limiter,
+            users: Mutex::default(),
             write_behind: OnceLock::new(),
             active,
             next,
@@ -198,6 +227,7 @@ impl Gateway {
             has_client: false,
             _registration: None,
             _awake: None,
+            user: None,
         })
     }
     /// Returns whether the node is shutting down and admits no more sessions.

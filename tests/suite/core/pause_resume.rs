@@ -1,6 +1,7 @@
 //! The store reads that sessions cause when their node resumes from a process pause.
 
 use super::rig::{Rig, user_id};
+use actors_channel::config::Config;
 use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
 use actors_services::auth::check_token_and_user;
@@ -14,7 +15,8 @@ const SESSIONS: u64 = 400;
 #[test]
 fn sessions_revalidate_logins_in_batches_after_a_pause() {
     let counts = ReadCounter::default();
-    Rig::run_with_hook(Rig::config(), &counts, async |rig| {
+    let config = Config { sessions_per_user_max: SESSIONS as usize, ..Rig::config() };
+    Rig::run_with_hook(config, &counts, async |rig| {
         let channel = rig.channel("general", &["ann"]).await;
         let issue = Operation::IssueToken { hash: "h".into(), kind: TokenKind::User, scopes: Vec::new() };
         let own = Context::user(&rig.workspace, &user_id("ann"));

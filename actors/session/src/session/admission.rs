@@ -7,6 +7,8 @@ use actors_slack::{native, rtm};
 use proto::close::{Close, CloseCode};
 use proto::frame::{self, WireForm};
 use proto::refusal::Refusal;
+use proto::v1::Refused;
+use proto::v1::server_frame::Frame;
 
 /// The close frame for a client that is not admitted.
 pub(super) struct Rejection(pub Close);
@@ -49,6 +51,33 @@ pub(super) async fn reject<S: FrameSocket>(
     let _ = socket.send(&[reply]).await;
     // An unavailable store does not imply an invalid token, so the client may reconnect.
     Rejection::from(if named { CloseCode::NotAuthenticated } else { CloseCode::Restarting })
+}
+
+/// Counts the session for its user. A client whose user has too many learns the limit, and may try again later.
+pub(super) async fn check_user_limit<S: FrameSocket>(
+    permit: &mut SessionPermit,
+    socket: &mut S,
+    (re, form): (u64, WireForm),
+    login: &Login,
+) -> Result<(), Rejection> {
+    if permit.count_for(login) {
+        return Ok(());
+    }
+    let (code, max) = (CloseCode::TooManyConnections, permit.context().config.sessions_per_user_max);
+    let detail = format!(
+        "the user already has {max} connections to this node (actors.sessions_per_user_max); close one and retry"
+    );
+    let reply = match form {
+        WireForm::Rtm => frame::text(rtm::refused(None, -1, &format!("{code}: {detail}")).as_bytes()),
+        _ => {
+            let retry_after_ms = code.reconnect_after_ms().unwrap_or_default();
+            let state = Refusal::Busy { retry_after_ms }.state().to_owned();
+            let refused = Refused { code: code.to_string(), detail, retry_after_ms, state };
+            native::server_frame(re, Frame::Refused(refused), form)
+        }
+    };
+    let _ = socket.send(&[reply]).await;
+    Err(code.into())
 }
 
 /// Waits for the subscription budget. A client that exceeds it learns when and where to try again.

@@ -1,6 +1,6 @@
 //! The session handshake: authenticates the client and decides which logs it subscribes to, and from which cursors.
 
-use super::admission::{Rejection, reject, wait_for_budget};
+use super::admission::{Rejection, check_user_limit, reject, wait_for_budget};
 use super::candidates::{FollowCandidate, StartPosition, retain_allowed};
 use super::mailbox::Mailbox;
 use super::pings::PingState;
@@ -51,7 +51,7 @@ pub(super) async fn open<S: FrameSocket>(
 }
 
 async fn admit<S: FrameSocket>(
-    permit: SessionPermit,
+    mut permit: SessionPermit,
     socket: &mut S,
     form: WireForm,
     login: Option<Login>,
@@ -68,6 +68,7 @@ async fn admit<S: FrameSocket>(
             Err(refusal) => return Err(reject(socket, re, &refusal, form).await),
         },
     };
+    check_user_limit(&mut permit, socket, (re, form), &login).await?;
     wait_for_budget(&permit, socket, (re, form), &login).await?;
     let _turn = permit.gateway().admission().turn_to_subscribe().await;
     let mut session = Box::new(register_session(permit, form, login, &hello).await?);
