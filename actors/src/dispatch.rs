@@ -61,7 +61,7 @@ async fn run(
     if me.kind == TokenKind::App && !method.apps {
         return Err(Failure::named("not_allowed_token_type"));
     }
-    let mut call = Call::new(context, me, request.args.clone());
+    let mut call = Call::new(context, me, request.args.clone()).with_verbatim_json();
     if let Some(key) = &request.key {
         let caller = format!("{}/{}", call.workspace(), call.user());
         call.context = context

@@ -40,8 +40,10 @@ pub use crate::compat::operator::*;
 
 /// Name of the socket in the data directory.
 pub const SOCKET_FILE: &str = "operator.sock";
-/// Maximum size of a request or response, including its newline.
+/// Maximum size of a request, including its newline.
 pub const LINE_BYTES_MAX: usize = 1024 * 1024;
+/// Maximum size of a response, in bytes. It holds the largest message, escaped as a JSON string.
+const REPLY_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum number of concurrent operator connections, local and remote each. Further ones are refused.
 const OPERATORS_MAX: usize = 32;
 /// Maximum number of connections that are being refused. Further ones wait to be accepted.

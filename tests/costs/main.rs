@@ -7,6 +7,7 @@
 
 mod client;
 mod node;
+mod replies;
 
 use anyhow::Result;
 use client::Client;
@@ -74,11 +75,11 @@ fn post_cost(sender: &mut Client, listeners: &mut [Client], channel: &str) -> Re
 }
 
 #[test]
-fn posts_deliveries_and_idle_sessions_stay_within_their_costs() -> Result<()> {
+fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Result<()> {
     let node = CountedNode::start()?;
     let (tokens, channels) = node.populate(FIRST_SESSIONS + SESSIONS, CHANNELS)?;
     let node = node.restart()?;
-    let _profiler = dhat::Profiler::builder().testing().trim_backtraces(Some(0)).build();
+    let profiler = dhat::Profiler::builder().testing().trim_backtraces(Some(0)).build();
     let mut sender = Client::connect(node.port(), &tokens[0], true)?;
     let connect = |tokens: &[String]| -> Result<Vec<Client>> {
         tokens.iter().map(|token| Client::connect(node.port(), token, false)).collect()
@@ -108,6 +109,8 @@ fn posts_deliveries_and_idle_sessions_stay_within_their_costs() -> Result<()> {
         check("bytes per idle session", median(session_bytes), BYTES_PER_IDLE_SESSION_MAX),
         check("wake-ups per second with idle sessions", wake_ups, IDLE_WAKE_UPS_PER_S_MAX),
     ];
-    assert_eq!(failures.into_iter().flatten().collect::<Vec<_>>(), [""; 0]);
+    drop((profiler, sender, clients));
+    let replies = replies::failures(node.port(), &tokens[0], [&channels[1], &channels[2]])?;
+    assert_eq!(failures.into_iter().flatten().chain(replies).collect::<Vec<_>>(), [""; 0]);
     Ok(())
 }

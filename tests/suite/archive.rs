@@ -2,6 +2,7 @@
 
 mod authors;
 mod fixtures;
+mod large;
 mod layouts;
 mod malformed;
 mod report;

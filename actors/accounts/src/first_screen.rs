@@ -11,12 +11,15 @@ use futures::future::try_join;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::UserId;
 use proto::ts;
-use proto::v1::ItemKind;
 use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Number of conversations that are described concurrently.
 const CONCURRENT_READS: usize = 32;
+/// Maximum size of the open modals, in bytes.
+const MODALS_BYTES_MAX: usize = 1024 * 1024;
 /// The fields of Slack's conversation object that the web client shows.
 const CONVERSATION_FIELDS: &str =
     "id name user is_im is_mpim is_private is_member is_archived is_general num_members topic purpose";
@@ -85,14 +88,22 @@ async fn users(call: &Call, entries: &[Entry]) -> ApiResult {
     Ok(json::object(json!({ "users": users, "users_complete": !listed.more })))
 }
 
+/// Returns the newest modals that fit in [`MODALS_BYTES_MAX`], oldest first. Apps' abandoned modals add up.
 async fn open_modals(call: &Call) -> Result<Vec<Object>, Failure> {
-    let mut rows = items::all(call, &Context::user(call.workspace(), call.user()), ItemKind::View).await?;
-    rows.sort_by_key(|(_, row)| row.created_us);
-    let views = rows.into_iter().filter_map(|(id, row)| match row.what {
-        Some(What::View(view)) if id.starts_with('V') => {
-            Some(json::view_without_app(call.workspace(), &id, &view))
+    let (mut modals, mut bytes) = (BTreeMap::new(), 0);
+    let keep = |id: String, row: ItemRow| {
+        let Some(What::View(view)) = row.what.filter(|_| id.starts_with('V')) else { return };
+        let shown = json::view_as(call.stored_json(), call.workspace(), &id, &view);
+        if shown.get("type").is_some_and(|kind| kind == "modal") {
+            bytes += view.body.len();
+            modals.insert((row.created_us, id), (shown, view.body.len()));
         }
-        _ => None,
-    });
-    Ok(views.filter(|view| view.get("type").is_some_and(|kind| kind == "modal")).collect())
+        while bytes > MODALS_BYTES_MAX
+            && let Some((_, (_, size))) = modals.pop_first()
+        {
+            bytes -= size;
+        }
+    };
+    items::each(call, &Context::user(call.workspace(), call.user()), ItemKind::View, keep).await?;
+    Ok(modals.into_values().map(|(shown, _)| shown).collect())
 }

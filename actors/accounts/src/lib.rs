@@ -108,7 +108,7 @@ impl Accounts {
                 let key = request.key.as_ref().ok_or_else(sessions::not_signed_in)?;
                 let mut answer = sessions::describe(&call, key).await?;
                 if request.action == "boot" {
-                    answer.extend(Box::pin(first_screen::read(&call)).await?);
+                    answer.extend(Box::pin(first_screen::read(&call.with_verbatim_json())).await?);
                 }
                 Ok(answer)
             }

@@ -8,14 +8,20 @@ pub use charset::part_text;
 pub use payload::{is_json, parse_payload, unwrap_payload};
 
 use actors_model::idempotency::Args;
+use actors_model::nesting;
 use actors_slack::failure::Failure;
 use encoding_rs::{Encoding, UTF_8};
 use percent_encoding::percent_decode;
 use proto::ts::{self, Micros};
 use serde_json::Value;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 const MULTIPART: &str = "multipart/form-data";
+/// A JSON body's arrays and objects are parsed up to this total size, in bytes. The others stay text, as in a form,
+/// because a call holds its arguments until it ends, and a tree can take ninety times the memory of its text.
+const TREE_BYTES_MAX: usize = 64 * 1024;
 
 /// Merges the query string and the body; the body takes precedence. `fields` holds the text fields of a multipart body,
 /// already split by the caller, and is empty for other bodies. Errors are Slack's error codes.
@@ -75,11 +81,23 @@ fn form(bytes: &[u8], encoding: &'static Encoding) -> Result<Args, &'static str>
 }
 
 fn object(text: &str) -> Result<Args, &'static str> {
-    match serde_json::from_str(text) {
-        Ok(Value::Object(map)) => Ok(map.into_iter().collect()),
-        Ok(_) => Err("json_not_object"),
-        Err(_) => Err("invalid_json"),
+    let Ok(fields) = serde_json::from_str::<BTreeMap<String, &RawValue>>(text) else {
+        let is_other = !text.trim_start().starts_with('{') && serde_json::from_str::<&RawValue>(text).is_ok();
+        return Err(if is_other { "json_not_object" } else { "invalid_json" });
+    };
+    let (mut args, mut budget) = (Args::new(), TREE_BYTES_MAX);
+    for (name, raw) in fields {
+        let tree_bytes = if raw.get().starts_with(['[', '{']) { raw.get().len() } else { 0 };
+        let value = match budget.checked_sub(tree_bytes) {
+            Some(left) => {
+                budget = left;
+                serde_json::from_str(raw.get()).map_err(|_| "invalid_json")?
+            }
+            None => Value::from(raw.get()),
+        };
+        args.insert(name, value);
     }
+    Ok(args)
 }
 
 /// Returns an argument as text. Empty strings and nulls count as absent.
@@ -172,6 +190,16 @@ pub fn json(args: &Args, name: &str) -> Result<Option<Value>, serde_json::Error>
         Some(Value::String(text)) => serde_json::from_str(text).map(Some),
         Some(value) => Ok(Some(value.clone())),
     }
+}
+
+/// Fails with `code` if the JSON text of the named argument is nested too deeply to be stored or passed on.
+pub fn check_depth(code: &'static str, name: &str, json: &str) -> Result<(), Failure> {
+    if !nesting::is_too_deep(json) {
+        return Ok(());
+    }
+    let why =
+        format!("must be nested no more than {} levels deep [json-pointer:/{name}]", nesting::DEPTH_MAX);
+    Err(Failure::validation(code, &[why]))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `bookmarks.add|edit|remove|list`: links at the top of a conversation.
 
-use crate::items::ItemErrors;
+use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -62,11 +62,9 @@ pub async fn remove(call: &Call) -> ApiResult {
 pub async fn list(call: &Call) -> ApiResult {
     let conversation = channel(call).await?;
     access::require_readable(call, &conversation)?;
-    let mut rows = items::all(call, &call.log(&conversation.id), ItemKind::Bookmark).await?;
-    rows.sort_by_key(|(_, row)| row.created_us);
-    let bookmarks: Vec<Value> =
-        rows.iter().filter_map(|(id, row)| bookmark_json(&conversation, id, row)).collect();
-    Ok(json::object(json!({ "bookmarks": bookmarks })))
+    let (log, created) = (call.log(&conversation.id), |row: &ItemRow| Some(row.created_us));
+    let page = ItemPage::read(call, (&log, ItemKind::Bookmark), ("bookmark", usize::MAX), created).await?;
+    Ok(page.answer(call, "bookmarks", |id, row| bookmark_json(&conversation, id, row)))
 }
 
 async fn store_bookmark(

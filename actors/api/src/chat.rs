@@ -161,7 +161,7 @@ async fn stored_message(
             row.ok_or_else(|| Failure::named("message_not_found"))?
         }
     };
-    let mut shape = message::message(call.workspace(), channel.as_str(), &row);
+    let mut shape = message::message_as(call.stored_json(), call.workspace(), channel.as_str(), &row);
     if row.content.is_some_and(|content| !content.bot_id.is_empty()) {
         let profile: Value = json::bot_profile(call.workspace(), call.user(), &call.me.user);
         shape.insert("bot_profile".into(), profile);

@@ -10,7 +10,7 @@ use actors_store::ListPage;
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId};
 use proto::v1::{ConversationKind, ConversationRow};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Default and maximum number of conversations in a page.
 const LIST_DEFAULT: usize = 100;
@@ -219,9 +219,8 @@ async fn page_response(
     next: Option<ConversationId>,
 ) -> ApiResult {
     let shapes = try_join_all(wanted.iter().map(|visible| conversation_json(call, visible))).await?;
-    let channels: Vec<Value> = shapes.into_iter().map(Value::Object).collect();
     let next = page::next(next.map(|id| page::token("team", id)));
-    Ok(json::object(json!({ "channels": channels, "response_metadata": next })))
+    Ok(call.listing("channels", shapes.into_iter().collect(), json!({ "response_metadata": next })))
 }
 
 #[cfg(test)]

@@ -1,17 +1,18 @@
 //! `conversations.history` and `conversations.replies`: pages of messages.
 //!
 //! A page of history takes two store reads (messages and reactions), regardless of the number of edits and reactions.
-//! Access is checked separately.
+//! Access is checked separately. A page of large messages has fewer than were requested, and a cursor.
 
 use crate::page::MessageCursor;
 use crate::{ApiResult, Call, access, args, page};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_slack::json::message;
-use actors_store::{LogId, MessageRange};
+use actors_slack::json::stored::StoredJson;
+use actors_slack::json::{Object, message};
+use actors_store::{MessageRange, ReactionCount, message_pages};
 use proto::id::UserId;
-use proto::ts::{self, Micros};
+use proto::ts::Micros;
 use proto::v1::{ConversationKind, MessageRow};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -75,26 +76,27 @@ pub async fn history(call: &Call) -> ApiResult {
     let conversation = readable(call).await?;
     let log = call.log(&conversation.id);
     let bounds = bounds.after(cursor);
-    let mut rows = Vec::new();
-    if !bounds.is_empty() {
-        rows = call.context.store.messages(&log, bounds.range(!bounds.from_oldest, limit + 1)).await?;
-    }
-    let next = (rows.len() > limit).then(|| {
-        let us = rows[limit].us;
-        if bounds.from_oldest { MessageCursor::Newer(us) } else { MessageCursor::Older(us) }
-    });
-    rows.truncate(limit);
+    let range = bounds.range(!bounds.from_oldest, limit);
+    let (mut rows, next_us) = match bounds.is_empty() {
+        true => (Vec::new(), None),
+        false => message_pages::read(&*call.context.store, &log, 0, range).await?,
+    };
+    let next = next_us.map(if bounds.from_oldest { MessageCursor::Newer } else { MessageCursor::Older });
     if bounds.from_oldest {
         rows.reverse();
     }
-    let messages = messages_json(call, &conversation, &log, &rows).await?;
-    let mut answer = json::object(json!({
-        "messages": messages,
-        "has_more": next.is_some(),
-        // Counting pins would add a third store read. Clients can use `pins.list`.
-        "pin_count": 0,
-        "channel_actions_count": 0,
-    }));
+    let renderer = Renderer::load(call, &conversation, &rows, StoredJson::Verbatim).await?;
+    let messages = releasing(rows).map(|row| renderer.message(&row)).collect();
+    let mut answer = call.listing(
+        "messages",
+        messages,
+        json!({
+            "has_more": next.is_some(),
+            // Counting pins would add a third store read. Clients can use `pins.list`.
+            "pin_count": 0,
+            "channel_actions_count": 0,
+        }),
+    );
     for name in ["oldest", "latest"] {
         if let Some(bound) = args::text(&call.args, name) {
             answer.insert(name.into(), bound.into());
@@ -122,23 +124,30 @@ pub async fn replies(call: &Call) -> ApiResult {
         parent = store.message(&log, parent.thread_us).await?.ok_or_else(not_found)?;
     }
     let bounds = bounds.after(cursor);
-    let mut rows = vec![parent.clone()];
-    if !bounds.is_empty() && parent.reply_count > 0 {
-        rows.extend(store.thread(&log, parent.us, bounds.range(false, limit + 1)).await?);
-    }
-    let next = rows.get(limit + 1).map(|row| MessageCursor::Newer(row.us));
-    rows.truncate(limit + 1);
-    let mut messages = messages_json(call, &conversation, &log, &rows).await?;
+    let (mut rows, next_us) = match bounds.is_empty() || parent.reply_count == 0 {
+        true => (Vec::new(), None),
+        false => message_pages::read(&**store, &log, parent.us, bounds.range(false, limit)).await?,
+    };
+    let next = next_us.map(MessageCursor::Newer);
     // Assistant threads are in direct messages. Other threads do not pay for the extra read.
-    if conversation.row.kind() == ConversationKind::Im
-        && let Some(state) = crate::assistant::thread_state(call, &log, &parent).await?
-    {
-        messages[0]["assistant_app_thread"] = state.into();
-    }
-    for reply in &mut messages[1..] {
-        reply["parent_user_id"] = parent.sender.as_str().into();
-    }
-    let mut answer = json::object(json!({ "messages": messages, "has_more": next.is_some() }));
+    let mut state = match conversation.row.kind() {
+        ConversationKind::Im => crate::assistant::thread_state(call, &log, &parent).await?,
+        _ => None,
+    };
+    let (parent_us, parent_user) = (parent.us, parent.sender.clone());
+    rows.insert(0, parent);
+    let renderer = Renderer::load(call, &conversation, &rows, StoredJson::Verbatim).await?;
+    let shape = |row: MessageRow| {
+        let mut shape = renderer.message(&row);
+        if row.us != parent_us {
+            shape.insert("parent_user_id".into(), parent_user.as_str().into());
+        } else if let Some(state) = state.take() {
+            shape.insert("assistant_app_thread".into(), state.into());
+        }
+        shape
+    };
+    let messages = releasing(rows).map(shape).collect();
+    let mut answer = call.listing("messages", messages, json!({ "has_more": next.is_some() }));
     if let Some(next_cursor) = next {
         answer.insert("response_metadata".into(), page::next(Some(next_cursor.token())));
     }
@@ -152,31 +161,60 @@ async fn readable(call: &Call) -> Result<VisibleConversation, Failure> {
     Ok(conversation)
 }
 
-async fn messages_json(
-    call: &Call,
-    conversation: &VisibleConversation,
-    log: &LogId,
-    rows: &[MessageRow],
-) -> Result<Vec<Value>, Failure> {
-    let Some(first) = rows.iter().map(|row| row.us).min() else { return Ok(Vec::new()) };
-    let last = rows.iter().map(|row| row.us).max().unwrap_or(first);
-    let reactions = call.context.store.reactions(log, first, last).await?;
-    let metadata = args::flag(&call.args, "include_all_metadata", false)?;
-    let bots = bot_profiles(call, rows).await?;
-    let shape = |row: &MessageRow| {
-        let mut shape = message::message(call.workspace(), conversation.id.as_str(), row);
-        if let Some(profile) = bots.get(&row.sender).filter(|_| is_by_bot(row)) {
+/// Yields the rows, and frees their list as it empties. The row of a short message is larger than its JSON.
+fn releasing(mut rows: Vec<MessageRow>) -> impl Iterator<Item = MessageRow> {
+    rows.reverse();
+    std::iter::from_fn(move || {
+        if rows.len() <= rows.capacity() / 2 {
+            rows.shrink_to_fit();
+        }
+        rows.pop()
+    })
+}
+
+/// Renders messages of one conversation with their reactions and their bots' profiles.
+struct Renderer<'a> {
+    call: &'a Call,
+    channel: &'a str,
+    form: StoredJson,
+    reactions: Vec<ReactionCount>,
+    bots: BTreeMap<String, Value>,
+    has_metadata: bool,
+}
+
+impl<'a> Renderer<'a> {
+    /// Reads what these rows need.
+    async fn load(
+        call: &'a Call,
+        conversation: &'a VisibleConversation,
+        rows: &[MessageRow],
+        form: StoredJson,
+    ) -> Result<Self, Failure> {
+        let times = || rows.iter().map(|row| row.us);
+        let reactions = match times().min().zip(times().max()) {
+            Some((first, last)) => {
+                call.context.store.reactions(&call.log(&conversation.id), first, last).await?
+            }
+            None => Vec::new(),
+        };
+        let has_metadata = args::flag(&call.args, "include_all_metadata", false)?;
+        let bots = bot_profiles(call, rows).await?;
+        Ok(Self { call, channel: conversation.id.as_str(), form, reactions, bots, has_metadata })
+    }
+
+    fn message(&self, row: &MessageRow) -> Object {
+        let mut shape = message::message_as(self.form, self.call.workspace(), self.channel, row);
+        if let Some(profile) = self.bots.get(&row.sender).filter(|_| is_by_bot(row)) {
             shape.insert("bot_profile".into(), profile.clone());
         }
-        if let Some(reactions) = message::reactions(&reactions, row.us) {
+        if let Some(reactions) = message::reactions(&self.reactions, row.us) {
             shape.insert("reactions".into(), reactions);
         }
-        if !metadata {
+        if !self.has_metadata {
             shape.remove("metadata");
         }
-        Value::Object(shape)
-    };
-    Ok(rows.iter().map(shape).collect())
+        shape
+    }
 }
 
 fn is_by_bot(row: &MessageRow) -> bool {
@@ -203,13 +241,22 @@ pub async fn single_message(
     conversation: &VisibleConversation,
     us: Micros,
 ) -> Result<(MessageRow, Value), Failure> {
+    single_message_as(StoredJson::Parsed, call, conversation, us).await
+}
+
+/// Like [`single_message`], with blocks, attachments and metadata in this form.
+pub(crate) async fn single_message_as(
+    form: StoredJson,
+    call: &Call,
+    conversation: &VisibleConversation,
+    us: Micros,
+) -> Result<(MessageRow, Value), Failure> {
     access::require_readable(call, conversation)?;
     let log = call.log(&conversation.id);
     let row = call.context.store.message(&log, us).await?;
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
-    let mut shapes = messages_json(call, conversation, &log, std::slice::from_ref(&row)).await?;
-    let shape = shapes.pop().unwrap_or_else(|| json!({ "ts": ts::format(us) }));
-    Ok((row, shape))
+    let shape = Renderer::load(call, conversation, std::slice::from_ref(&row), form).await?.message(&row);
+    Ok((row, shape.into()))
 }
 
 #[cfg(test)]

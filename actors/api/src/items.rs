@@ -1,19 +1,24 @@
 //! Helpers for methods on items that logs store by id: pins, bookmarks, saved messages, emoji and user groups.
 
-use crate::{Call, chat, history};
+use crate::{Call, args, chat, history, page};
 use actors_channel::channel::load;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use prost::Message;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow};
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Maximum number of items of one kind in a log. Listing reads all of them.
 pub const ITEMS_MAX: usize = 1000;
+/// Number of items per read, for kinds of which one item can take 64 KiB.
+const LARGE_ITEMS_PER_READ: usize = 32;
 
 /// The error codes that a family of methods uses for its items.
 pub struct ItemErrors {
@@ -69,10 +74,85 @@ pub async fn all(call: &Call, log: &LogId, kind: ItemKind) -> Result<Vec<(String
     load::all_pages(|after| call.context.store.items(log, kind, after, READ_ROWS_MAX)).await
 }
 
+/// Passes all items of a kind to `visit`, in id order. Holds only a few at a time if they can be large.
+pub async fn each(
+    call: &Call,
+    log: &LogId,
+    kind: ItemKind,
+    mut visit: impl FnMut(String, ItemRow),
+) -> Result<(), StoreError> {
+    let limit =
+        if matches!(kind, ItemKind::Pin | ItemKind::Star) { READ_ROWS_MAX } else { LARGE_ITEMS_PER_READ };
+    let mut after = None;
+    loop {
+        let page = call.context.store.items(log, kind, after, limit).await?;
+        after = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
+        page.rows.into_iter().for_each(|(id, row)| visit(id, row));
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// A page of items in an order of the caller's choice.
+pub(crate) struct ItemPage {
+    /// The items with their ids, by position.
+    pub(crate) rows: BTreeMap<String, (String, ItemRow)>,
+    /// The token of the next page, if there is one.
+    pub(crate) next: Option<String>,
+}
+
+impl ItemPage {
+    /// Reads the first `limit` items after the call's `cursor`, or fewer if they are large. `time` gives an item's
+    /// place in the order, or `None` to omit it. `name` is the kind of the page tokens.
+    pub(crate) async fn read(
+        call: &Call,
+        (log, kind): (&LogId, ItemKind),
+        (name, limit): (&str, usize),
+        time: impl Fn(&ItemRow) -> Option<Micros>,
+    ) -> Result<Self, Failure> {
+        let after: Option<String> = page::after(name, args::text(&call.args, "cursor").as_deref())?;
+        let (mut rows, mut bytes, mut first_omitted) = (BTreeMap::new(), 0, None::<String>);
+        let keep = |id: String, row: ItemRow| {
+            let Some(position) = time(&row).map(|us| format!("{us:020}:{id}")) else { return };
+            let is_earlier = after.as_ref().is_some_and(|after| position <= *after);
+            if is_earlier || first_omitted.as_ref().is_some_and(|omitted| position > *omitted) {
+                return;
+            }
+            bytes += row.encoded_len();
+            rows.insert(position, (id, row));
+            while (rows.len() > limit || bytes > page::LIST_BYTES_MAX)
+                && let Some((position, (_, row))) = rows.pop_last()
+            {
+                bytes -= row.encoded_len();
+                first_omitted = Some(position);
+            }
+        };
+        each(call, log, kind, keep).await?;
+        let next =
+            rows.keys().next_back().filter(|_| first_omitted.is_some()).map(|last| page::token(name, last));
+        Ok(Self { rows, next })
+    }
+
+    /// Returns the result of a method that lists all items unless they are too large.
+    pub(crate) fn answer(
+        self,
+        call: &Call,
+        name: &str,
+        render: impl Fn(&str, &ItemRow) -> Option<Value>,
+    ) -> Object {
+        let list = self.rows.into_values().filter_map(|(id, row)| render(&id, &row)).collect();
+        let mut answer = call.listing(name, list, json!({}));
+        page::shortened(call, &mut answer, self.next);
+        answer
+    }
+}
+
 /// Fails if another item would exceed [`ITEMS_MAX`]. Two concurrent calls may both pass.
 pub async fn check_capacity(call: &Call, log: &LogId, kind: ItemKind) -> Result<(), Failure> {
-    let existing = call.context.store.items(log, kind, None, ITEMS_MAX).await?;
-    if existing.rows.len() < ITEMS_MAX { Ok(()) } else { Err(Failure::named("limit_reached")) }
+    let mut count = 0;
+    each(call, log, kind, |_, _| count += 1).await?;
+    if count < ITEMS_MAX { Ok(()) } else { Err(Failure::named("limit_reached")) }
 }
 
 /// Returns the message that an item refers to, with its permalink, or `None` if it was deleted.
@@ -81,7 +161,7 @@ pub async fn message(
     conversation: &VisibleConversation,
     us: Micros,
 ) -> Result<Option<Value>, Failure> {
-    match history::single_message(call, conversation, us).await {
+    match history::single_message_as(call.stored_json(), call, conversation, us).await {
         Ok((row, mut shape)) => {
             shape["permalink"] = chat::permalink(call, &conversation.id, &row).into();
             Ok(Some(shape))

@@ -49,6 +49,7 @@ use actors_services::context::Context;
 use actors_services::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
+use actors_slack::json::stored::{self, JsonList, StoredJson};
 use actors_slack::json::{self, Object, Viewer};
 use actors_store::LogId;
 use proto::id::{ConversationId, UserId, WorkspaceId};
@@ -127,6 +128,8 @@ pub struct Call {
     pub me: Identity,
     /// The conversations in which the caller may post.
     pub reach: Reach,
+    /// The form of stored JSON in the call's result.
+    stored_json: StoredJson,
     /// Whether the call has already applied a change.
     applied: AtomicBool,
     /// The code and the message of each warning for the response.
@@ -144,9 +147,25 @@ impl Call {
             args,
             me,
             reach,
+            stored_json: StoredJson::Parsed,
             applied: AtomicBool::new(false),
             warnings: Mutex::default(),
         }
+    }
+    /// Makes the handlers pass stored JSON on as text. Their results must be written with [`stored::to_bytes`], as
+    /// [`respond`] does.
+    pub fn with_verbatim_json(self) -> Self {
+        Self { stored_json: StoredJson::Verbatim, ..self }
+    }
+    /// Returns the form of stored JSON in the call's result.
+    pub fn stored_json(&self) -> StoredJson {
+        self.stored_json
+    }
+    /// Returns a result with this list under `name`, and the fields of `rest`.
+    pub(crate) fn listing(&self, name: &str, list: JsonList, rest: Value) -> Object {
+        let mut answer = json::object(rest);
+        answer.insert(name.into(), list.finish(self.stored_json));
+        answer
     }
     /// Returns the caller's workspace. The call cannot address rows of any other workspace.
     pub fn workspace(&self) -> &WorkspaceId {
@@ -283,7 +302,7 @@ pub fn respond(answer: ApiResult, request_id: &str) -> Response {
             object
         }
     };
-    Response { status, headers, body: Value::Object(body).to_string().into_bytes() }
+    Response { status, headers, body: stored::to_bytes(&body.into()) }
 }
 
 /// `api.test`: echoes the arguments.

@@ -1,9 +1,10 @@
 //! Page tokens (cursors), which are opaque to clients. A token encodes a position rather than an offset, so that new
 //! entries do not shift later pages.
 
-use crate::args;
+use crate::{Call, args};
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
+use actors_slack::json::stored::JsonList;
 use actors_slack::json::{Object, object};
 use actors_store::{ListPage, StoreError, StoreFuture};
 use base64::Engine;
@@ -16,6 +17,25 @@ use std::str::FromStr;
 
 /// Maximum accepted length of a page token, in bytes.
 const TOKEN_BYTES_MAX: usize = 256;
+
+/// Size in bytes at which a page of items, files or search results ends. The entry that reaches it is the last.
+pub(crate) const LIST_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The kind of the tokens that continue a numbered page.
+const REST_KIND: &str = "rest";
+
+/// Returns whether a page takes no further entry.
+pub(crate) fn is_full(list: &JsonList) -> bool {
+    list.bytes() >= LIST_BYTES_MAX
+}
+
+/// Adds the token for the rest of a page that ended because of its size. A warning tells clients that expect no cursor.
+pub(crate) fn shortened(call: &Call, answer: &mut Object, token: Option<String>) {
+    if token.is_some() {
+        let why = "The page was too large. Repeat the call with next_cursor as its cursor to get the rest.";
+        call.advise("page_shortened", why.to_owned());
+        answer.insert("response_metadata".into(), next(token));
+    }
+}
 
 /// Encodes a position as a page token: base64 of `kind:position`, as in Slack.
 pub fn token(kind: &str, position: impl Display) -> String {
@@ -121,6 +141,17 @@ impl NumberedPage {
         let first = (self.page - 1).saturating_mul(self.count).min(self.total);
         first..first.saturating_add(self.count).min(self.total)
     }
+    /// Like [`Self::range`], without the entries before the `cursor` that a shortened page returned.
+    pub(crate) fn rest(self, args: &Args) -> Result<Range<usize>, Failure> {
+        // Slack's clients send `*` for the first page of a search.
+        let cursor = args::text(args, "cursor").filter(|cursor| cursor != "*");
+        let Range { start, end } = self.range();
+        Ok(after::<usize>(REST_KIND, cursor.as_deref())?.unwrap_or(start).clamp(start, end)..end)
+    }
+    /// Returns the token with which a page continues at this index.
+    pub(crate) fn rest_token(index: usize) -> String {
+        token(REST_KIND, index)
+    }
     /// Renders the `paging` object.
     pub fn to_json(self) -> Value {
         json!({ "count": self.count, "total": self.total, "page": self.page, "pages": self.pages() })
@@ -151,9 +182,10 @@ pub fn by_number_or_cursor<K: Ord + Display + FromStr>(
     all: &[K],
 ) -> Result<(Range<usize>, Object), Failure> {
     let cursor = args::text(args, "cursor");
-    if cursor.is_none() && args::text(args, "limit").is_none() {
+    let is_rest = cursor.as_deref().is_some_and(|cursor| position(REST_KIND, cursor).is_some());
+    if is_rest || (cursor.is_none() && args::text(args, "limit").is_none()) {
         let page = NumberedPage::read(args, all.len())?;
-        return Ok((page.range(), object(json!({ "paging": page.to_json() }))));
+        return Ok((page.rest(args)?, object(json!({ "paging": page.to_json() }))));
     }
     let after: Option<K> = after(kind, cursor.as_deref())?;
     let first = after.map_or(0, |after| all.partition_point(|key| *key <= after));
@@ -161,6 +193,11 @@ pub fn by_number_or_cursor<K: Ord + Display + FromStr>(
     let last = all[range.clone()].last().filter(|_| range.end < all.len());
     let next = next(last.map(|key| token(kind, key)));
     Ok((range, object(json!({ "response_metadata": next }))))
+}
+
+/// Returns the token with which a page from [`by_number_or_cursor`] continues at `index`, which is not its first.
+pub(crate) fn token_at<K: Display>(paging: &Object, kind: &str, all: &[K], index: usize) -> String {
+    if paging.contains_key("paging") { NumberedPage::rest_token(index) } else { token(kind, &all[index - 1]) }
 }
 
 #[cfg(test)]

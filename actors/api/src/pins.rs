@@ -1,22 +1,25 @@
 //! `pins.add|remove|list`: messages pinned for all members of a conversation.
 
-use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access, history, items, reactions};
+use crate::items::{ItemErrors, ItemPage};
+use crate::{ApiResult, Call, access, history, items, page, reactions};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
-use actors_slack::json;
 use actors_slack::json::Object;
+use actors_slack::json::stored::{JsonList, StoredJson};
+use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, MessageKind, Pin};
+use proto::v1::{ItemKind, ItemRow, MessageKind, Pin};
 use serde_json::json;
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_pinned", missing: "not_pinned" };
+/// The cursor kind passed to [`page::token`].
+const CURSOR_KIND: &str = "pin";
 
 /// `pins.add`.
 pub async fn add(call: &Call) -> ApiResult {
     let (channel, target_us) = reactions::item(call)?;
     let conversation = access::visible_channel(call).await?;
-    let (row, _) = history::single_message(call, &conversation, target_us).await?;
+    let (row, _) = history::single_message_as(StoredJson::Verbatim, call, &conversation, target_us).await?;
     if row.kind() != MessageKind::Plain {
         return Err(Failure::named("not_pinnable"));
     }
@@ -38,10 +41,13 @@ pub async fn remove(call: &Call) -> ApiResult {
 pub async fn list(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
     access::require_readable(call, &conversation)?;
-    let mut pins = items::all(call, &call.log(&conversation.id), ItemKind::Pin).await?;
-    pins.sort_by_key(|(_, row)| std::cmp::Reverse(row.created_us));
-    let mut items = Vec::with_capacity(pins.len());
-    for (_, row) in pins {
+    let (log, newest_first) =
+        (call.log(&conversation.id), |row: &ItemRow| Some(Micros::MAX - row.created_us));
+    let pins = ItemPage::read(call, (&log, ItemKind::Pin), (CURSOR_KIND, usize::MAX), newest_first).await?;
+    let (mut items, mut pins, mut next) = (JsonList::default(), pins.rows.into_iter(), None);
+    while next.is_none()
+        && let Some((position, (_, row))) = pins.next()
+    {
         let Some(What::Pin(Pin { target_us })) = row.what else { continue };
         let Some(mut shape) = items::message(call, &conversation, target_us).await? else { continue };
         shape["pinned_to"] = json!([conversation.id.as_str()]);
@@ -52,6 +58,9 @@ pub async fn list(call: &Call) -> ApiResult {
             "created_by": row.creator,
             "message": shape,
         }));
+        next = (page::is_full(&items) && pins.len() > 0).then(|| page::token(CURSOR_KIND, position));
     }
-    Ok(json::object(json!({ "items": items })))
+    let mut answer = call.listing("items", items, json!({}));
+    page::shortened(call, &mut answer, next);
+    Ok(answer)
 }

@@ -1,7 +1,7 @@
 //! `users.prefs.get|set`: named settings shared by a user's clients. These are not public Slack methods, but Slack's
 //! end-user clients call them on startup.
 
-use crate::items::ItemErrors;
+use crate::items::{ITEMS_MAX, ItemErrors};
 use crate::{ApiResult, Call, args, items};
 use actors_model::item_table::PutCondition;
 use actors_services::context::Context;
@@ -9,42 +9,49 @@ use actors_services::notifications;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
+use actors_store::LogId;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, Preference};
+use proto::v1::{ItemKind, ItemRow, Preference};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 const INVALID: &str = "invalid_prefs";
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: INVALID, missing: INVALID };
 /// Maximum number of settings in one call.
 const PREFS_PER_CALL_MAX: usize = 50;
+/// Maximum size of all of a user's settings, in bytes. Clients read them in one response.
+const PREFS_BYTES_MAX: usize = 1024 * 1024;
 
 /// `users.prefs.get`.
 pub async fn get(call: &Call) -> ApiResult {
-    Ok(json::object(json!({ "prefs": all(call).await? })))
+    Ok(Object::from_iter([("prefs".to_owned(), all(call).await?)]))
 }
 
 /// `users.prefs.set`: sets one setting by `name` and `value`, or several through the `prefs` object.
 pub async fn set(call: &Call) -> ApiResult {
     let invalid = || Failure::named(INVALID);
-    let changes = match args::json(&call.args, "prefs").map_err(|_| invalid())? {
-        Some(Value::Object(changes)) => changes,
+    let changes: BTreeMap<String, String> = match args::json(&call.args, "prefs").map_err(|_| invalid())? {
+        Some(Value::Object(changes)) => {
+            changes.into_iter().map(|(name, value)| (name, value.to_string())).collect()
+        }
         Some(_) => return Err(invalid()),
         None => {
             let name = args::text(&call.args, "name").ok_or_else(invalid)?;
             // An empty string is a valid value here. For example, it clears the list of muted channels.
-            let value = call.args.get("value").cloned().ok_or_else(invalid)?;
-            Object::from_iter([(name, value)])
+            let value = call.args.get("value").ok_or_else(invalid)?;
+            BTreeMap::from([(name, value.to_string())])
         }
     };
     if changes.len() > PREFS_PER_CALL_MAX {
         return Err(invalid());
     }
+    changes.iter().try_for_each(|(name, value)| args::check_depth(INVALID, name, value))?;
     let log = Context::user(call.workspace(), call.user());
-    items::check_capacity(call, &log, ItemKind::Preference).await?;
+    check_capacity(call, &log, &changes).await?;
     let is_about_notifications =
         changes.keys().any(|name| notifications::prefs::NAMES.contains(&name.as_str()));
     for (name, value) in changes {
-        let set = What::Preference(Preference { value: value.to_string() });
+        let set = What::Preference(Preference { value });
         ITEM_ERRORS.put(call, log.clone(), (name, set), PutCondition::Either).await?;
     }
     if is_about_notifications {
@@ -55,6 +62,25 @@ pub async fn set(call: &Call) -> ApiResult {
     get(call).await
 }
 
+/// Fails if the caller has too many settings, or if these changes make them grow beyond [`PREFS_BYTES_MAX`].
+async fn check_capacity(call: &Call, log: &LogId, changes: &BTreeMap<String, String>) -> Result<(), Failure> {
+    let (mut count, mut before, mut after) = (0, 0, changes.values().map(String::len).sum::<usize>());
+    let measure = |name: String, row: ItemRow| {
+        let Some(What::Preference(set)) = row.what else { return };
+        count += 1;
+        before += set.value.len();
+        after += if changes.contains_key(&name) { 0 } else { set.value.len() };
+    };
+    items::each(call, log, ItemKind::Preference, measure).await?;
+    if count >= ITEMS_MAX || after > before.max(PREFS_BYTES_MAX) {
+        let why = format!(
+            "a user can have {ITEMS_MAX} settings with {PREFS_BYTES_MAX} bytes in all; none was changed"
+        );
+        return Err(Failure::validation("limit_reached", &[why]));
+    }
+    Ok(())
+}
+
 /// Returns all of the caller's settings, with defaults for the unset ones that clients require.
 pub async fn all(call: &Call) -> Result<Value, Failure> {
     let mut prefs = json::object(json!({
@@ -63,10 +89,11 @@ pub async fn all(call: &Call) -> Result<Value, Failure> {
         "all_notifications_prefs": r#"{"channels":{},"global":{"global_keywords":""}}"#,
     }));
     let log = Context::user(call.workspace(), call.user());
-    for (name, row) in items::all(call, &log, ItemKind::Preference).await? {
-        if let Some(What::Preference(set)) = &row.what {
-            prefs.insert(name, json::preference(set));
+    let add = |name, row: ItemRow| {
+        if let Some(What::Preference(set)) = row.what {
+            prefs.insert(name, call.stored_json().field(&set.value).unwrap_or_default());
         }
-    }
+    };
+    items::each(call, &log, ItemKind::Preference, add).await?;
     Ok(prefs.into())
 }

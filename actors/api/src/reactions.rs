@@ -6,11 +6,15 @@ use actors_model::command::Operation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
+use actors_slack::json::stored::JsonList;
 use proto::id::{ConversationId, UserId};
 use proto::ts::Micros;
 use proto::v1::MessageRow;
 use serde_json::json;
 use std::collections::BTreeMap;
+
+/// The cursor kind passed to [`page::token`].
+const CURSOR_KIND: &str = "reaction";
 
 /// `reactions.add`.
 pub async fn add(call: &Call) -> ApiResult {
@@ -32,7 +36,7 @@ pub async fn remove(call: &Call) -> ApiResult {
 pub async fn get(call: &Call) -> ApiResult {
     let (_, us) = item(call)?;
     let conversation = access::visible_channel(call).await?;
-    let (row, mut message) = history::single_message(call, &conversation, us).await?;
+    let (row, mut message) = history::single_message_as(call.stored_json(), call, &conversation, us).await?;
     message["permalink"] = chat::permalink(call, &conversation.id, &row).into();
     Ok(json::object(json!({ "type": "message", "channel": conversation.id.as_str(), "message": message })))
 }
@@ -63,16 +67,19 @@ pub async fn list(call: &Call) -> ApiResult {
         }
     }
     let keys: Vec<String> = found.keys().cloned().collect();
-    let (range, paging) = page::by_number_or_cursor(&call.args, "reaction", &keys)?;
-    let mut items = Vec::new();
-    for (conversation, us) in keys[range].iter().map(|key| &found[key]) {
-        let message = items::message(call, conversation, *us).await?;
-        items.extend(message.map(
-            |message| json!({ "type": "message", "channel": conversation.id.as_str(), "message": message }),
-        ));
+    let (mut rest, paging) = page::by_number_or_cursor(&call.args, CURSOR_KIND, &keys)?;
+    let mut items = JsonList::default();
+    while !page::is_full(&items)
+        && let Some(at) = rest.next()
+    {
+        let (conversation, us) = &found[&keys[at]];
+        if let Some(message) = items::message(call, conversation, *us).await? {
+            items.push(json!({ "type": "message", "channel": conversation.id.as_str(), "message": message }));
+        }
     }
-    let mut answer = json::object(json!({ "items": items }));
-    answer.extend(paging);
+    let next = rest.next().map(|at| page::token_at(&paging, CURSOR_KIND, &keys, at));
+    let mut answer = call.listing("items", items, paging.into());
+    page::shortened(call, &mut answer, next);
     Ok(answer)
 }
 

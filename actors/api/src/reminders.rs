@@ -2,7 +2,7 @@
 
 mod parse_time;
 
-use crate::items::ItemErrors;
+use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -108,10 +108,9 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `reminders.list`: returns the reminders in creation order.
 pub async fn list(call: &Call) -> ApiResult {
-    let mut rows = items::all(call, &user_log(call), ItemKind::Reminder).await?;
-    rows.sort_by_key(|(_, row)| row.created_us);
-    let reminders: Vec<Value> = rows.iter().map(|(id, row)| reminder_json(id, row)).collect();
-    Ok(json::object(json!({ "reminders": reminders })))
+    let (log, created) = (user_log(call), |row: &ItemRow| Some(row.created_us));
+    let page = ItemPage::read(call, (&log, ItemKind::Reminder), ("reminder", usize::MAX), created).await?;
+    Ok(page.answer(call, "reminders", |id, row| Some(reminder_json(id, row))))
 }
 
 fn user_log(call: &Call) -> LogId {

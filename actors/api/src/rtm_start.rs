@@ -1,11 +1,12 @@
 //! `rtm.start`: returns a connection URL like `rtm.connect`, plus the workspace state that older clients cache.
 
 use crate::conversations::conversation_json;
-use crate::{ApiResult, Call, account, args, dnd, prefs, unread, usergroups};
+use crate::{ApiResult, Call, account, args, dnd, page, prefs, unread, usergroups};
 use actors_channel::channel::load;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;
+use actors_slack::json::stored::{self, JsonList, StoredJson};
 use actors_slack::json::{Object, message};
 use actors_store::READ_ROWS_MAX;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -24,10 +25,10 @@ const CONCURRENT_READS: usize = 16;
 /// Conversations grouped by kind.
 #[derive(Default)]
 struct ConversationLists {
-    channels: Vec<Value>,
-    groups: Vec<Value>,
-    ims: Vec<Value>,
-    mpims: Vec<Value>,
+    channels: JsonList,
+    groups: JsonList,
+    ims: JsonList,
+    mpims: JsonList,
 }
 
 /// `rtm.start`: returns all users, all conversations that the caller can see, and all user groups.
@@ -36,21 +37,24 @@ pub async fn start(call: &Call) -> ApiResult {
     let (store, now_us) = (&call.context.store, call.context.host.now_us());
     let user_rows = load::all_pages(|after| store.users(call.workspace(), after, READ_ROWS_MAX)).await?;
     let viewer = call.viewer();
-    let users: Vec<Value> =
-        user_rows.iter().map(|(id, row)| json::user(call.workspace(), id, row, viewer).into()).collect();
+    let users: JsonList =
+        user_rows.iter().map(|(id, row)| json::user(call.workspace(), id, row, viewer)).collect();
     let bots = user_rows.iter().filter(|(_, row)| row.bot);
-    let bots: Vec<Value> = bots.map(|(id, row)| json::bot_profile(call.workspace(), id, row)).collect();
+    let bots: JsonList = bots.map(|(id, row)| json::bot_profile(call.workspace(), id, row)).collect();
     let ConversationLists { channels, groups, ims, mpims } = lists(call).await?;
     let dnd_status = dnd::status(call, call.user(), dnd::snoozed_until(call, call.user()).await?).await?;
     answer["self"]["prefs"] = prefs::all(call).await?;
+    let all = [
+        ("users", users),
+        ("bots", bots),
+        ("channels", channels),
+        ("groups", groups),
+        ("ims", ims),
+        ("mpims", mpims),
+    ];
+    answer.extend(all.map(|(name, list)| (name.to_owned(), list.finish(call.stored_json()))));
+    answer.insert("subteams".into(), subteams(call).await?);
     answer.extend(json::object(json!({
-        "users": users,
-        "bots": bots,
-        "channels": channels,
-        "groups": groups,
-        "ims": ims,
-        "mpims": mpims,
-        "subteams": subteams(call).await?,
         "dnd": dnd_status,
         "cache_ts": now_us / 1_000_000,
         "cache_version": "v1",
@@ -78,14 +82,24 @@ async fn lists(call: &Call) -> Result<ConversationLists, Failure> {
         Ok::<_, Failure>((conversation.row.kind(), shape))
     });
     let mut shapes = shapes.buffered(CONCURRENT_READS);
-    while let Some((kind, shape)) = shapes.try_next().await? {
+    let mut latest_bytes = 0;
+    while let Some((kind, mut shape)) = shapes.try_next().await? {
+        if let Some(latest @ Value::Object(_)) = shape.get("latest") {
+            if latest_bytes < page::LIST_BYTES_MAX {
+                latest_bytes += stored::to_bytes(latest).len();
+            } else {
+                shape.remove("latest");
+                let why = "The latest messages were too large. Read the rest with conversations.history.";
+                call.advise("latest_omitted", why.to_owned());
+            }
+        }
         let list = match kind {
             ConversationKind::Im => &mut lists.ims,
             ConversationKind::Mpim => &mut lists.mpims,
             ConversationKind::Private => &mut lists.groups,
             ConversationKind::Public | ConversationKind::Unknown => &mut lists.channels,
         };
-        list.push(shape.into());
+        list.push(shape);
     }
     Ok(lists)
 }
@@ -128,7 +142,10 @@ impl DetailOptions {
             let last = unread::latest_message(call, &log).await?;
             let latest = last.as_ref().map(|row| match self.simple {
                 true => Value::from(ts::format(row.us)),
-                false => message::message(call.workspace(), conversation.id.as_str(), row).into(),
+                false => {
+                    message::message_as(StoredJson::Verbatim, call.workspace(), conversation.id.as_str(), row)
+                        .into()
+                }
             });
             inside.insert("latest".into(), latest.into());
         }
@@ -138,16 +155,16 @@ impl DetailOptions {
 
 /// Returns all enabled user groups, and the ids of those that the caller is in.
 async fn subteams(call: &Call) -> Result<Value, Failure> {
-    let (mut all, mut own) = (Vec::new(), Vec::new());
+    let (mut all, mut own) = (JsonList::default(), Vec::new());
     for (id, row) in usergroups::visible(call).await? {
         let Some(What::Usergroup(group)) = &row.what else { continue };
         if group.disabled_us != 0 {
             continue;
         }
+        all.push(json::usergroup(call.workspace(), &id, &row, group));
         if group.users.iter().any(|user| user == call.user().as_str()) {
-            own.push(id.clone());
+            own.push(id);
         }
-        all.push(Value::Object(json::usergroup(call.workspace(), &id, &row, group)));
     }
-    Ok(json!({ "self": own, "all": all }))
+    Ok(call.listing("all", all, json!({ "self": own })).into())
 }

@@ -2,7 +2,7 @@
 
 mod files;
 
-use crate::page::NumberedPage;
+use crate::page::{self, NumberedPage};
 use crate::{ApiResult, Call, args, chat};
 use actors_model::access::InConversation;
 use actors_search::highlight::highlight;
@@ -13,6 +13,7 @@ use actors_search::service::{Search, Searchable};
 use actors_services::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use actors_slack::json::stored::{JsonList, StoredJson};
 use actors_slack::json::{Object, conversation, message};
 use files::files_of;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -47,23 +48,27 @@ const CHANNEL_FIELDS: [&str; 14] = [
 /// `search.messages`: returns the newest first, the oldest first with `sort_dir=asc`, or the best with `sort=score`.
 pub async fn messages(call: &Call) -> ApiResult {
     let (text, query) = Box::pin(query(call)).await?;
-    Ok(json::object(json!({ "query": text, "messages": Box::pin(messages_of(call, &query)).await? })))
+    let mut answer = Box::pin(messages_of(call, &query)).await?;
+    answer.insert("query".into(), text.into());
+    Ok(answer)
 }
 
 /// `search.files`: matches files by name, title and text, newest first.
 pub async fn files(call: &Call) -> ApiResult {
     let (text, query) = Box::pin(query(call)).await?;
-    Ok(json::object(json!({ "query": text, "files": Box::pin(files_of(call, &query)).await? })))
+    let files = Box::pin(files_of(call, &query)).await?;
+    Ok(Object::from_iter([("query".to_owned(), text.into()), ("files".to_owned(), files)]))
 }
 
 /// `search.all`: searches both messages and files.
 pub async fn all(call: &Call) -> ApiResult {
     let (text, query) = Box::pin(query(call)).await?;
-    let (messages, files) =
-        (Box::pin(messages_of(call, &query)).await?, Box::pin(files_of(call, &query)).await?);
+    let mut answer = Box::pin(messages_of(call, &query)).await?;
+    answer.insert("files".into(), Box::pin(files_of(call, &query)).await?);
     // Posts were a Slack document type that Waggle does not have.
     let posts = json!({ "total": 0, "matches": [] });
-    Ok(json::object(json!({ "query": text, "messages": messages, "files": files, "posts": posts })))
+    answer.extend(json::object(json!({ "query": text, "posts": posts })));
+    Ok(answer)
 }
 
 /// Parses and resolves the call's query. Dates are in the time zone `tz_offset`, or else in that of the profile.
@@ -83,8 +88,9 @@ async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
     Ok((text, resolved))
 }
 
-async fn messages_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
-    let wanted = NumberedPage::read(&call.args, usize::MAX)?.range();
+/// Returns a result with the page of matching `messages`, and a cursor if they are too large for one response.
+async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
+    let wanted = NumberedPage::read(&call.args, usize::MAX)?.rest(&call.args)?;
     if wanted.start >= HITS_MAX {
         return Err(Failure::argument("page", "is beyond the first 10000 matches; narrow the query"));
     }
@@ -101,25 +107,34 @@ async fn messages_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
     let found =
         Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
     let is_highlighted = args::flag(&call.args, "highlight", false)?;
-    let page = stream::iter(found.hits.hits.into_iter().skip(wanted.start));
-    let shapes: Vec<_> = page.map(|hit| match_json(call, hit)).buffered(READS_MAX).try_collect().await?;
-    // A message may have been deleted since it was found.
-    let total = found.hits.total - shapes.iter().filter(|shape| shape.is_none()).count();
-    let marked = |mut shape: Object| {
+    let (mut rest, mut total) = (wanted.start..found.hits.hits.len(), found.hits.total);
+    let hits = stream::iter(found.hits.hits.into_iter().skip(wanted.start));
+    let mut shapes = hits.map(|hit| match_json(call, hit)).buffered(READS_MAX);
+    let mut matches = JsonList::default();
+    while !page::is_full(&matches) && rest.next().is_some() {
+        // A message may have been deleted since it was found.
+        let Some(mut shape) = shapes.try_next().await?.flatten() else {
+            total -= 1;
+            continue;
+        };
         if let Some(Value::String(text)) = shape.get_mut("text").filter(|_| is_highlighted) {
             *text = highlight(text, &query.condition);
         }
-        Value::Object(shape)
-    };
-    let matches = shapes.into_iter().flatten().map(marked).collect();
-    let mut results = NumberedPage::read(&call.args, total)?.search_results(matches);
+        matches.push(shape);
+    }
+    drop(shapes);
+    let next = rest.next().map(NumberedPage::rest_token);
+    let mut results = NumberedPage::read(&call.args, total)?.search_results(Vec::new());
+    results["matches"] = matches.finish(call.stored_json());
     if found.is_partial {
         results["partial"] = true.into();
         let why =
             "The search index is behind or down, so only recent messages were searched. Try again later.";
         call.warn("partial_results", why.to_owned());
     }
-    Ok(results)
+    let mut answer = Object::from_iter([("messages".to_owned(), results)]);
+    page::shortened(call, &mut answer, next);
+    Ok(answer)
 }
 
 fn is_ascending(call: &Call) -> bool {
@@ -133,7 +148,7 @@ async fn match_json(call: &Call, Hit { channel, us, .. }: Hit) -> Result<Option<
     let Some(visible) = call.allowing(channel, InConversation::Read).await? else {
         return Ok(None);
     };
-    let mut shape = message::message(call.workspace(), visible.id.as_str(), &row);
+    let mut shape = message::message_as(StoredJson::Verbatim, call.workspace(), visible.id.as_str(), &row);
     shape.retain(|name, _| MESSAGE_FIELDS.contains(&name.as_str()));
     let membership = visibility::viewer_membership(&call.context, &call.me.login, &visible).await?;
     let mut channel = conversation::conversation(call.workspace(), &visible.id, &visible.row, &membership);

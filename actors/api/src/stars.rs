@@ -5,8 +5,8 @@ use crate::{ApiResult, Call, access, args, history, items, page};
 use actors_model::item_table::PutCondition;
 use actors_services::context::Context;
 use actors_slack::failure::Failure;
-use actors_slack::json;
 use actors_slack::json::Object;
+use actors_slack::json::stored::{JsonList, StoredJson};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -20,7 +20,7 @@ pub async fn add(call: &Call) -> ApiResult {
     let (channel, target_us) = item(call)?;
     let conversation = access::visible_channel(call).await?;
     if target_us != 0 {
-        history::single_message(call, &conversation, target_us).await?;
+        history::single_message_as(StoredJson::Verbatim, call, &conversation, target_us).await?;
     }
     let log = Context::user(call.workspace(), call.user());
     items::check_capacity(call, &log, ItemKind::Star).await?;
@@ -43,11 +43,17 @@ pub async fn list(call: &Call) -> ApiResult {
     let mut rows = items::all(call, &log, ItemKind::Star).await?;
     rows.sort_by_key(|(_, row)| std::cmp::Reverse(row.created_us));
     let paging = page::NumberedPage::read(&call.args, rows.len())?;
-    let mut items = Vec::new();
-    for (_, row) in &rows[paging.range()] {
-        items.extend(starred(call, row).await?);
+    let (mut items, mut rest) = (JsonList::default(), paging.rest(&call.args)?);
+    while !page::is_full(&items)
+        && let Some(at) = rest.next()
+    {
+        if let Some(item) = starred(call, &rows[at].1).await? {
+            items.push(item);
+        }
     }
-    Ok(json::object(json!({ "items": items, "paging": paging.to_json() })))
+    let mut answer = call.listing("items", items, json!({ "paging": paging.to_json() }));
+    page::shortened(call, &mut answer, rest.next().map(page::NumberedPage::rest_token));
+    Ok(answer)
 }
 
 async fn starred(call: &Call, row: &ItemRow) -> Result<Option<Value>, Failure> {

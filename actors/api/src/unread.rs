@@ -48,7 +48,8 @@ pub(crate) async fn direct_fields(
     let mut fields = count_fields(call, &log, mark).await?;
     if call.has("im:history") {
         let latest = latest_message(call, &log).await?;
-        let latest = latest.map(|row| message::message(call.workspace(), conversation.id.as_str(), &row));
+        let (form, channel) = (call.stored_json(), conversation.id.as_str());
+        let latest = latest.map(|row| message::message_as(form, call.workspace(), channel, &row));
         fields.insert("latest".into(), latest.into());
     }
     Ok(fields)

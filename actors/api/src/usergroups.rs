@@ -1,6 +1,6 @@
 //! `usergroups.*`: named groups of users for mentions.
 
-use crate::items::ItemErrors;
+use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, args, items};
 use actors_model::access::InWorkspace;
 use actors_model::item_table::PutCondition;
@@ -9,7 +9,6 @@ use actors_services::context::Context;
 use actors_services::create_conversation::check_addable;
 use actors_slack::failure::Failure;
 use actors_slack::json;
-use actors_slack::json::Object;
 use actors_store::LogId;
 use proto::id::UserId;
 use proto::v1::item_row::What;
@@ -66,11 +65,11 @@ pub async fn disable(call: &Call) -> ApiResult {
 pub async fn list(call: &Call) -> ApiResult {
     call.require(InWorkspace::UseUsergroups)?;
     let disabled = args::flag(&call.args, "include_disabled", false)?;
-    let rows = items::all(call, &Context::workspace(call.workspace()), ItemKind::Usergroup).await?;
-    let shapes: Result<Vec<Option<Object>>, Failure> =
-        rows.iter().map(|(id, row)| group_json(call, id, row, disabled)).collect();
-    let groups: Vec<Value> = shapes?.into_iter().flatten().map(Value::Object).collect();
-    Ok(json::object(json!({ "usergroups": groups })))
+    let has_users = args::flag(&call.args, "include_users", true)?;
+    let log = Context::workspace(call.workspace());
+    let page =
+        ItemPage::read(call, (&log, ItemKind::Usergroup), ("usergroup", usize::MAX), |_| Some(0)).await?;
+    Ok(page.answer(call, "usergroups", |id, row| group_json(call, id, row, disabled, has_users)))
 }
 
 /// `usergroups.users.list`.
@@ -140,38 +139,36 @@ fn apply_arguments(call: &Call, group: &mut Usergroup) -> Result<(), Failure> {
 
 /// Checks that no other group has this name or handle. Two concurrent calls may both pass.
 async fn check_unique(call: &Call, log: &LogId, own: &str, group: &Usergroup) -> Result<(), Failure> {
-    for (id, row) in items::all(call, log, ItemKind::Usergroup).await? {
-        let Some(What::Usergroup(other)) = row.what else { continue };
-        if id == own {
-            continue;
+    let mut taken = None;
+    let compare = |id: String, row: ItemRow| match row.what {
+        Some(What::Usergroup(other)) if id != own && taken.is_none() => {
+            let is_same_handle = !group.handle.is_empty() && other.handle == group.handle;
+            let same_name = (other.name == group.name).then_some(ITEM_ERRORS.exists);
+            taken = same_name.or(is_same_handle.then_some("handle_already_exists"));
         }
-        if other.name == group.name {
-            return Err(Failure::named(ITEM_ERRORS.exists));
-        }
-        if !group.handle.is_empty() && other.handle == group.handle {
-            return Err(Failure::named("handle_already_exists"));
-        }
-    }
-    Ok(())
+        _ => {}
+    };
+    items::each(call, log, ItemKind::Usergroup, compare).await?;
+    taken.map_or(Ok(()), |code| Err(Failure::named(code)))
 }
 
 async fn store_group(call: &Call, id: String, group: Usergroup, when: PutCondition) -> ApiResult {
     let log = Context::workspace(call.workspace());
     ITEM_ERRORS.put(call, log.clone(), (id.clone(), What::Usergroup(group)), when).await?;
     let row = ITEM_ERRORS.get(call, &log, ItemKind::Usergroup, &id).await?;
-    Ok(json::object(json!({ "usergroup": group_json(call, &id, &row, true)? })))
+    let has_users = args::flag(&call.args, "include_users", true)?;
+    Ok(json::object(json!({ "usergroup": group_json(call, &id, &row, true, has_users) })))
 }
 
-/// Renders a group, with its members unless the caller opted out. Returns `None` for a disabled group unless `disabled`
-/// is set.
-fn group_json(call: &Call, id: &str, row: &ItemRow, disabled: bool) -> Result<Option<Object>, Failure> {
-    let Some(What::Usergroup(group)) = &row.what else { return Ok(None) };
+/// Renders a group. Returns `None` for a disabled group unless `disabled` is set.
+fn group_json(call: &Call, id: &str, row: &ItemRow, disabled: bool, has_users: bool) -> Option<Value> {
+    let Some(What::Usergroup(group)) = &row.what else { return None };
     if group.disabled_us != 0 && !disabled {
-        return Ok(None);
+        return None;
     }
     let mut shape = json::usergroup(call.workspace(), id, row, group);
-    if !args::flag(&call.args, "include_users", true)? {
+    if !has_users {
         shape.remove("users");
     }
-    Ok(Some(shape))
+    Some(shape.into())
 }

@@ -18,14 +18,10 @@ pub async fn list(call: &Call) -> ApiResult {
     let listed = call.context.store.users(call.workspace(), after, limit).await?;
     let viewer = call.viewer();
     let shape = |(id, row): &(UserId, UserRow)| Value::Object(json::user(call.workspace(), id, row, viewer));
-    let members: Vec<Value> = listed.rows.iter().map(shape).collect();
+    let members = listed.rows.iter().map(shape).collect();
     let last = listed.rows.last().filter(|_| listed.more).map(|(id, _)| page::token("user", id));
     let now = call.context.host.now_us() / 1_000_000;
-    Ok(json::object(json!({
-        "members": members,
-        "cache_ts": now,
-        "response_metadata": page::next(last),
-    })))
+    Ok(call.listing("members", members, json!({ "cache_ts": now, "response_metadata": page::next(last) })))
 }
 
 /// `users.info`. A user of another workspace is reported as not found.

@@ -133,9 +133,11 @@ async fn ephemeral_message(call: &Call, channel: &ConversationId, us: Micros) ->
 }
 
 /// Parses a JSON argument. Returns null if it is absent.
-fn json_argument(call: &Call, name: &str) -> Result<Value, Failure> {
+pub(super) fn json_argument(call: &Call, name: &str) -> Result<Value, Failure> {
     let given = args::json(&call.args, name).map_err(|_| Failure::named("invalid_arguments"))?;
-    Ok(given.unwrap_or_default())
+    let given = given.unwrap_or_default();
+    args::check_depth("invalid_arguments", name, &given.to_string())?;
+    Ok(given)
 }
 
 /// Checks an action against the container. The client supplies the element's ids and the user's input. The element's

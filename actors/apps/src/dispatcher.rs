@@ -24,6 +24,7 @@ use actors_model::login::Login;
 use actors_services::context::Context;
 use actors_session::gateway::Gateway;
 use actors_session::session;
+use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::close::CloseCode;
@@ -299,8 +300,9 @@ impl AppDispatcher {
 
     async fn open(&mut self) -> Result<SessionReader, Refusal> {
         if self.filter.is_none() {
-            let filter =
+            let mut filter =
                 EventFilter::open(self.context.clone(), self.login.clone()).await.map_err(login::refusal)?;
+            filter.stored_json = StoredJson::Verbatim;
             let saved = progress::read(&self.context, &self.log()).await.map_err(login::refusal)?;
             let is_known = !saved.logs.is_empty();
             self.outbox.advance_interactions_to(saved.interactions_seq);

@@ -2,7 +2,7 @@
 //! and builds their envelopes. Both transports deliver only what passes this filter.
 
 use crate::outbox::Envelope;
-use crate::{event_scopes, home, interaction, message_content};
+use crate::{event_scopes, home, interaction};
 use actors_model::command::EventContext;
 use actors_model::login::Login;
 use actors_model::schedule::uses_http;
@@ -10,6 +10,7 @@ use actors_model::scopes::Scopes;
 use actors_services::app_registry::{APP, app_settings, domain_of, is_uninstalled};
 use actors_services::context::Context;
 use actors_services::user_events;
+use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_slack::rtm;
 use actors_store::{LogId, StoreError};
@@ -29,6 +30,8 @@ const SETTINGS_LAG_MAX_US: Micros = 1_000_000;
 
 /// Filters and translates events for one app.
 pub struct EventFilter {
+    /// The form of stored JSON in the envelopes.
+    pub(crate) stored_json: StoredJson,
     context: Context,
     /// The bot's login, with the app's bot scopes.
     login: Login,
@@ -47,7 +50,9 @@ impl EventFilter {
     pub async fn open(context: Context, login: Login) -> Result<Self, StoreError> {
         let is_uninstalled = is_uninstalled(&context, &Context::user(&login.workspace, &login.user)).await?;
         let (app, warned, kinds) = Default::default();
-        let mut filter = Self { context, login, app, app_read_us: 0, warned, kinds, is_uninstalled };
+        let stored_json = StoredJson::Parsed;
+        let mut filter =
+            Self { stored_json, context, login, app, app_read_us: 0, warned, kinds, is_uninstalled };
         filter.read_settings().await?;
         Ok(filter)
     }
@@ -99,18 +104,9 @@ impl EventFilter {
         if let Some(Body::Asked(asked)) = &event.body
             && asked.kind() != AskedKind::Home
         {
-            let Some(mut envelope) = interaction::envelope(&self.context, &self.login, event, asked, age)
-            else {
-                return Ok(Vec::new());
-            };
-            message_content::restore(
-                &self.context,
-                &self.login.workspace,
-                &asked.channel,
-                &mut envelope.payload,
-            )
-            .await?;
-            return Ok(vec![envelope]);
+            let Self { stored_json, context, login, .. } = &*self;
+            let envelope = interaction::envelope(*stored_json, context, login, event, asked, age).await?;
+            return Ok(envelope.into_iter().collect());
         }
         if age > Duration::from_secs(self.context.config.app_catch_up_hours * 3600) {
             return Ok(Vec::new());
@@ -118,7 +114,12 @@ impl EventFilter {
         let events = match (channel, &event.body) {
             (ChannelId::Conversation(id), _) => self.conversation_events(id, event, previous).await?,
             (_, Some(Body::Asked(opened))) => home::home_opened_event(opened, event.us).into_iter().collect(),
-            _ => user_events::own_event(&self.context, &self.login, event).await?,
+            _ => {
+                // An ephemeral message or a view may wait in the outbox for long.
+                let compact = |event| self.stored_json.fields(&Value::Object(event).to_string());
+                let events = user_events::own_event(&self.context, &self.login, event).await?;
+                events.into_iter().filter_map(compact).collect()
+            }
         };
         if events.is_empty() {
             return Ok(Vec::new());
@@ -175,7 +176,7 @@ impl EventFilter {
     ) -> Result<Vec<Object>, StoreError> {
         let log = Context::conversation(&self.login.workspace, id);
         let event_context = self.event_context(&log, event, previous).await?;
-        let mut events = rtm::conversation_events(&log, event, &event_context);
+        let mut events = rtm::conversation_events_as(self.stored_json, &log, event, &event_context);
         if events.is_empty() {
             return Ok(events);
         }

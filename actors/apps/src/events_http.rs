@@ -18,6 +18,7 @@ use actors_services::app_registry::app_settings;
 use actors_services::auth;
 use actors_services::context::Context;
 use actors_services::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
+use actors_slack::json::stored;
 use actors_store::LogId;
 use form_urlencoded::Serializer;
 use futures::future::{join3, try_join};
@@ -214,14 +215,14 @@ impl HttpDelivery {
         let (url, kind, body) = match envelope.kind {
             "slash_commands" => (&envelope.url, FORM, form(payload)),
             "interactive" => {
-                let payload = [("payload", payload.to_string())];
+                let payload = [("payload", stored::to_text(payload))];
                 (
                     if envelope.url.is_empty() { &app.interactivity_url } else { &envelope.url },
                     FORM,
                     Serializer::new(String::new()).extend_pairs(payload).finish(),
                 )
             }
-            _ => (&app.request_url, "application/json", payload.to_string()),
+            _ => (&app.request_url, "application/json", stored::to_text(payload)),
         };
         let url = [url, &app.request_url, &app.interactivity_url].into_iter().find(|url| !url.is_empty());
         self.signed_request(app, url.map_or("", String::as_str), kind, body, retry)

@@ -4,7 +4,7 @@
 
 use crate::event_filter::envelope_id;
 use crate::outbox::{ACK_TIMEOUT, Envelope};
-use crate::response;
+use crate::{message_content, response};
 use actors_api::app_home::active_bot;
 use actors_api::{ApiResult, Call, access, account, args};
 use actors_model::access::InConversation;
@@ -17,6 +17,7 @@ use actors_services::auth;
 use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
+use actors_slack::json::stored::{self, StoredJson};
 use actors_store::{LogId, StoreError};
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::event::Body;
@@ -177,7 +178,24 @@ fn response_path(workspace: &WorkspaceId, bot: &UserId, seq: u64, asked: &Asked)
 }
 
 /// Builds an interaction's envelope. Returns `None` if it has expired or its kind is unknown to this build.
-pub(super) fn envelope(
+pub(super) async fn envelope(
+    form: StoredJson,
+    context: &Context,
+    login: &Login,
+    event: &Event,
+    asked: &Asked,
+    age: Duration,
+) -> Result<Option<Envelope>, StoreError> {
+    let Some(mut envelope) = stored_envelope(form, context, login, event, asked, age) else {
+        return Ok(None);
+    };
+    message_content::restore(form, context, &login.workspace, &asked.channel, &mut envelope.payload).await?;
+    Ok(Some(envelope))
+}
+
+/// Like [`envelope`], without the content of the interaction's message.
+fn stored_envelope(
+    form: StoredJson,
     context: &Context,
     login: &Login,
     event: &Event,
@@ -193,7 +211,11 @@ pub(super) fn envelope(
     if age > interaction_ttl(context) {
         return None;
     }
-    let mut payload: Value = serde_json::from_str(&asked.payload).ok()?;
+    let mut payload = Value::Object(form.fields(&asked.payload)?);
+    // The message's fields are filled in later, so it cannot stay text.
+    if let Some(message) = payload.get_mut("message") {
+        *message = serde_json::from_str(&stored::to_text(message)).ok()?;
+    }
     let path = response_path(&login.workspace, &login.user, event.seq, asked);
     // The other kinds get no response URL. The app responds in its acknowledgement.
     if matches!(asked.kind(), AskedKind::Command | AskedKind::Action) {

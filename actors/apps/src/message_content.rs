@@ -2,7 +2,8 @@
 //! The content is read from the conversation when the interaction is delivered.
 
 use actors_services::context::Context;
-use actors_slack::json::message::content_fields;
+use actors_slack::json::message::content_fields_as;
+use actors_slack::json::stored::StoredJson;
 use actors_store::StoreError;
 use proto::id::{ConversationId, WorkspaceId};
 use proto::ts;
@@ -21,6 +22,7 @@ pub(super) fn removed(mut message: Value) -> Value {
 
 /// Adds the current content to the message of an interaction's payload, if it has one. A deleted message has no text.
 pub(super) async fn restore(
+    form: StoredJson,
     context: &Context,
     workspace: &WorkspaceId,
     channel: &str,
@@ -30,7 +32,7 @@ pub(super) async fn restore(
     let us = message.get("ts").and_then(Value::as_str).and_then(ts::parse);
     let (Some(us), Ok(channel)) = (us, ConversationId::parse(channel)) else { return Ok(()) };
     let row = context.store.message(&Context::conversation(workspace, &channel), us).await?;
-    let mut current = content_fields(row.as_ref().and_then(|row| row.content.as_ref()));
+    let mut current = content_fields_as(form, row.as_ref().and_then(|row| row.content.as_ref()));
     for name in CONTENT_FIELDS {
         if message.remove(name).is_some() {
             message.extend(current.remove_entry(name));

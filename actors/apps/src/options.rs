@@ -79,6 +79,7 @@ pub(super) async fn handle_response(
         .iter()
         .filter_map(|name| Some(((*name).to_owned(), args::json(&response_args, name).ok()??)));
     let options = Value::Object(lists.filter(|(_, list)| list.is_array()).collect()).to_string();
+    args::check_depth("invalid_arguments", "options", &options)?;
     if options.len() > OPTIONS_BYTES_MAX {
         return Err(Failure::argument("options", "must be no more than 64 KiB"));
     }

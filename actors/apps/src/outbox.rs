@@ -1,6 +1,7 @@
 //! Tracks an app's unacknowledged envelopes: which connection has each, when it is retried, and the app's progress in
 //! each log. Pure.
 
+use actors_slack::json::stored;
 use proto::id::ChannelId;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,8 @@ const TIMEOUT_REASON: &str = "timeout";
 const RETRY_DELAYS: [Duration; 3] = [Duration::ZERO, Duration::from_secs(60), Duration::from_secs(300)];
 /// Number of unacknowledged envelopes at which the dispatcher stops reading events.
 pub const PENDING_MAX: usize = 1000;
+/// Size of the unacknowledged envelopes at which it stops as well, in bytes.
+const PENDING_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// An event or interaction to deliver to an app.
 #[derive(Debug, Clone, PartialEq)]
@@ -69,21 +72,21 @@ impl Envelope {
 
     /// Encodes the envelope as a Socket Mode frame's text.
     pub fn text(&self, RetryInfo { retries, why }: RetryInfo) -> String {
-        json!({
+        stored::to_text(&json!({
             "envelope_id": self.id,
             "type": self.kind,
             "accepts_response_payload": self.is_interaction(),
             "payload": self.payload,
             "retry_attempt": retries,
             "retry_reason": why,
-        })
-        .to_string()
+        }))
     }
 }
 
 #[derive(Debug)]
 struct PendingEnvelope {
     envelope: Envelope,
+    bytes: usize,
     from: (ChannelId, u64),
     attempts: u32,
     /// The reason the last attempt failed.
@@ -119,6 +122,7 @@ impl LogProgress {
 pub struct Outbox {
     next: u64,
     pending: BTreeMap<u64, PendingEnvelope>,
+    pending_bytes: usize,
     by_id: BTreeMap<String, u64>,
     /// Envelopes ready to be assigned to a connection.
     ready: BTreeSet<u64>,
@@ -134,7 +138,14 @@ pub struct Outbox {
 impl Outbox {
     /// Returns whether the outbox is too full to accept more events.
     pub fn is_full(&self) -> bool {
-        self.pending.len() >= PENDING_MAX
+        self.pending.len() >= PENDING_MAX || self.pending_bytes >= PENDING_BYTES_MAX
+    }
+
+    /// Returns whether the interactions alone would fill the outbox.
+    pub(crate) fn has_many_interactions(&self) -> bool {
+        let interactions = || self.pending.values().filter(|pending| pending.envelope.is_interaction());
+        interactions().count() >= PENDING_MAX
+            || interactions().map(|pending| pending.bytes).sum::<usize>() >= PENDING_BYTES_MAX
     }
 
     /// Returns whether any envelope is awaiting an acknowledgement from a connection.
@@ -184,11 +195,13 @@ impl Outbox {
             self.ready.insert(self.next);
             let log = self.logs.entry(channel.clone()).or_default();
             *log.open.entry(seq).or_default() += 1;
-            let from = (channel.clone(), seq);
+            let (from, bytes) = ((channel.clone(), seq), stored::to_bytes(&envelope.payload).len());
+            self.pending_bytes += bytes;
             self.pending.insert(
                 self.next,
                 PendingEnvelope {
                     envelope,
+                    bytes,
                     from,
                     attempts: 0,
                     last_failure: TIMEOUT_REASON,
@@ -313,7 +326,8 @@ impl Outbox {
     }
 
     fn take(&mut self, number: u64) -> Option<Envelope> {
-        let PendingEnvelope { envelope, from: (channel, seq), .. } = self.pending.remove(&number)?;
+        let PendingEnvelope { envelope, bytes, from: (channel, seq), .. } = self.pending.remove(&number)?;
+        self.pending_bytes -= bytes;
         self.by_id.remove(&envelope.id);
         self.ready.remove(&number);
         self.backing_off.remove(&number);
@@ -464,5 +478,9 @@ mod tests {
             outbox.enqueue(&channel(), seq, vec![envelope(&seq.to_string())]);
         }
         assert_eq!(seq, PENDING_MAX as u64);
+        let large = Envelope { payload: "x".repeat(PENDING_BYTES_MAX).into(), ..envelope("large") };
+        outbox = Outbox::default();
+        outbox.enqueue(&channel(), 1, vec![large]);
+        assert!(outbox.is_full() && outbox.acked("large").is_some() && !outbox.is_full());
     }
 }

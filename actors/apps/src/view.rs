@@ -1,6 +1,7 @@
 //! Views: the modals and Home tab that an app shows to a user. Views are items in the user's log, so all of the user's
 //! devices show the same ones. A view's id ends with the user's id, so the id alone locates the view.
 
+use crate::block_actions::json_argument;
 use crate::{external_id, interaction};
 use actors_api::app_home::{view_id, view_json, view_payload};
 use actors_api::{ApiResult, Call, app_home, args};
@@ -95,7 +96,7 @@ pub async fn publish(call: &Call) -> ApiResult {
 
 /// `views.submit`: the user submits a modal. The app's response updates or closes it.
 pub async fn submit(call: &Call) -> ApiResult {
-    let state = args::json(&call.args, "state").map_err(|_| Failure::named("invalid_arguments"))?;
+    let state = Some(json_argument(call, "state")?).filter(|state| !state.is_null());
     let (id, _, view) = find_own(call, &args::required(&call.args, "view_id")?).await?;
     notify_app(call, "view_submission", &id, &view, state.unwrap_or_else(|| json!({ "values": {} }))).await
 }
@@ -155,6 +156,7 @@ pub(super) async fn handle_response(
     match args::text(&args, "response_action").as_deref() {
         Some("errors") => {
             let errors = args.get("errors").map(Value::to_string).unwrap_or_default();
+            args::check_depth("invalid_arguments", "errors", &errors)?;
             put(&sent, View { errors, ..existing }, PutCondition::Present).await?;
         }
         Some("update") => {
@@ -208,6 +210,7 @@ fn view_argument(args: &Args, kind: &str) -> Result<String, Failure> {
     actors_slack::blocks::link_urls(&mut view["blocks"]);
     actors_slack::blocks::add_ids("/view/blocks", &mut view["blocks"]);
     let text = view.to_string();
+    args::check_depth("invalid_arguments", "view", &text)?;
     if text.len() > VIEW_BYTES_MAX { Err(Failure::named("view_too_large")) } else { Ok(text) }
 }
 

@@ -16,6 +16,7 @@ pub mod limits;
 pub mod login;
 pub mod markup;
 pub mod names;
+pub mod nesting;
 pub mod operation_codec;
 pub mod row_cache;
 pub mod schedule;

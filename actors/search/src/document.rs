@@ -2,6 +2,7 @@
 
 use crate::words;
 use actors_model::markup;
+use actors_model::nesting::{STORED_DEPTH_MAX, flattened};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::{Content, MessageKind, MessageRow};
@@ -118,7 +119,8 @@ impl Document {
 fn parts(content: &Content) -> Vec<String> {
     let mut parts = vec![markup::unescaped(&content.text)];
     for json in [&content.blocks, &content.attachments].into_iter().filter(|json| !json.is_empty()) {
-        collect_texts(&serde_json::from_str(json).unwrap_or_default(), &mut parts);
+        let json = flattened(json, STORED_DEPTH_MAX);
+        collect_texts(&serde_json::from_str(&json).unwrap_or_default(), &mut parts);
     }
     for file in content.files.iter().filter(|file| !file.deleted) {
         parts.extend([file.name.clone(), file.title.clone(), file.alt_text.clone()]);

@@ -6,16 +6,19 @@ use crate::index::{Change, Index};
 use actors_channel::channel::load;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
-use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use futures::stream::{self, BoxStream};
+use futures::{FutureExt, StreamExt};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use proto::v1::{Event, ItemKind, MessageKind, MessageRow, Posted};
-use std::collections::{BTreeMap, BTreeSet};
+use proto::v1::{Event, ItemKind, MessageKind, MessageRow};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// Maximum number of concurrent reads of changed messages.
 const READS_MAX: usize = 8;
+/// Documents are passed on once they have this many words. A word takes about 56 bytes of memory.
+const HELD_WORDS_MAX: usize = 200_000;
 
 /// The sink that keeps an index up to date.
 pub struct Indexer {
@@ -35,22 +38,28 @@ impl Sink for Indexer {
             if batches.iter().any(|batch| batch.tail < batch.after) {
                 self.index.invalidate().await?;
             }
-            let (mut all, mut cursors) = (Vec::new(), Vec::new());
-            for batch in batches {
-                let done = match batch.has_gap {
-                    true => self.rebuild(&batch).await.map(|()| batch.tail),
-                    false => match changes(&*self.store, &batch).await {
-                        Err(error @ StoreError::Damaged(_)) => {
-                            tracing::error!(log = ?batch.log, %error, "cannot index a damaged conversation");
-                            continue;
-                        }
-                        changes => {
-                            all.extend(changes?);
-                            Ok(batch.end())
-                        }
-                    },
-                };
-                cursors.push((batch.log, batch.after, done?));
+            let (mut all, mut words, mut cursors) = (Vec::new(), 0, Vec::new());
+            'batches: for batch in &batches {
+                if batch.has_gap {
+                    self.rebuild(batch).await?;
+                    cursors.push((batch.log.clone(), batch.after, batch.tail));
+                    continue;
+                }
+                let mut changes = changes(&*self.store, batch);
+                while let Some(change) = changes.next().await {
+                    if let Err(error @ StoreError::Damaged(_)) = &change {
+                        tracing::error!(log = ?batch.log, %error, "cannot index a damaged conversation");
+                        continue 'batches;
+                    }
+                    let change = change?;
+                    words += change.document.as_ref().map_or(0, |document| document.words.len());
+                    all.push(change);
+                    if words >= HELD_WORDS_MAX {
+                        self.index.apply(std::mem::take(&mut all), Vec::new()).await?;
+                        words = 0;
+                    }
+                }
+                cursors.push((batch.log.clone(), batch.after, batch.end()));
             }
             self.index.apply(all, cursors).await
         }
@@ -82,44 +91,60 @@ fn change(
     Change { workspace: log.workspace.clone(), channel: channel.clone(), us, version, document }
 }
 
-/// Returns one change for each message that a batch affects. A new message needs no store read.
-pub(crate) async fn changes(store: &dyn Store, batch: &Batch) -> Result<Vec<Change>, StoreError> {
-    let (log, Some(channel)) = (&batch.log, batch.log.channel.conversation()) else { return Ok(Vec::new()) };
-    let (mut known, mut to_read) = (BTreeMap::new(), BTreeMap::new());
-    for event in &batch.events {
+/// Where a message's new document comes from.
+enum Source {
+    /// The post at this index of the batch.
+    Post(usize),
+    Store,
+    Deleted,
+}
+
+/// Yields one change for each message that a batch affects, and builds only a few at a time. A new message needs no
+/// store read.
+pub(crate) fn changes<'a>(
+    store: &'a dyn Store,
+    batch: &'a Batch,
+) -> BoxStream<'a, Result<Change, StoreError>> {
+    let (log, Some(channel)) = (&batch.log, batch.log.channel.conversation()) else {
+        return stream::empty().boxed();
+    };
+    let mut sources = BTreeMap::new();
+    for (at, event) in batch.events.iter().enumerate() {
+        let (seq, us) = (event.seq, event.us);
         match &event.body {
             Some(Body::Posted(posted)) => {
-                known.insert(event.us, (event.seq, Document::of_message(channel, &row_of(event, posted))));
+                sources.insert(us, (seq, Source::Post(at)));
                 // The parent may have become a thread.
-                to_read.extend((posted.thread_us != 0).then_some((posted.thread_us, event.seq)));
+                sources.extend((posted.thread_us != 0).then_some((posted.thread_us, (seq, Source::Store))));
             }
-            Some(Body::Deleted(deleted)) => {
-                to_read.remove(&deleted.target_us);
-                known.insert(deleted.target_us, (event.seq, None));
-            }
-            Some(body) => to_read.extend(changed_message(body).map(|us| (us, event.seq))),
+            Some(Body::Deleted(deleted)) => _ = sources.insert(deleted.target_us, (seq, Source::Deleted)),
+            Some(body) => sources.extend(changed_message(body).map(|us| (us, (seq, Source::Store)))),
             None => {}
         }
     }
-    let read =
-        |(us, seq): (Micros, u64)| async move { Ok((us, (seq, read_document(store, log, us).await?))) };
-    let read: Result<Vec<_>, StoreError> =
-        stream::iter(to_read).map(read).buffered(READS_MAX).try_collect().await;
-    known.extend(read?);
-    Ok(known.into_iter().map(|(us, (seq, document))| change(log, channel, us, seq, document)).collect())
+    let build = move |(us, (seq, source)): (Micros, (u64, Source))| async move {
+        let document = match source {
+            Source::Post(at) => row_of(&batch.events[at]).and_then(|row| Document::of_message(channel, &row)),
+            Source::Store => read_document(store, log, us).await?,
+            Source::Deleted => None,
+        };
+        Ok(change(log, channel, us, seq, document))
+    };
+    stream::iter(sources).map(build).buffered(READS_MAX).boxed()
 }
 
-fn row_of(event: &Event, posted: &Posted) -> MessageRow {
+fn row_of(event: &Event) -> Option<MessageRow> {
+    let Some(Body::Posted(posted)) = &event.body else { return None };
     let kind = if posted.kind() == MessageKind::Unknown { MessageKind::Plain } else { posted.kind() };
     let (sender, content) = (event.sender.clone(), posted.content.clone());
-    MessageRow {
+    Some(MessageRow {
         us: event.us,
         sender,
         kind: kind.into(),
         content,
         thread_us: posted.thread_us,
         ..Default::default()
-    }
+    })
 }
 
 /// Returns the timestamp of the existing message whose document the event changes.
@@ -179,20 +204,22 @@ pub(crate) struct History<'a> {
     pins: Option<BTreeSet<Micros>>,
     /// The ranges still to read, as (parent or 0 for the conversation, newest timestamp). The last one is next.
     ranges: Vec<(Micros, Micros)>,
+    /// The rows of the last page that have no document yet.
+    rows: VecDeque<MessageRow>,
     /// The number of rows read so far.
     pub(crate) rows_read: usize,
 }
 
 impl<'a> History<'a> {
     pub(crate) fn new(store: &'a dyn Store, log: LogId) -> Self {
-        Self { store, log, pins: None, ranges: vec![(0, Micros::MAX)], rows_read: 0 }
+        Self { store, log, pins: None, ranges: vec![(0, Micros::MAX)], rows: VecDeque::new(), rows_read: 0 }
     }
 
     pub(crate) fn is_finished(&self) -> bool {
-        self.ranges.is_empty()
+        self.ranges.is_empty() && self.rows.is_empty()
     }
 
-    /// Reads about `limit` more rows. Returns `None` at the end.
+    /// Reads about `limit` more rows, or fewer if they have many words. Returns `None` at the end.
     pub(crate) async fn next(&mut self, limit: usize) -> Result<Option<Vec<Document>>, StoreError> {
         if self.is_finished() {
             return Ok(None);
@@ -202,15 +229,19 @@ impl<'a> History<'a> {
             let pins = load::all_pages(|after| store.items(log, ItemKind::Pin, after, READ_ROWS_MAX)).await?;
             self.pins = Some(pins.iter().filter_map(|(id, _)| id.parse().ok()).collect());
         }
-        while all.len() < limit
-            && let Some((parent_us, to_us)) = self.ranges.pop()
-        {
+        let (mut count, mut words) = (0, 0);
+        while words < HELD_WORDS_MAX {
+            if let Some(row) = self.rows.pop_front() {
+                let found = documents(store, log, &[row], self.pins.get_or_insert_default()).await?;
+                words += found.iter().map(|document| document.words.len()).sum::<usize>();
+                all.extend(found);
+                count += 1;
+                continue;
+            }
+            let Some((parent_us, to_us)) = self.ranges.pop_if(|_| count < limit) else { break };
             let range =
                 MessageRange { from_us: 0, to_us, newest_first: true, limit: limit.min(READ_ROWS_MAX) };
-            let mut rows = match parent_us {
-                0 => store.messages(log, range).await?,
-                _ => store.thread(log, parent_us, range).await?,
-            };
+            let mut rows = store.message_page(log, parent_us, range).await?;
             // A page can be short because of its size in bytes, so only an empty one ends the range.
             self.ranges.extend(rows.last().and_then(|row| Some((parent_us, row.us.checked_sub(1)?))));
             match parent_us {
@@ -219,9 +250,9 @@ impl<'a> History<'a> {
                 ),
                 _ => rows.retain(|row| !row.reply_broadcast),
             }
-            all.extend(rows);
+            self.rows = rows.into();
         }
-        self.rows_read += all.len();
-        documents(store, log, &all, self.pins.get_or_insert_default()).await.map(Some)
+        self.rows_read += count;
+        Ok(Some(all))
     }
 }

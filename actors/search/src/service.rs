@@ -2,12 +2,13 @@
 //! may be incomplete.
 
 use crate::condition::Condition;
-use crate::document::{Document, tag};
+use crate::document::tag;
 use crate::index::{Hit, Hits, Index, Order, Request};
 use crate::indexer::{self, History, Indexer};
 use actors_channel::consumer::{Batch, Consumer, ConsumerError, Scope};
 use actors_services::context::Context;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use futures::TryStreamExt;
 use proto::id::{ConversationId, WorkspaceId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -54,8 +55,8 @@ pub struct Search(Option<Indexing>);
 #[derive(Default)]
 struct Plan {
     indexed: Vec<ConversationId>,
-    /// The current documents of the messages in `indexed` that have changed since they were indexed.
-    recent: Vec<Document>,
+    /// The matches among the messages in `indexed` that have changed since they were indexed.
+    recent: Vec<Hit>,
     /// The tags of those messages, and of recently deleted ones. The index must not return them.
     superseded: BTreeSet<String>,
     /// The conversations that the index lacks too much of.
@@ -99,10 +100,7 @@ impl Search {
             let timed_out = |_| Err(ConsumerError("it did not respond in time".into()));
             match scope.context.host.timeout(INDEX_TIMEOUT, search).await.unwrap_or_else(timed_out) {
                 Ok((hits, plan)) => {
-                    unindexed.extend(
-                        plan.recent.iter().filter(|document| condition.matches(document)).map(Hit::from),
-                    );
-                    (indexed, to_scan) = (hits, plan.to_scan);
+                    (indexed, unindexed, to_scan) = (hits, plan.recent, plan.to_scan);
                 }
                 Err(error) => {
                     tracing::warn!(%error, "the search index failed; searching the store instead");
@@ -132,7 +130,7 @@ impl Indexing {
         order: Order,
         limit: usize,
     ) -> Result<(Hits, Plan), ConsumerError> {
-        let mut plan = self.plan(scope).await?;
+        let mut plan = self.plan(scope, condition).await?;
         let readable = Condition::AnyTag(plan.indexed.iter().map(tag::conversation).collect());
         let superseded = Condition::AnyTag(std::mem::take(&mut plan.superseded));
         let condition = Condition::All(vec![condition.clone(), readable, superseded.negated()]);
@@ -145,6 +143,7 @@ impl Indexing {
     async fn plan(
         &self,
         Searchable { context, workspace, conversations }: &Searchable<'_>,
+        condition: &Condition,
     ) -> Result<Plan, ConsumerError> {
         let (store, backlog) = (&*context.store, self.consumer.backlog());
         backlog.note_demand(workspace);
@@ -177,9 +176,12 @@ impl Indexing {
                 continue;
             }
             plan.indexed.push(id.clone());
-            for change in indexer::changes(store, &batch).await? {
+            let mut changes = indexer::changes(store, &batch);
+            while let Some(change) = changes.try_next().await? {
                 plan.superseded.insert(tag::message(id, change.us));
-                plan.recent.extend(change.document);
+                plan.recent.extend(
+                    change.document.filter(|document| condition.matches(document)).as_ref().map(Hit::from),
+                );
             }
         }
         Ok(plan)

@@ -3,6 +3,7 @@
 pub mod conversation;
 pub mod file;
 pub mod message;
+pub mod stored;
 
 use actors_model::login;
 use proto::id::{UserId, WorkspaceId};
@@ -10,6 +11,7 @@ use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Emoji, ItemRow, Preference, UserProfile, UserRow, Usergroup, View, WorkspaceRow};
 use serde_json::{Map, Value, json};
+use stored::StoredJson;
 
 /// A JSON object under construction.
 pub type Object = Map<String, Value>;
@@ -200,10 +202,12 @@ pub fn emoji_value(row: &ItemRow) -> Option<String> {
 
 /// Renders a view without its app and bot ids.
 pub fn view_without_app(workspace: &WorkspaceId, id: &str, view: &View) -> Object {
-    let mut fields = match serde_json::from_str(&view.body) {
-        Ok(Value::Object(body)) => body,
-        _ => Object::new(),
-    };
+    view_as(StoredJson::Parsed, workspace, id, view)
+}
+
+/// Like [`view_without_app`], with the view's blocks and other structured fields in this form.
+pub fn view_as(form: StoredJson, workspace: &WorkspaceId, id: &str, view: &View) -> Object {
+    let mut fields = form.fields(&view.body).unwrap_or_default();
     let non_empty = |id: &str| Some(id.to_owned()).filter(|id| !id.is_empty());
     fields.extend(object(json!({
         "id": id,

@@ -9,6 +9,7 @@ pub mod subteam;
 mod thread;
 
 use crate::json::Object;
+use crate::json::stored::{self, StoredJson};
 use actors_model::command::EventContext;
 use actors_model::login::Login;
 use actors_store::LogId;
@@ -86,18 +87,29 @@ pub fn author(login: &Login) -> Content {
 
 /// Returns the frames that all members receive for a conversation event.
 pub fn events(delivery: &Delivery) -> Vec<String> {
-    let events = conversation_events(&delivery.log, &delivery.event, &delivery.aside);
-    events.into_iter().map(|event| Value::Object(event).to_string()).collect()
+    let events =
+        conversation_events_as(StoredJson::Verbatim, &delivery.log, &delivery.event, &delivery.aside);
+    events.into_iter().map(|event| stored::to_text(&event.into())).collect()
 }
 
 /// Converts a conversation event into Slack events, in the order in which clients should see them. Imported events
 /// produce none.
 pub fn conversation_events(log: &LogId, event: &Event, event_context: &EventContext) -> Vec<Object> {
+    conversation_events_as(StoredJson::Parsed, log, event, event_context)
+}
+
+/// Like [`conversation_events`], with the messages' blocks, attachments and metadata in this form.
+pub fn conversation_events_as(
+    form: StoredJson,
+    log: &LogId,
+    event: &Event,
+    event_context: &EventContext,
+) -> Vec<Object> {
     let ChannelId::Conversation(channel) = &log.channel else { return Vec::new() };
     if event.past {
         return Vec::new();
     }
-    conversation::events(&log.workspace, channel.as_str(), event, event_context)
+    conversation::events(form, &log.workspace, channel.as_str(), event, event_context)
 }
 
 fn with_reply_to(id: Option<i64>, mut frame: Value) -> String {

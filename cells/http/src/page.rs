@@ -20,7 +20,7 @@ pub(super) fn answer(status: StatusCode, kind: &'static str, body: impl Into<Byt
 
 /// Builds a JSON response.
 pub(super) fn json(status: StatusCode, body: &serde_json::Value) -> HttpResponse {
-    answer(status, "application/json; charset=utf-8", body.to_string())
+    answer(status, "application/json; charset=utf-8", actors_slack::json::stored::to_text(body))
 }
 
 /// Builds an HTTP-level refusal with an error code and an optional `Retry-After` delay in seconds.

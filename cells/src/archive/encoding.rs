@@ -1,5 +1,6 @@
 //! Decodes folder names and JSON files that other programs have saved in another encoding.
 
+use actors_model::nesting::{STORED_DEPTH_MAX, flattened};
 use encoding_rs::Encoding;
 use encoding_rs_io::DecodeReaderBytesBuilder;
 use oem_cp::code_table::{DECODING_TABLE_CP_MAP, ENCODING_TABLE_CP_MAP};
@@ -50,8 +51,10 @@ pub(super) fn utf8_reader(file: impl Read) -> io::Result<impl Read> {
 }
 
 /// Parses one item of a list. Half of a surrogate pair, as left by a text that was cut inside an emoji, becomes U+FFFD.
+/// Fields that are nested deeper than an export writes them are [`flattened`].
 pub(super) fn parse_item(json: &str) -> serde_json::Result<Value> {
-    serde_json::from_str(json).or_else(|_| serde_json::from_str(&without_lone_surrogates(json)))
+    let json = flattened(json, STORED_DEPTH_MAX + 1);
+    serde_json::from_str(&json).or_else(|_| serde_json::from_str(&without_lone_surrogates(&json)))
 }
 
 fn without_lone_surrogates(json: &str) -> String {

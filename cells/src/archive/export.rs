@@ -1,12 +1,15 @@
 //! `waggle admin export`: writes the users, the conversation lists, and then one file per conversation and day.
 
+mod day;
+
 use super::{AdminClient, ArchiveError, ArchiveSummary};
 use actors_model::archive::{ConversationList, USERS, days};
+use day::Day;
 use proto::ts;
 use serde_json::{Value, json};
 use std::{
     cmp::Reverse,
-    collections::{BTreeMap, BinaryHeap},
+    collections::BinaryHeap,
     fs::File,
     io::{BufWriter, Write},
     os::unix::fs::OpenOptionsExt,
@@ -27,7 +30,8 @@ pub fn export(
     part.push(".part");
     let part = PathBuf::from(part);
     let begun = File::options().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
-    let written = write(begun, client, all, progress);
+    let day = Day::create(&part.with_extension(format!("day-{}", std::process::id())));
+    let written = day.map_err(ArchiveError::from).and_then(|day| write(begun, day, client, all, progress));
     match &written {
         Ok(_) => std::fs::rename(&part, file)?,
         // A partial file is useless. Ignore a failure to remove it and report the export error.
@@ -38,12 +42,13 @@ pub fn export(
 
 fn write(
     file: File,
+    day: Day,
     client: AdminClient<'_>,
     all: bool,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
     let zip = ZipWriter::new(BufWriter::new(file));
-    let mut export = Export { client, zip, summary: ArchiveSummary::default(), progress };
+    let mut export = Export { client, zip, day, summary: ArchiveSummary::default(), progress };
     export.list(USERS, "users", |client, after| page(client, "archive.list_users", "users", after))?;
     for list in ConversationList::ALL.into_iter().filter(|list| all || *list == ConversationList::Channels) {
         export.list(list.file(), "conversations", |client, after| conversations(client, list, after))?;
@@ -107,6 +112,7 @@ fn conversations(
 struct Export<'a> {
     client: AdminClient<'a>,
     zip: ZipWriter<BufWriter<File>>,
+    day: Day,
     summary: ArchiveSummary,
     progress: &'a mut dyn FnMut(String),
 }
@@ -147,28 +153,32 @@ impl<'a> Export<'a> {
         let mut count = 0;
         while let Some(Reverse((first, _))) = cursors.peek().copied() {
             let end = days::end(first);
-            let mut day: BTreeMap<u64, Value> = BTreeMap::new();
             while cursors.peek().is_some_and(|Reverse((from, _))| *from <= end) {
                 let Some(Reverse((from, parent))) = cursors.pop() else { break };
                 let thread = (parent != 0).then(|| ts::format(parent));
-                let args = json!({ "channel": id, "thread": thread, "from": ts::format(from), "to": ts::format(end) });
-                let mut answer = self.client.request("archive.history", args)?;
-                for message in answer["messages"].as_array_mut().into_iter().flatten() {
+                let (from, to) = (ts::format(from), ts::format(end));
+                let args =
+                    json!({ "channel": id, "thread": thread, "from": from, "to": to, "as_text": true });
+                let answer = self.client.request("archive.history", args)?;
+                for message in answer["messages"].as_array().into_iter().flatten() {
                     let Some(us) = message["ts"].as_str().and_then(ts::parse) else { continue };
                     if message["reply_count"].as_u64().is_some_and(|count| count > 0) {
                         cursors.push(Reverse((us + 1, us)));
                     }
-                    day.insert(us, message.take());
+                    match message["json"].as_str() {
+                        Some(json) => self.day.add(us, json)?,
+                        // An older node ignores `as_text`.
+                        None => self.day.add(us, &message.to_string())?,
+                    }
                 }
                 cursors
                     .extend(answer["next"].as_str().and_then(ts::parse).map(|next| Reverse((next, parent))));
             }
-            count += day.len() as u64;
-            if !day.is_empty() {
+            count += self.day.count() as u64;
+            if self.day.count() > 0 {
                 let name = format!("{folder}/{}.json", days::date(end));
                 self.zip.start_file(name, SimpleFileOptions::default())?;
-                let messages: Vec<Value> = day.into_values().collect();
-                serde_json::to_writer(&mut self.zip, &messages).map_err(std::io::Error::from)?;
+                self.day.drain(&mut self.zip)?;
             }
         }
         self.summary.add("messages", (count, 0));

@@ -19,8 +19,10 @@ use std::path::Path;
 
 /// Maximum number of objects per request.
 const BATCH_ROWS_MAX: usize = 500;
-/// Maximum size of the objects in one request. A request line on the operator socket holds twice as much.
-const BATCH_BYTES_MAX: usize = 512 * 1024;
+/// Size in bytes above which a request takes no further object.
+const BATCH_BYTES_MAX: usize = 256 * 1024;
+/// Maximum size of one object. It holds a message at the default limits, and fits in a request line after a batch.
+const OBJECT_BYTES_MAX: usize = 704 * 1024;
 /// Maximum number of members per request.
 const MEMBERS_MAX: usize = 10_000;
 /// Number of messages of one conversation between progress reports.
@@ -96,7 +98,7 @@ impl Batch {
     /// Adds an object. Returns false if it is too large for any request.
     fn put(&mut self, row: Value) -> bool {
         let bytes = row.to_string().len();
-        if bytes > BATCH_BYTES_MAX {
+        if bytes > OBJECT_BYTES_MAX {
             return false;
         }
         self.bytes += bytes;
@@ -105,8 +107,7 @@ impl Batch {
     }
     /// Takes the objects if they fill a request, or if `all` is set and there are any.
     fn take(&mut self, all: bool) -> Option<Vec<Value>> {
-        // Flush at half the limit, so one more object of any allowed size still fits in the request line.
-        let is_full = self.rows.len() >= BATCH_ROWS_MAX || self.bytes > BATCH_BYTES_MAX / 2;
+        let is_full = self.rows.len() >= BATCH_ROWS_MAX || self.bytes > BATCH_BYTES_MAX;
         let is_due = is_full || (all && !self.rows.is_empty());
         is_due.then(|| std::mem::take(self).rows)
     }
@@ -274,18 +275,19 @@ impl<'a> Import<'a> {
         let fields = message.as_object_mut().ok_or("not a JSON object")?;
         REDUNDANT_FIELDS.iter().for_each(|name| _ = fields.remove(*name));
         let us = time(&message["ts"]).ok_or("bad_timestamp")?;
-        let bytes = message.to_string().len();
-        if bytes > BATCH_BYTES_MAX {
+        let original = identity(&message);
+        self.ids.translate(&mut message);
+        let text = message.to_string();
+        let bytes = text.len();
+        if bytes > OBJECT_BYTES_MAX {
             return Err("too large");
         }
         let Some(first) = state.order.get(us) else {
-            self.ids.translate(&mut message);
-            state.order.put(us, message, bytes);
+            // The buffer limits bytes, so it holds text. A tree can be ninety times as large.
+            state.order.put(us, text.into(), bytes);
             return Ok(());
         };
-        let original = identity(&message);
-        self.ids.translate(&mut message);
-        if identity(first) == identity(&message) {
+        if identity(&buffered(first)) == identity(&message) {
             return Err("duplicate");
         }
         state.displaced.insert(original);
@@ -295,7 +297,7 @@ impl<'a> Import<'a> {
     /// Sends the messages that no unread message can precede.
     fn send_ready(&mut self, state: &mut ConversationImport, from_us: u64) -> Result<(), ArchiveError> {
         while let Some((_, message)) = state.order.next(from_us) {
-            if !state.batch.put(message) {
+            if !state.batch.put(buffered(&message)) {
                 self.summary.skip("messages: too large".into(), 1);
             }
             self.send(state, false)?;
@@ -403,6 +405,11 @@ impl<'a> Import<'a> {
         self.summary.add_response("reactions", &answer);
         Ok(())
     }
+}
+
+/// Parses a message from the reorder buffer.
+fn buffered(text: &Value) -> Value {
+    text.as_str().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default()
 }
 
 /// Returns a hash that is equal for copies of a message.

@@ -215,7 +215,7 @@ impl<'de, F: FnMut(Value) -> bool> Visitor<'de> for ArrayVisitor<'_, F> {
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<(), A::Error> {
         while let Some(item) = items.next_element::<Box<RawValue>>()? {
             self.object.set(0);
-            // An item that cannot be represented, such as one nested too deeply, is reported as not an object.
+            // An item that cannot be represented, such as a number out of range, is reported as not an object.
             let item = encoding::parse_item(item.get()).unwrap_or_default();
             if !(self.take)(item) {
                 return Err(A::Error::custom("stopped by the caller"));

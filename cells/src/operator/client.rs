@@ -1,6 +1,6 @@
 //! A blocking client for the operator socket, used by CLI commands.
 
-use super::{LINE_BYTES_MAX, Reply, Request, address, remote};
+use super::{REPLY_BYTES_MAX, Reply, Request, address, remote};
 use std::{
     io::{self, BufRead, BufReader, Read, Write},
     os::unix::net::UnixStream,
@@ -55,7 +55,7 @@ fn exchange(stream: &mut UnixStream, request: &Request) -> io::Result<Reply> {
         sent => sent?,
     }
     let mut answer = Vec::new();
-    BufReader::new(stream).take(LINE_BYTES_MAX as u64).read_until(b'\n', &mut answer)?;
+    BufReader::new(stream).take(REPLY_BYTES_MAX as u64).read_until(b'\n', &mut answer)?;
     if answer.is_empty() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }

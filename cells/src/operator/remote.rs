@@ -15,7 +15,7 @@ pub mod address;
 pub(super) mod client;
 pub(super) mod server;
 
-use super::LINE_BYTES_MAX;
+use super::REPLY_BYTES_MAX;
 use cells_transport::credentials::Credentials;
 use ractor_cluster::node::NodeConnectionMode;
 use ractor_cluster::{BoxRead, BoxWrite, ClusterBidiStream, IncomingEncryptionMode, NodeServer};
@@ -25,7 +25,7 @@ use std::{io, net::Ipv4Addr, sync::Arc};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, DuplexStream};
 
 /// Maximum number of bytes that either side reads from a connection: one request or reply, and the library's frames.
-const CONNECTION_BYTES_MAX: u64 = LINE_BYTES_MAX as u64 + 64 * 1024;
+const CONNECTION_BYTES_MAX: u64 = REPLY_BYTES_MAX as u64 + 64 * 1024;
 /// Capacity of the buffer between a connection and the `NodeServer`.
 const PIPE_BYTES: usize = 64 * 1024;
 /// The library requires a shared cookie. It is no credential, because the certificates have been verified before.

@@ -268,3 +268,51 @@ async fn commands_beyond_the_window_or_the_rate_are_refused_with_a_delay_and_not
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn a_user_with_too_many_connections_is_refused_until_one_closes() -> Result<()> {
+    let fixture = NodeFixture::with(&[("WAGGLE_ACTORS__SESSIONS_PER_USER_MAX", "2")]).await?;
+    let (ada, bo, url) = (fixture.person("ada").await?, fixture.person("bo").await?, fixture.url());
+    let (mut first, _) = RawSocket::welcomed(&url, &ada.token, json!([])).await?;
+    let _second = RawSocket::welcomed(&url, &ada.token, json!([])).await?;
+    let mut third = RawSocket::json(&url, &fixture.another_token(&ada).await?).await?;
+    third.send_json(&hello(1)).await?;
+    let refused = third.until("refused").await?;
+    assert_eq!(
+        (&refused["code"], &refused["retryAfterMs"]),
+        (&json!("too_many_connections"), &json!(10_000))
+    );
+    assert!(refused["detail"].as_str().is_some_and(|why| why.contains("2 connections")), "{refused}");
+    third.closed(CloseCode::TooManyConnections).await?;
+    let _other_user = RawSocket::welcomed(&url, &bo.token, json!([])).await?;
+
+    first.send_json(&hello(2)).await?;
+    first.closed(CloseCode::ProtocolError).await?;
+    drop((first, third));
+    step("the end of the closed sessions", async {
+        while fixture.metric("ws_connections_active").await? > 2.0 {}
+        anyhow::Ok(())
+    })
+    .await??;
+    RawSocket::welcomed(&url, &ada.token, json!([])).await.map(drop)
+}
+
+#[tokio::test]
+async fn deeply_nested_content_is_refused() -> Result<()> {
+    let fixture = NodeFixture::start().await?;
+    let ada = fixture.person("ada").await?;
+    let channel = fixture.channel("tea", &[&ada]).await?;
+    let (mut socket, _) = RawSocket::welcomed(&fixture.url(), &ada.token, json!([])).await?;
+    let deep = format!("{}{}", "[".repeat(57), "]".repeat(57));
+    let cases = [
+        ("post", "blocks", "invalid_blocks"),
+        ("post", "metadata", "invalid_metadata_format"),
+        ("edit", "attachments", "invalid_attachments"),
+    ];
+    for (frame, part, code) in cases {
+        let content = json!({ "text": "deep", part: deep });
+        socket.send_json(&json!({ "id": "2", frame: { "channel": channel, "content": content } })).await?;
+        assert_eq!(socket.until("refused").await?["code"], code);
+    }
+    Ok(())
+}

@@ -7,8 +7,9 @@ use actors_model::archive::ConversationList;
 use actors_services::context::Context;
 use actors_slack::json;
 use actors_slack::json::conversation::ViewerMembership;
+use actors_slack::json::stored::{self, StoredJson};
 use actors_slack::json::{Viewer, message as shaped};
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX, ReactionCount};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, ReactionCount, message_pages};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
@@ -17,7 +18,7 @@ use serde_json::{Value, json};
 
 /// Maximum number of users, conversations or messages in a page.
 const PAGE_ROWS_MAX: usize = 200;
-/// Message bytes after which a page ends. A line on the operator socket holds twice as much.
+/// Message bytes after which a page ends. It has at least one message.
 const PAGE_BYTES_MAX: usize = 384 * 1024;
 
 /// Returns a page of users with their full profiles.
@@ -90,18 +91,16 @@ pub(super) async fn members(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
 }
 
 /// Returns the messages between `from` and `to` inclusive, oldest first: the conversation's timeline, or the replies in
-/// `thread`. `next` is the time of the following message, even if that is after `to`.
+/// `thread`. `next` is the time of the following message, even if that is after `to`. With `as_text`, each message is
+/// a JSON text under `json`, beside its `ts` and `reply_count`, so that neither side builds its tree.
 pub(super) async fn history(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
     let (workspace, channel, log) = target(admin).await?;
     let time = |name: &str| admin.optional(name).map(|text| ts::parse(&text));
     let (from_us, to_us) = (time("from")?.unwrap_or(0), time("to")?.unwrap_or(Micros::MAX));
-    let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: PAGE_ROWS_MAX + 1 };
+    let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: PAGE_ROWS_MAX };
     let store = &admin.context.store;
-    let rows = match time("thread")? {
-        Some(parent_us) => store.thread(&log, parent_us, range).await?,
-        None => store.messages(&log, range).await?,
-    };
-    let count = rows.iter().take(PAGE_ROWS_MAX).take_while(|row| row.us <= to_us).count();
+    let (rows, after_page) = message_pages::read(&**store, &log, time("thread")?.unwrap_or(0), range).await?;
+    let count = rows.iter().take_while(|row| row.us <= to_us).count();
     let mut reactions = match &rows[..count] {
         [] => Vec::new(),
         [first, .., last] => store.reactions(&log, first.us, last.us).await?,
@@ -111,15 +110,21 @@ pub(super) async fn history(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
         complete_reaction_users(admin.context, &log, many).await?;
     }
     let (mut messages, mut bytes, mut next) = (Vec::with_capacity(count), 0, rows.get(count));
+    let as_text = admin.flag("as_text")?;
+    let form = if as_text { StoredJson::Verbatim } else { StoredJson::Parsed };
     for row in &rows[..count] {
-        let mut shape = message::archived(row, shaped::message(&workspace, channel.as_str(), row));
+        let mut shape = message::archived(row, shaped::message_as(form, &workspace, channel.as_str(), row));
         if let Some(reactions) = shaped::reactions(&reactions, row.us) {
             shape.insert("reactions".into(), reactions);
         }
         if row.reply_count > 0 {
             shape.insert("replies".into(), replies(admin.context, &log, row).await?);
         }
-        let message = Value::Object(shape);
+        let mut message = Value::Object(shape);
+        if as_text {
+            let text = stored::to_text(&message);
+            message = json!({ "ts": ts::format(row.us), "reply_count": row.reply_count, "json": text });
+        }
         bytes += message.to_string().len();
         if bytes > PAGE_BYTES_MAX && !messages.is_empty() {
             next = Some(row);
@@ -127,7 +132,7 @@ pub(super) async fn history(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
         }
         messages.push(message);
     }
-    Ok(json!({ "messages": messages, "next": next.map(|row| ts::format(row.us)) }))
+    Ok(json!({ "messages": messages, "next": next.map(|row| row.us).or(after_page).map(ts::format) }))
 }
 
 /// Completes a reaction's truncated user list. Only current members can be found.
@@ -151,6 +156,6 @@ async fn complete_reaction_users(
 /// Returns the author and time of a message's first thousand replies.
 async fn replies(context: &Context, log: &LogId, parent: &MessageRow) -> Result<Value, AdminError> {
     let range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
-    let rows = context.store.thread(log, parent.us, range).await?;
-    Ok(rows.iter().map(|row| json!({ "user": row.sender, "ts": ts::format(row.us) })).collect())
+    let reply = |row: MessageRow| json!({ "user": row.sender, "ts": ts::format(row.us) });
+    Ok(message_pages::map(&*context.store, log, parent.us, range, reply).await?.into())
 }

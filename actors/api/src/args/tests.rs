@@ -23,6 +23,15 @@ fn form_json_and_multipart_bodies_parse_alike() {
 }
 
 #[test]
+fn large_structures_of_a_json_body_stay_text_until_they_are_used() {
+    let large = json!(vec![1; TREE_BYTES_MAX / 3]);
+    let body = json!({ "a": large, "b": large, "c": { "small": 1 } });
+    let parsed = parse(JSON, None, body.to_string().as_bytes(), &[]).unwrap();
+    assert!(parsed["a"].is_array() && parsed["b"].is_string() && parsed["c"].is_object());
+    assert_eq!(super::json(&parsed, "b").unwrap(), Some(large));
+}
+
+#[test]
 fn query_and_body_are_merged_and_the_body_wins() {
     let merged = parse(FORM, Some("channel=C1&limit=5"), b"limit=6", &[]).unwrap();
     assert_eq!(merged, args(json!({ "channel": "C1", "limit": "6" })));

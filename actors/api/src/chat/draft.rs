@@ -11,6 +11,8 @@ use serde_json::Value;
 
 /// Maximum number of attachments in a message (Slack's limit).
 const ATTACHMENTS_MAX: usize = 100;
+/// Maximum size of each of a bot's custom name, emoji and icon URL, in bytes.
+const IDENTITY_BYTES_MAX: usize = 8 * 1024;
 /// Maximum length of `markdown_text`, in characters (Slack's limit).
 pub(super) const MARKDOWN_CHARS_MAX: usize = 12_000;
 
@@ -136,10 +138,14 @@ impl Draft {
             streaming: false,
             ..before
         };
-        let has_custom_identity =
-            ![&self.username, &self.icon_emoji, &self.icon_url].iter().all(|word| word.is_empty());
+        let identity =
+            [("username", &self.username), ("icon_emoji", &self.icon_emoji), ("icon_url", &self.icon_url)];
+        let has_custom_identity = identity.iter().any(|(_, word)| !word.is_empty());
         // As in Slack, a custom name or icon is ignored without the scope.
         if has_custom_identity && !bot.bot_id.is_empty() && call.has("chat:write.customize") {
+            if let Some((name, _)) = identity.iter().find(|(_, word)| word.len() > IDENTITY_BYTES_MAX) {
+                return Err(Failure::argument(name, &format!("must be at most {IDENTITY_BYTES_MAX} bytes")));
+            }
             (content.username, content.icon_emoji) = (self.username, self.icon_emoji);
             content.icon_url = self.icon_url;
         }
@@ -194,7 +200,7 @@ pub(super) fn list_argument(
     if part.name == ATTACHMENTS.name && items.len() > ATTACHMENTS_MAX {
         return Err(Failure::named("too_many_attachments"));
     }
-    bounded(&value, bytes_max, part.too_long)?;
+    args::check_depth(part.invalid, part.name, &bounded(&value, bytes_max, part.too_long)?)?;
     let faults = (part.validate)(&value);
     if !faults.is_empty() {
         return Err(Failure::validation(part.invalid, &faults));
@@ -227,7 +233,9 @@ pub(super) fn metadata(
     if !value["event_type"].is_string() || !value["event_payload"].is_object() {
         return Err(Failure::named("invalid_metadata_schema"));
     }
-    bounded(&value, bytes_max, "metadata_too_large").map(Some)
+    let text = bounded(&value, bytes_max, "metadata_too_large")?;
+    args::check_depth("invalid_metadata_format", "metadata", &text)?;
+    Ok(Some(text))
 }
 
 fn bounded(value: &Value, bytes_max: usize, too_long: &'static str) -> Result<String, Failure> {

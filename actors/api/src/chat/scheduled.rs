@@ -2,7 +2,7 @@
 //! its author until it is posted.
 
 use super::draft::Draft;
-use crate::items::{ITEMS_MAX, ItemErrors};
+use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items, page};
 use actors_model::item_table::PutCondition;
 use actors_services::context::Context;
@@ -10,13 +10,13 @@ use actors_services::create_conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
-use actors_slack::json::message::content_fields;
+use actors_slack::json::message::content_fields_as;
 use actors_store::LogId;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemKind, ItemRow, Scheduled};
-use serde_json::{Value, json};
+use serde_json::json;
 
 const UNKNOWN: &str = "invalid_scheduled_message_id";
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: UNKNOWN, missing: UNKNOWN };
@@ -88,33 +88,26 @@ pub async fn list(call: &Call) -> ApiResult {
     let oldest = args::time(&call.args, "oldest", "invalid_ts_oldest")?.unwrap_or(0);
     let latest = args::time(&call.args, "latest", "invalid_ts_latest")?.unwrap_or(Micros::MAX);
     let limit = args::limit(&call.args, PAGE_MAX, PAGE_MAX)?;
-    let after: Option<String> = page::after("scheduled", args::text(&call.args, "cursor").as_deref())?;
-    let rows = items::all(call, &user_log(call), ItemKind::Scheduled).await?;
-    let mut found: Vec<(String, &String, &ItemRow, &Scheduled)> = rows
-        .iter()
-        .filter_map(|(id, row)| Some((id, row, message_of(row)?)))
-        .filter(|(_, _, message)| {
-            channel.as_ref().is_none_or(|requested| requested.as_str() == message.channel)
-        })
-        .filter(|(_, _, message)| (oldest..=latest).contains(&message.post_at_us))
-        .map(|(id, row, message)| (format!("{:020}:{id}", message.post_at_us), id, row, message))
-        .filter(|(sort_key, ..)| after.as_ref().is_none_or(|after| sort_key > after))
-        .collect();
-    found.sort_unstable_by(|one, other| one.0.cmp(&other.0));
-    let more = found.len() > limit;
-    found.truncate(limit);
-    let next = found.last().filter(|_| more).map(|(sort_key, ..)| page::token("scheduled", sort_key));
-    let shape = |(_, id, row, message): &(String, &String, &ItemRow, &Scheduled)| {
-        json!({
+    let time = |row: &ItemRow| {
+        let is_in_channel =
+            |message: &&Scheduled| channel.as_ref().is_none_or(|id| id.as_str() == message.channel);
+        let post_at_us = message_of(row).filter(is_in_channel)?.post_at_us;
+        (oldest..=latest).contains(&post_at_us).then_some(post_at_us)
+    };
+    let found =
+        ItemPage::read(call, (&user_log(call), ItemKind::Scheduled), ("scheduled", limit), time).await?;
+    let shape = |(id, row): (String, ItemRow)| {
+        let message = message_of(&row)?;
+        Some(json!({
             "id": id,
             "channel_id": message.channel,
             "post_at": message.post_at_us / 1_000_000,
             "date_created": row.created_us / 1_000_000,
             "text": message.content.as_ref().map_or("", |content| &content.text),
-        })
+        }))
     };
-    let messages: Vec<Value> = found.iter().map(shape).collect();
-    Ok(json::object(json!({ "scheduled_messages": messages, "response_metadata": page::next(next) })))
+    let messages = found.rows.into_values().filter_map(shape).collect();
+    Ok(call.listing("scheduled_messages", messages, json!({ "response_metadata": page::next(found.next) })))
 }
 
 fn user_log(call: &Call) -> LogId {
@@ -131,18 +124,22 @@ fn message_of(row: &ItemRow) -> Option<&Scheduled> {
 /// Fails if another message would exceed the total limit or the limit per time window. Two concurrent calls may both
 /// pass.
 async fn check_capacity(call: &Call, channel: &ConversationId, post_at_us: Micros) -> Result<(), Failure> {
-    let rows = items::all(call, &user_log(call), ItemKind::Scheduled).await?;
-    let messages = rows.iter().filter_map(|(_, row)| message_of(row));
-    let in_window = messages.filter(|message| {
+    let is_near = |message: &Scheduled| {
         message.channel == channel.as_str() && message.post_at_us.abs_diff(post_at_us) < WINDOW_US
-    });
-    let has_capacity = rows.len() < ITEMS_MAX && in_window.count() < WINDOW_MESSAGES_MAX;
+    };
+    let (mut total, mut in_window) = (0, 0);
+    let count = |_, row: ItemRow| {
+        total += 1;
+        in_window += usize::from(message_of(&row).is_some_and(is_near));
+    };
+    items::each(call, &user_log(call), ItemKind::Scheduled, count).await?;
+    let has_capacity = total < ITEMS_MAX && in_window < WINDOW_MESSAGES_MAX;
     if has_capacity { Ok(()) } else { Err(Failure::named("restricted_too_many")) }
 }
 
 /// Renders the message as it will be posted.
 fn delayed_message_json(call: &Call, content: &Content) -> Object {
-    let mut shape = content_fields(Some(content));
+    let mut shape = content_fields_as(call.stored_json(), Some(content));
     let user =
         json!({ "type": "delayed_message", "user": call.user().as_str(), "team": call.workspace().as_str() });
     shape.extend(json::object(user));

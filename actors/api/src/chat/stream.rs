@@ -107,6 +107,8 @@ fn task_card(chunk: &Value) -> Result<Value, Failure> {
     for name in ["sources", "icon", "hide_title"].into_iter().filter(|name| !chunk[name].is_null()) {
         card[name] = chunk[name].clone();
     }
+    // The card may end up in the tasks of a plan.
+    args::check_depth("invalid_chunks", "chunks", &format!("[[[{card}]]]"))?;
     Ok(card)
 }
 

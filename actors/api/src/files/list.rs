@@ -8,14 +8,13 @@ use actors_model::access::InConversation;
 use actors_services::context::Context;
 use actors_services::files::access::{AccessibleFile, find};
 use actors_slack::failure::Failure;
-use actors_slack::json;
+use actors_slack::json::stored::JsonList;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::{FileId, UserId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, KeptFile, SharedFile};
-use serde_json::json;
 use std::collections::BTreeSet;
 
 /// Maximum number of files read from each log, newest first.
@@ -68,11 +67,15 @@ impl FileFilter {
 pub async fn list(call: &Call) -> ApiResult {
     let file_filter = FileFilter::read(call)?;
     let ids: Vec<FileId> = ids(call, &file_filter).await?.into_iter().collect();
-    let (range, paging) = page::by_number_or_cursor(&call.args, CURSOR_KIND, &ids)?;
-    let found = look_up(call, ids[range].to_vec()).await?;
-    let files: Vec<_> = found.iter().map(|found| file_json(call, found)).collect();
-    let mut answer = json::object(json!({ "files": files }));
-    answer.extend(paging);
+    let (mut rest, paging) = page::by_number_or_cursor(&call.args, CURSOR_KIND, &ids)?;
+    let mut files = JsonList::default();
+    while !page::is_full(&files) && !rest.is_empty() {
+        let some = rest.by_ref().take(CONCURRENT_LOOKUPS).map(|at| ids[at].clone()).collect();
+        look_up(call, some).await?.iter().for_each(|found| files.push(file_json(call, found)));
+    }
+    let next = rest.next().map(|at| page::token_at(&paging, CURSOR_KIND, &ids, at));
+    let mut answer = call.listing("files", files, paging.into());
+    page::shortened(call, &mut answer, next);
     Ok(answer)
 }
 

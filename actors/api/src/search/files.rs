@@ -14,8 +14,10 @@ use actors_search::service::{Search, Searchable};
 use actors_services::files::access::{self, AccessibleFile};
 use actors_services::files::{scan, text};
 use actors_slack::failure::Failure;
+use actors_slack::json::stored::JsonList;
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::id::{ConversationId, FileId};
+use proto::v1::MessageRow;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,8 +62,10 @@ pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Fai
         found.reverse();
     }
     let paging = NumberedPage::read(&call.args, found.len())?;
-    let matches = found[paging.range()].iter().map(|found| crate::files::file_json(call, found).into());
-    let mut results = paging.search_results(matches.collect());
+    let matches: JsonList =
+        found[paging.range()].iter().map(|found| crate::files::file_json(call, found)).collect();
+    let mut results = paging.search_results(Vec::new());
+    results["matches"] = matches.finish(call.stored_json());
     if is_partial {
         results["partial"] = true.into();
         call.warn(
@@ -84,9 +88,16 @@ async fn candidates(call: &Call, query: &Resolved) -> Result<(BTreeSet<String>, 
     let scope = Searchable { context, workspace: call.workspace(), conversations: &query.conversations };
     let found = Box::pin(Search::of(context).find(&scope, &condition, Order::Newest, FILES_MAX)).await?;
     let read = |hit: Hit| context.store.message(&call.log(&hit.channel), hit.us);
-    let rows: Vec<_> = stream::iter(found.hits.hits).map(read).buffered(READS_MAX).try_collect().await?;
-    let files = rows.into_iter().flatten().flat_map(|row| row.content.unwrap_or_default().files);
-    let ids: BTreeSet<String> = files.take(FILES_MAX).map(|file| file.id).collect();
+    let file_ids = |row: Option<MessageRow>| -> Vec<String> {
+        row.and_then(|row| row.content)
+            .into_iter()
+            .flat_map(|content| content.files)
+            .map(|file| file.id)
+            .collect()
+    };
+    let rows = stream::iter(found.hits.hits).map(read).buffered(READS_MAX);
+    let ids: Vec<String> = rows.map_ok(file_ids).try_concat().await?;
+    let ids: BTreeSet<String> = ids.into_iter().take(FILES_MAX).collect();
     let is_cut = found.is_partial || found.hits.total > FILES_MAX || ids.len() == FILES_MAX;
     Ok((ids, is_cut))
 }

@@ -2,9 +2,10 @@
 
 use super::{AppDispatcher, ConnectionHandle};
 use crate::interaction;
-use crate::outbox::{ACK_TIMEOUT, Assignment, Lane, PENDING_MAX};
+use crate::outbox::{ACK_TIMEOUT, Assignment, Lane};
 use crate::progress::INTERACTIONS;
 use crate::socket_mode::ToAppConnection;
+use actors_slack::json::stored::StoredJson;
 use actors_store::READ_ROWS_MAX;
 use proto::v1::HeardLog;
 use proto::v1::event::Body;
@@ -44,7 +45,7 @@ impl AppDispatcher {
         let is_needed = self.outbox.is_full()
             && self.stop_deadline.is_none()
             && self.connections.iter().any(|connection| connection.lane == Lane::Interactions);
-        if !is_needed || self.outbox.pending_interactions().count() >= PENDING_MAX {
+        if !is_needed || self.outbox.has_many_interactions() {
             return;
         }
         let log = self.log();
@@ -54,7 +55,9 @@ impl AppDispatcher {
         for event in page.events {
             if let Some(Body::Asked(asked)) = &event.body {
                 let age = Duration::from_micros(self.context.host.now_us().saturating_sub(event.us));
-                let envelope = interaction::envelope(&self.context, &self.login, &event, asked, age);
+                let (form, context) = (StoredJson::Verbatim, &self.context);
+                let envelope = interaction::envelope(form, context, &self.login, &event, asked, age).await;
+                let Ok(envelope) = envelope else { return };
                 self.outbox.enqueue_ahead(&log.channel, event.seq, envelope.into_iter().collect());
             }
             self.outbox.advance_interactions_to(event.seq);

@@ -3,11 +3,12 @@
 use actors_model::access::InWorkspace;
 use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
-use actors_model::markup;
+use actors_model::{markup, nesting};
 use actors_services::context::Context;
 use actors_store::LogId;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
+use proto::v1::Content;
 use proto::v1::client_frame::Frame;
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refus
             &post.channel,
             post.key,
             Operation::Post {
-                content: post.content.unwrap_or_default(),
+                content: checked(post.content)?,
                 thread_us: post.thread_us,
                 reply_broadcast: post.reply_broadcast,
                 client_msg_id: String::new(),
@@ -41,7 +42,7 @@ pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refus
         Frame::Edit(edit) => command(
             &edit.channel,
             edit.key,
-            Operation::Edit { target_us: edit.target_us, content: edit.content.unwrap_or_default() },
+            Operation::Edit { target_us: edit.target_us, content: checked(edit.content)? },
         ),
         Frame::Delete(delete) => {
             command(&delete.channel, delete.key, Operation::Delete { target_us: delete.target_us })
@@ -61,6 +62,19 @@ pub fn parse_request(login: &Login, frame: Frame) -> Result<ClientRequest, Refus
         Frame::Leave(leave) => command(&leave.channel, leave.key, Operation::Leave),
         other => Ok(ClientRequest::Other(Box::new(other))),
     }
+}
+
+/// Refuses new content that is nested too deeply. The channel does not check this, because it also receives the stored
+/// parts of older messages, in edits and from timers.
+fn checked(content: Option<Content>) -> Result<Content, Refusal> {
+    let content = content.unwrap_or_default();
+    let parts = [
+        (&content.blocks, "invalid_blocks"),
+        (&content.attachments, "invalid_attachments"),
+        (&content.metadata, "invalid_metadata_format"),
+    ];
+    let code = parts.into_iter().find_map(|(json, code)| nesting::is_too_deep(json).then_some(code));
+    code.map_or(Ok(content), |code| Err(Refusal::Named(code)))
 }
 
 /// Overwrites the author fields of a post or edit with the login's ids, and escapes its text into the stored markup.

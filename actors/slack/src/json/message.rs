@@ -1,5 +1,6 @@
 //! Renders messages: posts by users and bots, and system messages about the channel.
 
+use super::stored::StoredJson;
 use super::{Object, file, object};
 use actors_store::ReactionCount;
 use proto::id::WorkspaceId;
@@ -15,6 +16,11 @@ const SYSTEM_USER: &str = "USLACKBOT";
 
 /// Renders a message without its reactions. `channel` only selects between the `channel_…` and `group_…` subtypes.
 pub fn message(workspace: &WorkspaceId, channel: &str, row: &MessageRow) -> Object {
+    message_as(StoredJson::Parsed, workspace, channel, row)
+}
+
+/// Like [`message`], with blocks, attachments and metadata in this form.
+pub fn message_as(form: StoredJson, workspace: &WorkspaceId, channel: &str, row: &MessageRow) -> Object {
     let mut fields = object(json!({ "type": "message", "ts": ts::format(row.us) }));
     let content = row.content.as_ref();
     let origin = content.and_then(|content| content.origin.as_ref());
@@ -29,7 +35,7 @@ pub fn message(workspace: &WorkspaceId, channel: &str, row: &MessageRow) -> Obje
                 fields.insert("user".into(), if sender.is_empty() { SYSTEM_USER } else { sender }.into());
             }
             fields.insert("team".into(), workspace.as_str().into());
-            fields.extend(content_fields(content));
+            fields.extend(content_fields_as(form, content));
         }
         MessageKind::Pin => fields.extend(pinned(channel, sender, content.map_or("", |c| &c.text))),
         kind => {
@@ -67,13 +73,18 @@ pub fn reactions(counts: &[ReactionCount], us: Micros) -> Option<Value> {
 
 /// Renders a message's content: text, structured parts and bot identity.
 pub fn content_fields(content: Option<&Content>) -> Object {
+    content_fields_as(StoredJson::Parsed, content)
+}
+
+/// Like [`content_fields`], with blocks, attachments and metadata in this form.
+pub fn content_fields_as(form: StoredJson, content: Option<&Content>) -> Object {
     let Some(content) = content else { return object(json!({ "text": "" })) };
     let mut fields = object(json!({ "text": content.text }));
     let parts =
         [("blocks", &content.blocks), ("attachments", &content.attachments), ("metadata", &content.metadata)];
-    for (name, text) in parts {
-        // The value was validated on input. If it still does not parse, omit it rather than fail the whole page.
-        if let Ok(value) = serde_json::from_str::<Value>(text) {
+    for (name, text) in parts.into_iter().filter(|(_, text)| !text.is_empty()) {
+        // A native client can store any text. If it does not parse, omit it rather than fail the whole page.
+        if let Some(value) = form.value(text) {
             fields.insert(name.into(), value);
         }
     }

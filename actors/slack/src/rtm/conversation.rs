@@ -4,7 +4,8 @@
 //! A live delivery carries the rows that the event changed. A replay has only the event, so its frames contain less.
 
 use super::items;
-use crate::json::message::{message, subtype_prefix};
+use crate::json::message::{message_as, subtype_prefix};
+use crate::json::stored::StoredJson;
 use crate::json::{Object, object};
 use actors_model::command::EventContext;
 use actors_model::conversation::files::parse_share_id;
@@ -17,6 +18,7 @@ use serde_json::{Value, json};
 
 /// Builds the frames of one event.
 struct FrameBuilder<'a> {
+    form: StoredJson,
     workspace: &'a WorkspaceId,
     channel: &'a str,
     event: &'a Event,
@@ -25,12 +27,13 @@ struct FrameBuilder<'a> {
 
 /// Returns the frames of an event, in the order in which clients should see them.
 pub(super) fn events(
+    form: StoredJson,
     workspace: &WorkspaceId,
     channel: &str,
     event: &Event,
     event_context: &EventContext,
 ) -> Vec<Object> {
-    let told = FrameBuilder { workspace, channel, event, event_context };
+    let told = FrameBuilder { form, workspace, channel, event, event_context };
     match &event.body {
         Some(Body::Posted(posted)) => told.posted(posted),
         Some(Body::Edited(edited)) => told.edited(edited).into_iter().collect(),
@@ -251,6 +254,6 @@ impl FrameBuilder<'_> {
     }
 
     fn message_json(&self, row: &MessageRow) -> Object {
-        message(self.workspace, self.channel, row)
+        message_as(self.form, self.workspace, self.channel, row)
     }
 }

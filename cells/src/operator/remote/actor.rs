@@ -7,7 +7,7 @@
 
 use super::{Pipe, node_server};
 use crate::operator::dispatcher::Dispatcher;
-use crate::operator::{LINE_BYTES_MAX, OperatorErrorKind, Reply, Request};
+use crate::operator::{LINE_BYTES_MAX, OperatorErrorKind, REPLY_BYTES_MAX, Reply, Request};
 use actors_admin::audit::Caller;
 use cluster::host::Host;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort, SupervisionEvent};
@@ -74,6 +74,10 @@ impl Actor for Operator {
         let dispatcher = self.dispatcher.clone();
         self.host.spawn("operator", async move {
             let reply = match serde_json::from_slice::<Request>(&request) {
+                _ if request.len() > LINE_BYTES_MAX => {
+                    let why = format!("a request must have at most {LINE_BYTES_MAX} bytes");
+                    Reply::refused(OperatorErrorKind::Usage, why)
+                }
                 Ok(request) => dispatcher.dispatch(&admission.caller, &request).await,
                 Err(error) => Reply::refused(OperatorErrorKind::Usage, format!("invalid request: {error}")),
             };
@@ -87,8 +91,8 @@ impl Actor for Operator {
 fn respond(port: RpcReplyPort<Vec<u8>>, reply: &Reply) {
     let encode = |reply: &Reply| serde_json::to_vec(reply).expect("a reply has only string keys");
     let mut bytes = encode(reply);
-    if bytes.len() > LINE_BYTES_MAX {
-        let why = format!("the request ran, but its response exceeds {LINE_BYTES_MAX} bytes");
+    if bytes.len() > REPLY_BYTES_MAX {
+        let why = format!("the request ran, but its response exceeds {REPLY_BYTES_MAX} bytes");
         bytes = encode(&Reply::refused(OperatorErrorKind::Unknown, why));
     }
     let _ = port.send(bytes); // the caller may have given up

@@ -31,7 +31,18 @@ interface Results {
 interface Reply {
   messages: Results;
   warning?: string;
-  response_metadata?: { messages?: string[] };
+  response_metadata?: { messages?: string[]; next_cursor?: string };
+}
+
+/** Reads a page of results, which takes several calls if its messages are large. */
+async function readPage(args: object): Promise<Reply> {
+  const matches: Results["matches"] = [];
+  for (let cursor: string | undefined; ; ) {
+    const reply = await api<Reply>("search.messages", { ...args, cursor });
+    matches.push(...reply.messages.matches);
+    cursor = reply.response_metadata?.next_cursor;
+    if (!cursor) return { ...reply, messages: { ...reply.messages, matches } };
+  }
 }
 
 /** A message outside its list, with a link to it. */
@@ -94,7 +105,7 @@ function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: n
   const root = useRef<HTMLDivElement>(null);
   const tz_offset = -60 * new Date().getTimezoneOffset();
   const args = { query, page, count: PAGE_RESULTS, sort: SORTS[sort], highlight: true, tz_offset };
-  const { value, placeholder } = useLoaded(() => api<Reply>("search.messages", args), []);
+  const { value, placeholder } = useLoaded(() => readPage(args), []);
   useLayoutEffect(() => void (root.current && value && highlight(root.current, query, value.messages)));
   if (!value) return placeholder;
   const { total, matches, partial } = value.messages;

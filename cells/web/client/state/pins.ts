@@ -1,7 +1,7 @@
 // The pinned messages of the conversations that have been opened.
 
 import { signal } from "@preact/signals";
-import { api } from "./http";
+import { apiList } from "./http";
 import { fromSlack, type Message, type SlackMessage } from "./message";
 
 export const pins = signal<Record<string, Message[]>>({});
@@ -10,7 +10,7 @@ const latestRequest = new Map<string, object>();
 export async function loadPins(channel: string): Promise<void> {
   const request = {};
   latestRequest.set(channel, request);
-  const { items } = await api<{ items: { message: SlackMessage }[] }>("pins.list", { channel });
+  const items = await apiList<{ message: SlackMessage }>("pins.list", "items", { channel });
   if (latestRequest.get(channel) !== request) return;
   pins.value = { ...pins.value, [channel]: items.map(({ message }) => fromSlack(message)) };
 }
