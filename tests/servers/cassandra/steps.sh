@@ -16,7 +16,7 @@ cassandra_suite() {
   counted "$1" cargo_counts cargo test --locked --workspace --test suite -- "${@:2}"
 }
 
-# on_cassandra COMMAND...: runs SDK tests with every node that they start on one Cassandra server.
+# on_cassandra COMMAND...: runs tests with every node that they start on one Cassandra server.
 # Each node creates a keyspace, so the server gets more memory and does not flush its schema after every table.
 on_cassandra() {
   local flags='-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Dcassandra.test.flush_local_schema_changes=false'
@@ -45,7 +45,8 @@ cassandra_tests() {
 nightly_cassandra() {
   have_cassandra cassandra-nightly || return 0
   cassandra_suite cassandra-replicas cassandra::three_replicas:: --test-threads=1 --nocapture
-  cassandra_suite restore-matrix restores::cassandra::whole_matrix --nocapture
+  counted restore-matrix cargo_counts on_cassandra \
+    cargo test --locked --workspace --test suite -- restores::cassandra::whole_matrix --nocapture
   sdk_tests
   local file
   for file in tests/sdk/test_*.py; do
