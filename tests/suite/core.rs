@@ -4,6 +4,7 @@ mod activation;
 mod ahead_of_tail;
 mod audit_log;
 mod batcher;
+mod damaged_consumer;
 mod follow_ups;
 mod forward;
 mod limits;

@@ -14,7 +14,7 @@ use crate::router::{Router, back_off};
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 pub use backlog::Backlog;
 use futures::future::BoxFuture;
-use futures::{StreamExt, stream};
+use futures::{StreamExt, TryFutureExt, stream};
 use prost::Message;
 use proto::id::WorkspaceId;
 use proto::v1::Event;
@@ -97,6 +97,10 @@ pub trait Sink: Send + Sync + 'static {
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>>;
     /// Processes batches of different logs, and then moves their cursors to at least [`Batch::end`].
     fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()>;
+    /// Does the same, but may leave out logs whose data is damaged. Returns those, each with the damage.
+    fn deliver_undamaged(&self, batches: Vec<Batch>) -> SinkFuture<'_, Vec<(LogId, ConsumerError)>> {
+        Box::pin(self.deliver(batches).map_ok(|()| Vec::new()))
+    }
 }
 
 /// The logs that a node's consumer follows.
@@ -268,7 +272,9 @@ impl Consumer {
     async fn deliver(&self, batches: Vec<Batch>, source: &'static str) -> Result<(), ConsumerError> {
         let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
         if !batches.is_empty() {
-            self.0.sink.deliver(batches).await?;
+            for (log, damage) in self.0.sink.deliver_undamaged(batches).await? {
+                self.0.backlog.skip(&log, damage);
+            }
         }
         metrics::counter!("waggle_consumer_events_total", "consumer" => self.0.purpose, "source" => source)
             .increment(events as u64);

@@ -7,7 +7,7 @@ use actors_channel::channel::load;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
 use futures::stream::{self, BoxStream};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryFutureExt};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -34,11 +34,16 @@ impl Sink for Indexer {
     }
 
     fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {
+        self.deliver_undamaged(batches).map_ok(drop).boxed()
+    }
+
+    fn deliver_undamaged(&self, batches: Vec<Batch>) -> SinkFuture<'_, Vec<(LogId, ConsumerError)>> {
         async move {
             if batches.iter().any(|batch| batch.tail < batch.after) {
                 self.index.invalidate().await?;
             }
             let (mut all, mut words, mut cursors) = (Vec::new(), 0, Vec::new());
+            let mut damaged = Vec::new();
             'batches: for batch in &batches {
                 if batch.has_gap {
                     self.rebuild(batch).await?;
@@ -49,6 +54,7 @@ impl Sink for Indexer {
                 while let Some(change) = changes.next().await {
                     if let Err(error @ StoreError::Damaged(_)) = &change {
                         tracing::error!(log = ?batch.log, %error, "cannot index a damaged conversation");
+                        damaged.push((batch.log.clone(), ConsumerError(error.to_string())));
                         continue 'batches;
                     }
                     let change = change?;
@@ -61,7 +67,7 @@ impl Sink for Indexer {
                 }
                 cursors.push((batch.log.clone(), batch.after, batch.end()));
             }
-            self.index.apply(all, cursors).await
+            self.index.apply(all, cursors).await.map(|()| damaged)
         }
         .boxed()
     }
