@@ -64,6 +64,8 @@ async fn write_and_erase(node: &Node, installation: &Installation) -> Result<()>
     node.ok("files.sharedPublicURL", &installation.token, json!({ "file": file["id"] })).await?;
     super::documents::until_processed(node).await?;
     until_indexed(node).await?;
+    let store = node.data.path().join("store.redb");
+    eventually("the secrets to reach the store's file", async || Ok(has_secret(&fs::read(&store)?))).await?;
     for (ts, text) in [(&parent, &*format!("{SECRET} again")), (&parent, "parent"), (&reply, "reply")] {
         call("chat.update", json!({ "ts": ts, "text": text, "blocks": [], "attachments": [] })).await?;
     }
@@ -126,7 +128,6 @@ async fn erased_content_leaves_the_logs_the_backups_and_the_disk() -> Result<()>
     }
     let wal = data.path().join("store.redb.wal");
     eventually("the write-ahead log to be wiped", async || Ok(!has_secret(&fs::read(&wal)?))).await?;
-    assert!(!files_with_secrets(&data.path()).is_empty(), "the test can see what the interval is for");
 
     eventually("the index to delete entries", async || index_has_deleted_words(&node)).await?;
 
