@@ -144,7 +144,8 @@ fn the_manual_states_the_real_defaults() -> Result<()> {
     let (path, defaults) = (repository_path("docs/configuration.md"), EXPLAINED.parse::<Table>()?);
     let (page, mut generated, mut column, mut rows) = (fs::read_to_string(&path)?, String::new(), None, 0);
     for line in page.lines() {
-        let mut cells: Vec<String> = line.split('|').map(str::to_owned).collect();
+        // An escaped bar does not end a cell.
+        let mut cells: Vec<String> = line.replace("\\|", "\0").split('|').map(str::to_owned).collect();
         match column {
             _ if !line.starts_with('|') => column = None,
             None => column = cells.windows(2).position(|pair| pair == [" Setting ", " Default "]),
@@ -156,7 +157,7 @@ fn the_manual_states_the_real_defaults() -> Result<()> {
                 rows += 1;
             }
         }
-        generated += &(cells.join("|") + "\n");
+        generated += &(cells.join("|").replace('\0', "\\|") + "\n");
     }
     assert!(rows >= 20, "only {rows} rows with a default were found");
     if env::var_os("WAGGLE_TABLE").is_some_and(|mode| mode == "write") {
