@@ -28,10 +28,15 @@ pub(crate) fn save(
     let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial);
     let file =
         file.with_context(|| format!("cannot create {shown}; choose a folder that you can write to"))?;
-    let saved = connect().and_then(|node| receive(node, file, progress)).and_then(|summary| {
+    let saved = connect().and_then(|node| receive(node, file, progress)).and_then(|mut summary| {
         is_free()?;
         fs::rename(&partial, path)?;
-        File::open(std::path::absolute(path)?.parent().unwrap_or(Path::new("/")))?.sync_all()?;
+        let sync = || File::open(std::path::absolute(path)?.parent().unwrap_or(Path::new("/")))?.sync_all();
+        if let Err(error) = sync() {
+            summary
+                .warnings
+                .push(format!("{shown} is complete, but a power failure could still lose it: {error}"));
+        }
         Ok(summary)
     });
     if saved.is_err() {

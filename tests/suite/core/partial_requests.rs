@@ -2,7 +2,7 @@
 
 use super::rig::Rig;
 use crate::serve::{text, waggle};
-use actors_store::LogId;
+use actors_store::{LogId, audit_log};
 use cells::operator::{self, OperatorService};
 use cells_http::{Gateway, config::Config};
 use proto::id::ChannelId;
@@ -10,10 +10,11 @@ use serde_json::{Value, json};
 use simulations::world::hooked_store::{AppendBlocker, AppendMode};
 use std::sync::Arc;
 use tests::harness::{ScratchDir, http};
-use tokio::net::TcpListener;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::net::{TcpListener, UnixListener};
 
 fn is_conversation(log: &LogId) -> bool {
-    log.channel.conversation().is_some()
+    log.channel.conversation().is_some() && log.workspace.as_str() != audit_log::WORKSPACE
 }
 
 async fn admin(rig: &Rig, verb: &str, mut args: Value) -> Value {
@@ -54,30 +55,55 @@ fn a_call_is_not_applied_only_if_its_first_step_is_refused() {
 }
 
 #[test]
-fn a_command_and_an_import_that_stop_halfway_say_so() {
+fn a_command_that_stops_halfway_says_so() {
     let blocker = AppendBlocker::new(is_conversation);
     Rig::run_with_hook(Rig::config(), &blocker, async |rig| {
         let (scratch, host) = (ScratchDir::new().unwrap(), rig.context.host.clone());
         let listener = operator::bind(&scratch.root().join(operator::SOCKET_FILE)).unwrap();
         let service = OperatorService { node: rig.node.clone(), certificates: None };
         host.spawn("operator", Box::pin(operator::serve(listener, host.clone(), service)));
-        let (node, archive) = (scratch.root().display().to_string(), scratch.path());
-        std::fs::write(archive.join("users.json"), r#"[{"id": "U1234567890", "name": "cy"}]"#).unwrap();
-        std::fs::write(archive.join("channels.json"), r#"[{"id": "C1234567890", "name": "news"}]"#).unwrap();
-        let archive = archive.display().to_string();
         blocker.set_mode(AppendMode::Fail);
-        for (command, expected) in [
-            (&["channel", "create", "tea"][..], "the request is partly done"),
-            (&["import", &archive], "the import is incomplete"),
-        ] {
-            let words =
-                [&["admin", "--node", &node], command, &["--workspace", rig.workspace.as_str()]].concat();
-            let output = Box::pin(waggle(&words, &[])).await.unwrap();
-            let error = text(&output.stderr);
-            assert_eq!(output.status.code(), Some(3), "{error}");
-            assert!(error.contains(expected) && !error.contains("left out"), "{error}");
-        }
+        let (node, workspace) = (scratch.root().display().to_string(), rig.workspace.as_str());
+        let words = ["admin", "--node", &node, "channel", "create", "tea", "--workspace", workspace];
+        let output = Box::pin(waggle(&words, &[])).await.unwrap();
+        let error = text(&output.stderr);
+        assert!(output.status.code() == Some(3) && error.contains("the request is partly done"), "{error}");
     });
+}
+
+/// Stands in for a node on which every request succeeds, except the creation of a conversation.
+async fn refuse_conversations(listener: &UnixListener, refusal: Value) -> anyhow::Result<()> {
+    loop {
+        let (mut stream, mut request) = (BufReader::new(listener.accept().await?.0), String::new());
+        stream.read_line(&mut request).await?;
+        let done = json!({ "ok": true, "result": {} });
+        let reply = if request.contains("\"archive.conversation\"") { &refusal } else { &done };
+        stream.write_all(format!("{reply}\n").as_bytes()).await?;
+    }
+}
+
+#[tokio::test]
+async fn an_import_leaves_a_conversation_out_only_after_a_final_refusal() -> anyhow::Result<()> {
+    let scratch = ScratchDir::new()?;
+    let listener = UnixListener::bind(scratch.root().join(operator::SOCKET_FILE))?;
+    std::fs::write(scratch.path().join("users.json"), r#"[{"id": "U1234567890", "name": "cy"}]"#)?;
+    std::fs::write(scratch.path().join("channels.json"), r#"[{"id": "C1234567890", "name": "news"}]"#)?;
+    let (node, archive) = (scratch.root().display().to_string(), scratch.path().display().to_string());
+    let words = ["admin", "--node", &node, "import", &archive, "--workspace", "acme"];
+    for (kind, why, code, expected) in [
+        ("refused", "refused: name_taken", 0, "news: left out"),
+        ("refused", "refused: temporarily unavailable: the disk is full", 1, "the import is incomplete"),
+        ("unknown", "the outcome is unknown", 3, "may have taken effect"),
+    ] {
+        let refusal = json!({ "ok": false, "kind": kind, "error": why });
+        let output = tokio::select! {
+            output = Box::pin(waggle(&words, &[])) => output?,
+            ended = refuse_conversations(&listener, refusal) => return ended,
+        };
+        let error = text(&output.stderr);
+        assert!(output.status.code() == Some(code) && error.contains(expected), "{why}: {error}");
+    }
+    Ok(())
 }
 
 #[test]
