@@ -51,7 +51,7 @@ nightly_cassandra() {
   local file
   for file in tests/sdk/test_*.py; do
     file=${file##*/}
-    [[ $file =~ ^test_(readme|procedures).py$ ]] || counted "cassandra-${file%.py}" python_counts on_cassandra \
+    [ "$file" = test_readme.py ] || counted "cassandra-${file%.py}" python_counts on_cassandra \
       "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done
   counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
