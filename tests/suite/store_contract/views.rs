@@ -49,10 +49,10 @@ pub async fn a_page_of_large_messages_ends_early(store: impl Engine) {
     log.fill(&store, 20).await;
     for _ in 0..4 {
         log.roll();
-        let us = log.next_us();
-        log.view(&store, vec![ViewWrite::Message(message(us, &large))]).await;
-        let us = log.next_us();
-        log.view(&store, vec![ViewWrite::Reply(reply(parent_us, us, &large))]).await;
+        let row = MessageRow { bucket: log.bucket, ..message(log.next_us(), &large) };
+        log.view(&store, vec![ViewWrite::Message(row)]).await;
+        let row = MessageRow { bucket: log.bucket, ..reply(parent_us, log.next_us(), &large) };
+        log.view(&store, vec![ViewWrite::Reply(row)]).await;
     }
     // Each case has the rows in all, and the rows up to the third large one.
     for (parent_us, newest_first, all, fitting) in
