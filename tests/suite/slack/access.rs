@@ -1,5 +1,6 @@
 //! Access rules that need a sequence of steps, or a special conversation. `access_matrix.rs` has all others.
 
+use super::apps::{app, manifest_named, next_envelope};
 use super::fixture::{SlackFixture, SlackUser};
 use serde_json::{Value, json};
 
@@ -77,6 +78,32 @@ fn reactivation_restores_the_memberships_but_no_token_or_timer() {
         let tokens = fixture.admin("token.list", json!({ "workspace": "acme" })).await;
         let revoked = tokens["tokens"].as_array().unwrap().iter().filter(|token| token["revoked"] == true);
         assert_eq!(revoked.count(), 1, "{tokens}");
+    });
+}
+
+#[test]
+fn the_response_url_and_the_webhook_of_a_deactivated_bot_never_post_again() {
+    SlackFixture::run(async |fixture| {
+        let (ann, mut manifest) = (fixture.person("ann").await, manifest_named("deployer"));
+        manifest["features"] = json!({ "slash_commands": [{ "command": "/deploy" }] });
+        let ((bot, token), tea) = (app(fixture, manifest).await, fixture.channel(&ann, "tea").await);
+        let hook = json!({ "workspace": "acme", "user": bot.id, "channel": tea });
+        let (hook, mut socket) = (fixture.admin("webhook.create", hook).await, fixture.app(&token).await);
+        fixture.ok(&ann, "chat.command", json!({ "channel": tea, "command": "/deploy" })).await;
+        let asked = next_envelope(&mut socket, |payload| payload["command"] == "/deploy").await;
+        let path = |url: &Value, route| url.as_str().unwrap().split_once(route).unwrap().1.to_owned();
+        let response = path(&asked["payload"]["response_url"], "/respond/");
+        let (hook, context) = (path(&hook["url"], "/services/"), &fixture.context);
+        let statuses = async || {
+            let message = || [("text".to_owned(), json!("x"))].into();
+            let answered = Box::pin(actors_apps::response::call(context, &response, message())).await;
+            [answered.status, Box::pin(actors_api::webhook::call(context, &hook, message())).await.status]
+        };
+        assert_eq!(statuses().await, [200, 200]);
+        for is_active in [false, true] {
+            set_active(fixture, &bot, is_active).await;
+            assert_eq!(statuses().await, [404, 403]);
+        }
     });
 }
 

@@ -72,7 +72,8 @@ async fn connect<'a>(
         hello["token"] = user.token.as_str().into();
         return connection.native("hello", &hello).await.map(|welcome| (connection, welcome));
     }
-    let check = body(&fixture.call("auth.test", Some(&user.token), json!({})).await);
+    let method = if protocol == "app" { "apps.connections.open" } else { "auth.test" };
+    let check = body(&fixture.call(method, Some(&user.token), json!({})).await);
     let mut connection = open(match (protocol, hello["url"].as_str(), check["error"].as_str()) {
         (_, Some(url), _) => fixture.connect_rtm(url).await,
         (_, None, Some(code)) => return Err(code.to_owned()),
