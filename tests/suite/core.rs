@@ -64,7 +64,7 @@ async fn refused(client: &mut Client, ask: Ask) -> String {
 #[test]
 fn a_post_reaches_every_member_in_the_same_order_and_once() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         let mut bob = rig.connect("bob", &[]).await;
         for number in 0..20 {
@@ -84,7 +84,7 @@ fn a_post_reaches_every_member_in_the_same_order_and_once() {
 #[test]
 fn a_retry_is_neither_stored_nor_delivered_twice_and_a_reused_key_is_an_error() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         let first = acked(&mut ann, post(&channel, "key", "once")).await;
         let again = acked(&mut ann, post(&channel, "key", "once")).await;
@@ -98,7 +98,7 @@ fn a_retry_is_neither_stored_nor_delivered_twice_and_a_reused_key_is_an_error() 
 #[test]
 fn a_client_resumes_from_its_cursor_and_meets_live_events_without_a_gap() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         for number in 0..3000 {
             acked(&mut ann, post(&channel, &format!("k{number}"), &format!("m{number}"))).await;
@@ -134,7 +134,7 @@ fn a_panic_in_one_channel_touches_no_other_and_loses_nothing() {
 #[test]
 fn delivery_stops_at_a_leave_and_starts_at_a_join() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         let mut bob = rig.connect("bob", &[]).await;
         acked(&mut ann, post(&channel, "k1", "to both")).await;
@@ -154,7 +154,7 @@ fn delivery_stops_at_a_leave_and_starts_at_a_join() {
 #[test]
 fn edits_reactions_threads_and_deletions_follow_the_rules() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         let mut bob = rig.connect("bob", &[]).await;
         let parent = acked(&mut ann, post(&channel, "p", "parent")).await;
@@ -205,7 +205,7 @@ fn edits_reactions_threads_and_deletions_follow_the_rules() {
 #[test]
 fn a_slow_reader_is_dropped_to_its_cursor_and_misses_nothing() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         let mut bob = rig.connect("bob", &[]).await;
         bob.stop_reading();
@@ -223,7 +223,7 @@ fn a_slow_reader_is_dropped_to_its_cursor_and_misses_nothing() {
 #[test]
 fn another_workspaces_conversation_does_not_exist() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let outsider = rig.user_of_other_workspace().await;
         let log = actors_store::LogId::new(outsider.0.clone(), rig.log(&channel).channel);
         let verb = Operation::Post {
@@ -241,7 +241,7 @@ fn another_workspaces_conversation_does_not_exist() {
 #[test]
 fn subscription_of_a_closed_gateway_is_refused_and_does_not_replace_a_newer_one() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let (log, router) = (rig.log(&channel), &rig.context.router);
         let (relay, mut received) = mpsc::channel(16);
         let (gone, back) = (GatewaySink::new("g", relay.clone()), GatewaySink::new("g", relay));

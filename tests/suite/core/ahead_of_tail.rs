@@ -21,7 +21,7 @@ use tests::harness::step;
 #[test]
 fn cursor_beyond_the_tail_is_reset_to_the_tail() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let own = format!("user:{}", user_id("bob"));
         for beyond in [u64::MAX, 1000] {
             let last = rig.post_as("ann", &channel, "before").await.seq;
@@ -80,7 +80,7 @@ async fn append_body_as_other_owner(
 #[test]
 fn log_with_a_higher_epoch_raises_its_slots_epoch() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let before = rig.post_as("ann", &channel, "here").await.seq;
         let epoch = async || rig.store.head(&rig.log(&channel)).await.unwrap().unwrap().1.epoch;
         let own = epoch().await;
@@ -96,7 +96,7 @@ fn log_with_a_higher_epoch_raises_its_slots_epoch() {
 #[test]
 fn in_memory_decision_is_redone_if_the_log_has_advanced() {
     Rig::run(async |rig| {
-        let name = rig.channel("general", &["ann", "bob"]).await;
+        let name = rig.channel("team", &["ann", "bob"]).await;
         let (bob, channel) = (user_id("bob"), ConversationId::parse(&name).unwrap());
         let own = format!("user:{bob}");
         let row = async || {
@@ -159,7 +159,7 @@ fn replay_includes_a_previous_owners_late_append() {
 fn caught_up_replay_needs_no_store_read_once_the_owner_has_written() {
     let log_reads = LogReadCounter::default();
     Rig::run_with_hook(Rig::config(), &log_reads, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let (log, ann) = (rig.log(&channel), user_id("ann"));
         let has_joined =
             async || !rig.store.joined(&rig.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
@@ -175,7 +175,7 @@ fn caught_up_replay_needs_no_store_read_once_the_owner_has_written() {
 #[test]
 fn owner_stops_writing_after_its_slot_is_taken_over() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let before = rig.post_as("ann", &channel, "here").await.seq;
         let slot = Router::slot(&rig.log(&channel));
         let rows = rig.claims.read(partition(slot)).await.unwrap();
@@ -194,7 +194,7 @@ fn owner_stops_writing_after_its_slot_is_taken_over() {
 #[test]
 fn cursor_ahead_of_a_stale_tail_is_accepted_without_duplicates() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         let last = rig.post_as("ann", &channel, "here").await.seq;
         ann.events(&channel, last).await;

@@ -27,7 +27,7 @@ fn resubscribing_from_an_older_cursor_during_a_replay_skips_nothing() {
         config,
         |_| MemoryStore::new(),
         async |rig| {
-            let channel = rig.channel("general", &["ann", "bob"]).await;
+            let channel = rig.channel("team", &["ann", "bob"]).await;
             fill(rig, &channel, 3000).await;
             let mut bob = rig.connect("bob", &[(&channel, 1000)]).await;
             for _ in 0..20 {
@@ -50,7 +50,7 @@ fn full_buckets_leave_the_log_while_the_channel_is_hot() {
         config,
         |_| MemoryStore::new(),
         async |rig| {
-            let channel = rig.channel("general", &["ann"]).await;
+            let channel = rig.channel("team", &["ann"]).await;
             fill(rig, &channel, 2 * BUCKET_ROWS + 10).await;
             let first = async || rig.store.log(&rig.log(&channel), 0, 1).await.unwrap().first;
             rig.until("the first bucket is dropped", async || first().await == BUCKET_ROWS + 1).await;
@@ -61,7 +61,7 @@ fn full_buckets_leave_the_log_while_the_channel_is_hot() {
 #[test]
 fn unread_count_works_for_a_message_dropped_from_the_log() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let first = rig.post_as("ann", &channel, "x").await.us;
         fill(rig, &channel, 3999).await;
         let marked = rig.post_as("ann", &channel, "x").await.us;

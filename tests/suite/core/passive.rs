@@ -18,7 +18,7 @@ fn tail_is_known_without_an_actor_once_follow_ups_are_done() {
             let head = rig.store.heads(vec![log.clone()]).await.unwrap().remove(0).unwrap_or_default();
             load::is_settled(log, &head).then_some(head.tail)
         };
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let (log, own) = (rig.log(&channel), Context::user(&rig.workspace, &user_id("ann")));
         let mut last = 0;
         let finished = async || {
@@ -49,7 +49,7 @@ fn subscribing_runs_the_follow_ups_that_a_dead_node_left() {
         Rig::config(),
         |_| HookedStore::new(store.clone(), held.clone()),
         async |rig| {
-            channel = rig.channel("general", &["ann"]).await;
+            channel = rig.channel("team", &["ann"]).await;
             held.set_mode(AppendMode::Fail);
             rig.execute_as("ann", &channel, Operation::Leave).await.unwrap();
         },

@@ -31,7 +31,7 @@ fn content_of(event: &Event) -> Option<Content> {
 #[test]
 fn a_deleted_message_is_not_replayed_though_its_channel_is_hot() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let secret = rig.post_as("ann", &channel, "secret").await;
         let content = Content { text: "still secret".into(), ..Content::default() };
         rig.execute_as("ann", &channel, Operation::Edit { target_us: secret.us, content }).await.unwrap();
@@ -51,7 +51,7 @@ fn a_deleted_message_is_not_replayed_though_its_channel_is_hot() {
 #[test]
 fn a_hot_channel_replays_no_earlier_version_in_any_event_or_context() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let target_us = rig.post_as("ann", &channel, "secret").await.us;
         let content = |text: &str| Content { text: text.into(), ..Content::default() };
         let edit = |text| Operation::Edit { target_us, content: content(text) };
@@ -104,7 +104,7 @@ async fn wait_for_leave(rig: &Rig) -> (String, u64) {
 #[test]
 fn former_member_replays_only_their_membership_period() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let fence = rig.channel("fence", &["ann", "bob"]).await;
         rig.post_as("ann", &channel, "before").await;
         let joined =
@@ -128,7 +128,7 @@ fn former_member_replays_only_their_membership_period() {
 #[test]
 fn lagging_user_who_rejoined_gets_both_membership_periods_and_nothing_between() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let mut bob = rig.connect("bob", &[]).await;
         bob.stop_reading();
         for _ in 0..1000 {
@@ -149,7 +149,7 @@ fn lagging_user_who_rejoined_gets_both_membership_periods_and_nothing_between() 
 #[test]
 fn former_member_who_subscribes_twice_gets_events_once() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let fence = rig.channel("fence", &["ann", "bob"]).await;
         let mut bob = rig.connect("bob", &[]).await;
         let began = rig.post_as("ann", &channel, "heard at once").await.seq;
@@ -183,7 +183,7 @@ fn a_mention_reaches_members_only() {
     Rig::run(async |rig| {
         // An event's follow-ups run in order of user id, so abe would be notified before bob.
         rig.create_workspace(&rig.workspace, &["abe"]).await;
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let text = format!("<@{}> <@{}>", user_id("abe"), user_id("bob"));
         let posted = rig.post_as("ann", &channel, &text).await;
         let log = |name: &str| Context::user(&rig.workspace, &user_id(name));
@@ -230,7 +230,7 @@ fn private_conversation_names_are_visible_only_to_members() {
 fn leave_applies_to_new_connections_before_the_user_log_has_it() {
     let held = AppendBlocker::new(|log| matches!(log.channel, ChannelId::User(_)));
     Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let fence = rig.channel("fence", &["ann", "bob"]).await;
         rig.connect("bob", &[]).await; // Waits until bob's user log has both joins.
         held.set_mode(AppendMode::Wait);
@@ -282,7 +282,7 @@ impl StoreHook for DelayedRead {
 fn leave_during_handshake(cursors: &'static [u64], check: impl AsyncFn(&[Event], Option<u64>, u64)) {
     let late = DelayedRead::to("memberships");
     Rig::run_with_hook(Rig::config(), &late, async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let fence = rig.channel("fence", &["ann", "bob"]).await;
         rig.connect("bob", &[]).await; // Waits until bob's user log has both joins.
         late.late.send_replace(true);
@@ -326,7 +326,7 @@ fn late_join_event_does_not_undo_an_unsubscribe() {
     let late = DelayedRead::to("log");
     let config = Config { channel_recent_max: 1, ..Rig::config() };
     Rig::run_with_hook(config, &late, async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let fence = rig.channel("fence", &["ann", "bob"]).await;
         let (own, known) = wait_for_membership(rig, |row| row.seq > 0).await;
         late.late.send_replace(true);
@@ -354,7 +354,7 @@ fn unsubscribe_before_the_join_event_prevents_the_subscription() {
     let config = Config { channel_recent_max: 1, ..Rig::config() };
     Rig::run_with_hook(config, &late, async |rig| {
         let fence = rig.channel("fence", &["ann", "bob"]).await;
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         rig.channel("other", &["ann", "bob"]).await;
         let heads = async || wait_for_membership(rig, |row| row.seq > 0).await;
         rig.until("bob's user log has both joins", async || heads().await.1 == 2).await;

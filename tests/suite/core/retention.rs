@@ -29,7 +29,7 @@ async fn age(rig: &Rig) {
 fn only_the_workspace_with_a_period_loses_messages() {
     Rig::run_with(Config { retention_hours: 48, ..Rig::config() }, async |rig| {
         let (own, (other, _)) = (rig.workspace.as_str(), rig.user_of_other_workspace().await);
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let parent_us = rig.post_as("ann", &channel, "secret").await.us;
         let content = Content { text: "secret".into(), ..Content::default() };
         let reply = Operation::Post {
@@ -68,7 +68,7 @@ fn only_the_workspace_with_a_period_loses_messages() {
 #[test]
 fn a_conversation_is_left_alone_while_its_import_advances() {
     Rig::run(async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         rig.execute_as("ann", &channel, post_op("old")).await.unwrap();
         age(rig).await;
         set(rig, rig.workspace.as_str(), "1s").await;

@@ -22,7 +22,7 @@ use tokio::sync::watch;
 fn no_op_reply_waits_until_pending_events_are_durable() {
     let held = AppendBlocker::new(|_| true);
     Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         rig.post_as("ann", &channel, "here").await;
         held.set_mode(AppendMode::Wait);
         let (mut joins, mut again) = (
@@ -47,7 +47,7 @@ fn no_op_reply_waits_until_pending_events_are_durable() {
 fn refusal_waits_for_the_events_it_depends_on() {
     let held = AppendBlocker::new(|_| true);
     Rig::run_with_hook(Rig::config(), &held, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         held.set_mode(AppendMode::Wait);
         let mut leaves = pin!(rig.execute_as("ann", &channel, Operation::Leave));
         let mut posts = pin!(rig.execute_as("ann", &channel, post_op("hello")));
@@ -103,7 +103,7 @@ impl StoreHook for WithheldAppendResults {
 fn row_ahead_of_memory_waits_for_the_pending_append_without_a_second_read() {
     let silent = WithheldAppendResults::new();
     Rig::run_with_hook(Rig::config(), &silent, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let old = rig.post_as("ann", &channel, "old").await;
         rig.panic(&channel);
         rig.wait_for_mailbox(&channel).await;
@@ -126,7 +126,7 @@ fn row_ahead_of_memory_waits_for_the_pending_append_without_a_second_read() {
 fn replay_ahead_of_memory_waits_for_the_pending_append() {
     let silent = WithheldAppendResults::new();
     Rig::run_with_hook(Config { channel_recent_max: 1, ..Rig::config() }, &silent, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let old = rig.post_as("ann", &channel, "old").await;
         let before = silent.logs.load(Relaxed);
         silent.silent.send_replace(true);
@@ -173,7 +173,7 @@ impl StoreHook for FailingLoads {
 fn attempt_with_a_lost_reply_is_never_reported_as_not_applied() {
     let sick = FailingLoads { held: AppendBlocker::new(|_| true), down: Arc::default() };
     Rig::run_with_hook(Rig::config(), &sick, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let mut ann = rig.connect("ann", &[]).await;
         sick.held.set_mode(AppendMode::Wait);
         ann.send(post(&channel, "k", "hello")).await;
@@ -215,7 +215,7 @@ impl StoreHook for TruncatedLogs {
 fn log_that_lost_acknowledged_events_is_not_served() {
     let forgets = TruncatedLogs::default();
     Rig::run_with_hook(Rig::config(), &forgets, async |rig| {
-        let channel = rig.channel("general", &["ann"]).await;
+        let channel = rig.channel("team", &["ann"]).await;
         let other = rig.channel("other", &["ann"]).await;
         rig.post_as("ann", &channel, "acknowledged").await;
         forgets.0.store(true, Relaxed);
@@ -249,7 +249,7 @@ fn is_retryable(refusal: &Refusal) -> bool {
 fn panicking_read_fails_only_the_waiting_caller() {
     let breaks = PanicOnce::default();
     Rig::run_with_hook(Rig::config(), &breaks, async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let posted = rig.post_as("ann", &channel, "here").await;
         *breaks.0.lock().unwrap() = Some("message");
         // The panic discards the actor's cached rows.
@@ -266,7 +266,7 @@ fn panicking_read_fails_only_the_waiting_caller() {
 fn a_channel_whose_loading_panics_loads_again() {
     let breaks = PanicOnce::default();
     Rig::run_with_hook(Rig::config(), &breaks, async |rig| {
-        let channel = rig.channel("general", &["ann", "bob"]).await;
+        let channel = rig.channel("team", &["ann", "bob"]).await;
         let posted = rig.post_as("ann", &channel, "here").await;
         *breaks.0.lock().unwrap() = Some("waking");
         rig.panic(&channel);

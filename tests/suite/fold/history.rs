@@ -58,7 +58,7 @@ impl<'a> RandomHistory<'a> {
         let names: Vec<String> = (0..user_count).map(|number| format!("p{number}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         rig.create_workspace(&rig.workspace, &names).await;
-        let channel = rig.channel("general", &names[..user_count / 2]).await;
+        let channel = rig.channel("team", &names[..user_count / 2]).await;
         Self {
             rig,
             rng: Entropy::from_u64(seed),

@@ -26,7 +26,7 @@ impl ClientPair {
     pub(super) async fn start() -> Result<Self> {
         let fixture = NodeFixture::start().await?;
         let (ada, bob) = (fixture.person("ada").await?, fixture.person("bob").await?);
-        let channel = fixture.channel("general", &[&ada, &bob]).await?;
+        let channel = fixture.channel("team", &[&ada, &bob]).await?;
         let ada_client = fixture.client_in(&ada, WireForm::Proto).await?;
         let bob_client = fixture.client_in(&bob, WireForm::Json).await?;
         Ok(Self { fixture, channel, ada, bob, ada_client, bob_client, keys: KeyGenerator::default() })

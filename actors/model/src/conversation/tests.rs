@@ -53,7 +53,7 @@ impl ConversationFixture {
     }
     fn create(&mut self, kind: ConversationKind) {
         let members = vec![user("UANN"), user("UBOB")];
-        self.system(Operation::Create { name: "general".into(), kind, members }).unwrap();
+        self.system(Operation::Create { name: "team".into(), kind, members }).unwrap();
     }
     fn public() -> Self {
         Self::new(ConversationKind::Public, 100)
@@ -236,7 +236,7 @@ fn archived_conversation_accepts_only_leave_and_unarchive() {
 fn rename_to_current_name_is_a_no_op() {
     let mut fixture = ConversationFixture::public();
     let rename = |name: &str| Operation::Rename { name: name.into(), by: String::new() };
-    assert_eq!(fixture.run_as("UANN", rename("general")), Ok(0), "it has that name already");
+    assert_eq!(fixture.run_as("UANN", rename("team")), Ok(0), "it has that name already");
     assert!(fixture.run_as("UANN", rename("random")).unwrap() > 0);
     assert_eq!(fixture.row.as_ref().unwrap().name, "random");
     assert_eq!(fixture.run_as("UANN", rename("random")), Ok(0));
