@@ -36,7 +36,7 @@ def sections(page: str) -> dict[str, list[tuple[str, str]]]:
 def blocks(page):
     """The shell examples of a page, except those that build, install, test or run a server in the foreground."""
     found = [block for section in sections(page).values() for language, block in section if language == "sh"]
-    elsewhere = r"^(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$|waggle up --cells 3 --nodes 2 +#)|pip install"
+    elsewhere = r"^ *(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$|waggle up --cells 3 --nodes 2 +#)|pip install"
     return [block for block in found if not re.search(elsewhere, block, re.MULTILINE)]
 
 
