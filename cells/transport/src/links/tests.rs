@@ -3,7 +3,7 @@
 use super::{tls::TlsTransport, *};
 use crate::credentials::{CertificateAuthority, Credentials};
 use cells_machine::{Machine, Threads};
-use cluster::node::CellId;
+use cluster::node::{BootId, CellId};
 use cluster::transport::link::contract;
 use cluster::transport::link::contract::TestNetwork;
 use cluster::transport::link::roles::Role;
