@@ -33,9 +33,10 @@ struct Traffic {
 }
 
 impl Traffic {
-    async fn start(fixture: &NodeFixture) -> Result<Self> {
+    async fn start(fixture: &NodeFixture, holds_edits: bool) -> Result<Self> {
         let rng = Entropy::from_u64(env_number("WAGGLE_KILL_SEED").unwrap_or(1)).fork("cells");
         let recorder = Arc::new(Recorder::open(fixture).await?);
+        recorder.holds_edits.store(holds_edits, Relaxed);
         let caller = fixture.person("caller").await?;
         let api_channel = fixture.channel("calls", &[&caller]).await?;
         let large_channel = Box::pin(LargeChannel::start(fixture, &recorder)).await?;
@@ -116,7 +117,7 @@ async fn undrain(cells: &CellsFixture, cell: &str) -> Result<()> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn draining_freezing_killing_and_upgrading_cells_is_invisible_to_clients() -> Result<()> {
     let mut cells = Box::pin(CellsFixture::start(3, 2)).await?;
-    let traffic = Box::pin(Traffic::start(&cells.fixture)).await?;
+    let traffic = Box::pin(Traffic::start(&cells.fixture, false)).await?;
     let home = cells.home_of("calls").await?;
     // The freeze comes first, while all clients are still connected through the load balancer.
     let frozen = async {

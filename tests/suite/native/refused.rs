@@ -290,7 +290,7 @@ async fn a_user_with_too_many_connections_is_refused_until_one_closes() -> Resul
     first.closed(CloseCode::ProtocolError).await?;
     drop((first, third));
     step("the end of the closed sessions", async {
-        while fixture.metric("ws_connections_active").await? > 2.0 {}
+        while Box::pin(fixture.metric("ws_connections_active")).await? > 2.0 {}
         anyhow::Ok(())
     })
     .await??;

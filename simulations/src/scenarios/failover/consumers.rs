@@ -56,7 +56,8 @@ pub(crate) async fn run_restored(world: World, settings: Settings) -> Result<(),
 }
 
 async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity>) -> Result<(), Violation> {
-    let fixture = Arc::new(FailoverCluster::new(&world, NODES_MIN));
+    // Every node may get an index of its own. Only gateways have one, so only they are notified of changes.
+    let fixture = Arc::new(FailoverCluster::with_roles(&world, NODES_MIN, true));
     let (history, services) = (Arc::new(Mutex::new(History::default())), Services::new(&world, restored));
     let clients = world.boot(world.machine("people", Hardware::default()));
     fixture.boot_at_once(0..fixture.node_count());

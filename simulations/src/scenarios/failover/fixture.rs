@@ -97,8 +97,12 @@ pub(super) fn workspace() -> WorkspaceId {
 impl FailoverCluster {
     /// Creates the cluster and starts its store. [`Self::keep_up`] boots the nodes.
     pub(super) fn new(world: &World, nodes: usize) -> Self {
-        let cluster =
-            Self::without_store(world, nodes, world.entropy("town").chance(1, 2), Config::default());
+        Self::with_roles(world, nodes, world.entropy("town").chance(1, 2))
+    }
+
+    /// Like [`Self::new`], but the caller decides whether the slot owners act as gateways too.
+    pub(super) fn with_roles(world: &World, nodes: usize, members_take_users: bool) -> Self {
+        let cluster = Self::without_store(world, nodes, members_take_users, Config::default());
         cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
         cluster
     }

@@ -47,7 +47,8 @@ async fn released_cell_is_upgraded_node_by_node_and_gains_two_cells() -> Result<
     let serve = ServeOptions { launch: LaunchMode::Up(NODES), program: Some(program.into()), ..plain };
     let env = serve.env.clone();
     let mut cells = CellsFixture::around(NodeFixture::open(serve).await?, env);
-    let traffic = Box::pin(Traffic::start(&cells.fixture)).await?;
+    // A released node keeps the text from before an edit, which the final check forbids.
+    let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
 
     // Posts are refused while the store restarts, and native clients retry them.
     cells.stop_node("store").await?;
@@ -63,6 +64,7 @@ async fn released_cell_is_upgraded_node_by_node_and_gains_two_cells() -> Result<
         traffic.during(&format!("upgrade of {}", member.name), Box::pin(upgrade)).await?;
     }
 
+    traffic.recorder.holds_edits.store(false, std::sync::atomic::Ordering::Relaxed);
     let growth = async {
         let names: Vec<String> = (NODES..3 * NODES).map(|index| format!("node-{}", index + 1)).collect();
         for (index, name) in names.iter().enumerate() {
