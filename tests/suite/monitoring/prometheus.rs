@@ -172,6 +172,9 @@ async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result
     }
     // Every gateway lost more clients than the limit, but their automatic drain is off by default.
     monitoring.wait_for("count(waggle_disconnects_total{cause='unplanned'} > 1) == 3").await?;
-    assert_eq!(monitoring.query("waggle_gateway_ready").await?, [1.0; 3]);
+    // They are not ready while the disk is full, and all are ready again once it has room.
+    monitoring.wait_for("count(waggle_gateway_ready == 0) == 3").await?;
+    limit_files(fixture.node.pid_of("store")?, None)?;
+    monitoring.wait_for("count(waggle_gateway_ready == 1) == 3").await?;
     Ok(())
 }

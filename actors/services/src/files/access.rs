@@ -75,8 +75,7 @@ pub(super) async fn may_be_uploaded(
     id: &FileId,
 ) -> Result<bool, StoreError> {
     let Some(owner) = id.owner() else { return Ok(false) };
-    // The id holds only the millisecond in which the URL was made.
-    let issued_us = id.created_us() + 999;
+    let issued_us = id.created_us();
     let owner = context.store.user(workspace, &owner).await?;
     Ok(owner.is_some_and(|owner| actors_model::access::may_use_credential(&owner, issued_us).is_ok()))
 }
