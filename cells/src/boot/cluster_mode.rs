@@ -21,7 +21,7 @@ use cluster::region::{RegionSettings, RegionTracker};
 use cluster::transport::link::LinkConfig;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::Rpc;
-use futures::future::{join_all, try_join};
+use futures::future::join_all;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
@@ -173,7 +173,13 @@ async fn join(
     store.iter().for_each(|store| links.set_store(store.id));
     let others: Vec<String> =
         config.seeds.iter().filter(|seed| **seed != *address.as_str()).cloned().collect();
-    try_join(check_store(&links, store, &others), check_name_is_free(host, me, &links, &others)).await?;
+    // A second store node has another store too, but its name is the cause.
+    let (name, same_store) = futures::future::join(
+        check_name_is_free(host, me, &links, &others),
+        check_store(&links, store, &others),
+    )
+    .await;
+    name.and(same_store)?;
     let home_seeds =
         if is_remote { remote_region::find_seeds(&links, &config.seeds).await } else { Vec::new() };
     remote_region::check_seeds(me, &regions, &home_seeds)?;

@@ -111,8 +111,14 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
     until("the first part arrives before the last byte was sent", || Ok(parts() == 1)).await?;
     drop(stream);
     until("the parts of the abandoned upload are discarded", || Ok(parts() == 0)).await?;
+    assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 400, "the length was declared");
+    let (url, _) = installation.reserve(&node, "a.bin", 10).await?;
     assert_eq!(http::send("POST", &url, &[], bytes(10)).await?.status, 200);
-    assert_eq!(http::send("POST", &url, &[], bytes(11)).await?.status, 404, "a URL takes one file");
+    assert_eq!(
+        http::send("POST", &url, &[], b"other text".to_vec()).await?.status,
+        404,
+        "a URL takes one file"
+    );
     let file = installation.upload(&node, "kept.bin", bytes(1000)).await?;
     node.stop().await?;
 

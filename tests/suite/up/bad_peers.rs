@@ -86,9 +86,15 @@ impl PostingCluster {
     }
     /// Checks that the history has every post, once and in order, and that the cluster is healthy.
     pub(super) async fn end(self) -> Result<()> {
-        let args = json!({ "channel": self.channel, "limit": 200 });
-        let page = self.fixture.node.ok("conversations.history", &self.ann.token, args).await?;
-        let messages = page["messages"].as_array().context("messages")?.iter().rev();
+        let (mut messages, mut cursor) = (Vec::new(), json!(""));
+        while cursor.is_string() {
+            let args = json!({ "channel": self.channel, "limit": 200, "cursor": cursor });
+            let page = self.fixture.node.ok("conversations.history", &self.ann.token, args).await?;
+            messages.extend_from_slice(page["messages"].as_array().context("messages")?);
+            let has_more = page["has_more"] == true;
+            cursor = if has_more { page["response_metadata"]["next_cursor"].clone() } else { json!(null) };
+        }
+        let messages = messages.iter().rev();
         let texts = messages.filter(|message| message["subtype"].is_null());
         let texts: Vec<&str> = texts.filter_map(|message| message["text"].as_str()).collect();
         ensure!(texts == self.posted, "{texts:?}, not {:?}", self.posted);
