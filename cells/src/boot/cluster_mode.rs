@@ -173,13 +173,7 @@ async fn join(
     store.iter().for_each(|store| links.set_store(store.id));
     let others: Vec<String> =
         config.seeds.iter().filter(|seed| **seed != *address.as_str()).cloned().collect();
-    // A second store node has another store too, but its name is the cause.
-    let (name, same_store) = futures::future::join(
-        check_name_is_free(host, me, &links, &others),
-        check_store(&links, store, &others),
-    )
-    .await;
-    name.and(same_store)?;
+    check_name_and_store(host, me, &links, store, &others).await?;
     let home_seeds =
         if is_remote { remote_region::find_seeds(&links, &config.seeds).await } else { Vec::new() };
     remote_region::check_seeds(me, &regions, &home_seeds)?;
@@ -216,6 +210,19 @@ async fn join(
     );
     host.spawn_critical("name", watch_for_duplicate_name(links.clone(), gossip.clone(), name_lost.clone()));
     Ok(ClusterMembership { rpc, links, gossip, address, certificates, name_lost, shares_url })
+}
+
+/// Runs both checks at once. A second store node has another store too, but its name is the cause to report.
+async fn check_name_and_store(
+    host: &Host,
+    me: &Node,
+    links: &StreamLinks<TlsTransport>,
+    store: Option<StoreIdentity>,
+    seeds: &[String],
+) -> Result<(), JoinError> {
+    let (name, store) = (check_name_is_free(host, me, links, seeds), check_store(links, store, seeds));
+    let (name, store) = futures::future::join(name, store).await;
+    name.and(store)
 }
 
 /// Fails if most of the seeds that name a store name another one than this node's.
