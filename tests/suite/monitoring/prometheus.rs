@@ -175,6 +175,8 @@ async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result
     // They are not ready while the disk is full, and all are ready again once it has room.
     monitoring.wait_for("count(waggle_gateway_ready == 0) == 3").await?;
     limit_files(fixture.node.pid_of("store")?, None)?;
+    // The free space does not show a limit on file size, so only a write finds that it is gone.
+    fixture.node.ok("chat.postMessage", &ann.token, json!({ "channel": channel, "text": "stored" })).await?;
     monitoring.wait_for("count(waggle_gateway_ready == 1) == 3").await?;
     Ok(())
 }
