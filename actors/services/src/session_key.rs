@@ -8,11 +8,11 @@
 //! - a copy of the store is not enough to make a token.
 
 use crate::auth;
+use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
 use cluster::host::Entropy;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
-use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 use std::time::Duration;
 
 /// The prefix of an access token. Slack's web client uses the same one.

@@ -41,7 +41,9 @@ pub(super) async fn connect(uri: &Uri, tls: &OnceLock<Arc<ClientConfig>>) -> io:
 fn system_roots() -> Arc<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().expect("ring supports the default versions");
+    let builder =
+        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
+    let builder =
+        builder.with_safe_default_protocol_versions().expect("the provider supports the default versions");
     Arc::new(builder.with_root_certificates(roots).with_no_client_auth())
 }

@@ -61,7 +61,7 @@ impl GuardedConnector {
             tracing::warn!(%error, "cannot load a system root certificate; skipping it");
         }
         roots.add_parsable_certificates(found.certs);
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
         let client = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let client = client.expect("the provider supports the default TLS versions");
         let client = client.with_root_certificates(roots).with_no_client_auth();

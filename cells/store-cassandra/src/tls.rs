@@ -16,10 +16,11 @@ pub fn client_config(config: &Config) -> Result<Option<Arc<ClientConfig>>, OpenE
     for certificate in certificates("ca_file", &config.ca_file)? {
         roots.add(certificate).map_err(unusable("ca_file", &config.ca_file))?;
     }
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-        .with_safe_default_protocol_versions()
-        .expect("ring supports the default versions")
-        .with_root_certificates(roots);
+    let builder =
+        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
+            .with_safe_default_protocol_versions()
+            .expect("the provider supports the default versions")
+            .with_root_certificates(roots);
     if config.certificate_file.as_os_str().is_empty() {
         return Ok(Some(Arc::new(builder.with_no_client_auth())));
     }

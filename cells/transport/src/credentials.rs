@@ -71,7 +71,7 @@ impl Credentials {
     }
     /// Returns the cryptography provider of this build.
     pub fn provider() -> Arc<CryptoProvider> {
-        Arc::new(rustls::crypto::ring::default_provider())
+        Arc::new(rustls::crypto::aws_lc_rs::default_provider())
     }
     /// Returns the trusted CAs.
     pub fn roots(&self) -> Result<Arc<RootCertStore>, rustls::Error> {

@@ -6,8 +6,8 @@
 use super::BlobNames;
 use crate::auth;
 use actors_slack::failure::Failure;
+use aws_lc_rs::hmac;
 use proto::ts::Micros;
-use ring::hmac;
 use subtle::ConstantTimeEq;
 
 /// The start of a signed path below `files-pub/`.

@@ -93,7 +93,8 @@ impl PemFiles {
         let chain = chain.ok_or_else(|| self.chain.error("is not a certificate chain in PEM format"))?;
         let key = PrivateKeyDer::from_pem_slice(&pair.key);
         let key = key.map_err(|_| self.key.error("is not an unencrypted private key in PEM format"))?;
-        let builder = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+        let builder =
+            ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
         let built = builder
             .with_safe_default_protocol_versions()
             .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key));
