@@ -5,6 +5,7 @@ mod ahead_of_tail;
 mod audit_log;
 mod batcher;
 mod damaged_consumer;
+mod deactivated_timers;
 mod follow_ups;
 mod forward;
 mod limits;

@@ -15,7 +15,7 @@ use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, KeptFile};
+use proto::v1::{ItemKind, ItemRow, KeptFile, Settled};
 
 /// Deactivates a user and closes their sockets. It can be repeated after a failure.
 pub async fn deactivate(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
@@ -39,7 +39,12 @@ pub async fn reactivate(context: &Context, workspace: &WorkspaceId, user: &UserI
 pub async fn cancel_forbidden_timers(context: &Context, log: &LogId) -> Result<(), Refusal> {
     let ChannelId::User(user) = &log.channel else { return Ok(()) };
     match context.store.user(&log.workspace, user).await.map_err(refusal)? {
-        Some(row) if Actor::of(&row).may(InWorkspace::Act).is_err() => cancel_timers(context, log).await,
+        Some(row) if Actor::of(&row).may(InWorkspace::Act).is_err() => {
+            // A timer is set before its item is stored. This command changes nothing, and waits for earlier writes.
+            let barrier = Operation::Settle { what: Settled::default() };
+            context.execute(log.clone(), Command::system("", barrier)).await?;
+            cancel_timers(context, log).await
+        }
         _ => Ok(()),
     }
 }
