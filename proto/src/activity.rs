@@ -1,4 +1,4 @@
-//! The schedule of the activity heartbeat, on which clients and servers agree (`docs/native-protocol.md`).
+//! The schedule of the activity heartbeat, on which clients and servers agree (`docs/reference/native-protocol.md`).
 
 use crate::v1::Activity;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Close codes: why a native session ended, and whether and when the client should reconnect.
 //!
 //! The numbers are 4000-4099 in RFC 6455's private range and are never reused. A test compares them with the list in
-//! `docs/native-protocol.md`.
+//! `docs/reference/native-protocol.md`.
 
 use crate::frame::CONTROL_BYTES_MAX;
 use std::fmt;
@@ -24,7 +24,7 @@ macro_rules! codes {
             pub fn name(self) -> &'static str {
                 match self { $(Self::$variant => $name,)+ }
             }
-            /// Returns the description, as given in `docs/native-protocol.md`.
+            /// Returns the description, as given in `docs/reference/native-protocol.md`.
             pub fn meaning(self) -> &'static str {
                 match self { $(Self::$variant => $means,)+ }
             }

@@ -20,7 +20,12 @@ from slack_sdk import WebClient
 from test_readme import TOP, Shell, sections
 
 # The pages of which every shell block must be run.
-PAGES = ("runbook", "production", "data", "upgrading")
+PAGES = {
+    "runbook": "docs/operating/runbook.md",
+    "production": "docs/operating/production.md",
+    "data": "docs/operating/data.md",
+    "upgrading": "docs/operating/upgrading.md",
+}
 # The languages of blocks that hold no commands.
 NOT_SHELL = ("toml", "json", "yaml")
 # The page and the heading of each section that a test runs.
@@ -31,7 +36,7 @@ def commands(page: str) -> dict[str, list[str]]:
     """Returns the shell blocks of a page, by heading."""
     found = {
         heading: [block for language, block in blocks if language not in NOT_SHELL]
-        for heading, blocks in sections(f"docs/{page}.md").items()
+        for heading, blocks in sections(PAGES[page]).items()
     }
     return {heading: blocks for heading, blocks in found.items() if blocks}
 
@@ -46,7 +51,7 @@ def runs(page: str, *headings: str) -> Callable:
             blocks = [commands(page)[heading] for heading in headings]
             test(self, *blocks)
             missed = [block for section in blocks for block in section if block not in self.typed]
-            self.assertEqual(missed, [], f"blocks of docs/{page}.md that the test did not run")
+            self.assertEqual(missed, [], f"blocks of {PAGES[page]} that the test did not run")
 
         return checked
 

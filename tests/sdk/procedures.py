@@ -27,7 +27,7 @@ class Coverage(unittest.TestCase):
     def test_every_command_in_the_text_exists(self) -> None:
         found = set()
         for page in PAGES:
-            text = (TOP / f"docs/{page}.md").read_text()
+            text = (TOP / PAGES[page]).read_text()
             found |= set(re.findall(r"`waggle ([a-z][^`.]*)`", text))
             for group, rows in re.findall(r"^\| `waggle (\w+) \.\.\.`.*\n((?:\|.*\n)+)", text, re.MULTILINE):
                 firsts = "".join(re.findall(r"^\| (.*?) \| ", rows, re.MULTILINE))

@@ -139,14 +139,14 @@ class Readme(unittest.TestCase):
         self.assertEqual(len(places), 1, "all three name the same event")
 
     def test_an_export_is_imported_into_another_workspace(self):
-        node, _ = self.follow("docs/import-export.md", [])
+        node, _ = self.follow("docs/administering/import-export.md", [])
         node.admin("token", "create", "--workspace", "copy", "--user", "admin")
 
     def test_the_settings_are_explained(self):
-        self.follow("docs/configuration.md", [r"\[node\]"])
+        self.follow("docs/operating/configuration.md", [r"\[node\]"])
 
     def test_the_first_app_greets(self):
-        node, _ = self.follow("docs/apps.md", [".*Bolt app is running!"])
+        node, _ = self.follow("docs/building-apps/apps.md", [".*Bolt app is running!"])
         mia, token = node.user("mia")
         web = WebClient(token=token, base_url=node.api_url)
         (greeter,) = (user["id"] for user in web.users_list()["members"] if user["name"] == "greeter")
@@ -161,7 +161,7 @@ class Readme(unittest.TestCase):
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
         shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
         self.addCleanup(shell.close)
-        (block,) = blocks("docs/cells.md")
+        (block,) = blocks("docs/operating/cells.md")
         shell.type(block.replace("waggle up", "waggle up --listen 127.0.0.1:0") + "wait; echo stopped\n")
         for state in ("10 % drained", "drained", "no longer drained"):
             shell.until(rf"cell-2 is {state}: \d+ slots moved in .* s")
@@ -172,7 +172,7 @@ class Readme(unittest.TestCase):
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
         shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
         self.addCleanup(shell.close)
-        (block,) = blocks("docs/regions.md")
+        (block,) = blocks("docs/operating/regions.md")
         shell.type(block.replace("waggle up", "waggle up --listen 127.0.0.1:0") + "wait; echo stopped\n")
         shell.until(r"region-2 is drained: 0 connections moved to region-1 in .* s")
         shell.until("region-2 is no longer drained: .*")
@@ -185,7 +185,7 @@ class Readme(unittest.TestCase):
         self.addCleanup(shell.close)
         with socket.create_server(("127.0.0.1", 0)) as free:
             address = f"127.0.0.1:{free.getsockname()[1]}"
-        block, credentials = blocks("docs/cluster.md")
+        block, credentials = blocks("docs/operating/cluster.md")
         here = {
             "waggle up": f"waggle up --listen {address}",
             "127.0.0.1:8065": address,

@@ -51,7 +51,7 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
 
 #[tokio::test]
 async fn the_manual_shows_the_current_plan_for_its_example() -> Result<()> {
-    let path = in_repository("docs/capacity.md");
+    let path = in_repository("docs/operating/capacity.md");
     let page = std::fs::read_to_string(&path)?;
     ensure!(page.contains(&format!("waggle cluster plan {EXAMPLE}\n")), "the manual has another example");
     let (before, rest) = page.split_once(FIRST_WORDS).context("the manual shows no plan")?;

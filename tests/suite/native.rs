@@ -1,4 +1,5 @@
-//! Tests the native protocol against a real process over real sockets, as `docs/native-protocol.md` specifies it.
+//! Tests the native protocol against a real process over real sockets, as `docs/reference/native-protocol.md` specifies
+//! it.
 
 mod activity;
 mod edge;

@@ -141,7 +141,7 @@ fn shown(name: &str, default: &Value) -> String {
 /// In each table with the columns `Setting` and `Default`, the second is generated from the first.
 #[test]
 fn the_manual_states_the_real_defaults() -> Result<()> {
-    let (path, defaults) = (repository_path("docs/configuration.md"), EXPLAINED.parse::<Table>()?);
+    let (path, defaults) = (repository_path("docs/operating/configuration.md"), EXPLAINED.parse::<Table>()?);
     let (page, mut generated, mut column, mut rows) = (fs::read_to_string(&path)?, String::new(), None, 0);
     for line in page.lines() {
         // An escaped bar does not end a cell.
@@ -164,6 +164,9 @@ fn the_manual_states_the_real_defaults() -> Result<()> {
         return Ok(fs::write(path, generated)?);
     }
     let wrong = page.lines().zip(generated.lines()).find(|(there, right)| there != right);
-    assert_eq!(wrong, None, "docs/configuration.md is out of date: rerun this test with WAGGLE_TABLE=write");
+    assert_eq!(
+        wrong, None,
+        "docs/operating/configuration.md is out of date: rerun this test with WAGGLE_TABLE=write"
+    );
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! The append condition, as one pure function shared by all transactional engines.
 //!
-//! It is a compare-and-set on the tail with an epoch check (see `docs/design/ownership.md`). The stateright model
-//! verifies it.
+//! It is a compare-and-set on the tail with an epoch check (see `docs/internals/design/ownership.md`). The stateright
+//! model verifies it.
 
 use crate::{
     APPEND_BYTES_MAX, APPEND_ROWS_MAX, Append, Appended, BatchId, INLINE_BODY_MAX, LogId, ViewWrite,

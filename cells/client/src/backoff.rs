@@ -1,5 +1,5 @@
 //! Reconnect backoff: the base delay, doubled after each failure up to 30 s, plus 0-50 % jitter
-//! (`docs/native-protocol.md`).
+//! (`docs/reference/native-protocol.md`).
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;

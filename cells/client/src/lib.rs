@@ -1,4 +1,4 @@
-//! A client for Waggle's native protocol (`docs/native-protocol.md`), over `ws://` or `wss://`.
+//! A client for Waggle's native protocol (`docs/reference/native-protocol.md`), over `ws://` or `wss://`.
 //!
 //! One task owns the connection and the state that outlives it: cursors and pending commands. When the connection
 //! breaks or the server asks the client to move, the task reconnects with backoff, resumes from the cursors, and

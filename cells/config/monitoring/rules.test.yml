@@ -33,7 +33,7 @@ tests:
           - exp_labels: { severity: page, region: eu }
             exp_annotations:
               summary: Delivery p99 in eu is above 500 ms.
-              runbook_url: docs/alerts.md#waggledeliveryslow
+              runbook_url: docs/operating/alerts.md#waggledeliveryslow
 
   - name: Only the cell with slow appends fires.
     interval: 15s
@@ -58,7 +58,7 @@ tests:
           - exp_labels: { severity: page, region: eu, cell: c1 }
             exp_annotations:
               summary: Persist p99 in c1 is above 50 ms.
-              runbook_url: docs/alerts.md#wagglepersistslow
+              runbook_url: docs/operating/alerts.md#wagglepersistslow
 
   - name: A drain is not a mass disconnect.
     interval: 15s
@@ -76,7 +76,7 @@ tests:
           - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: a lost more than 10,000 clients within a minute.
-              runbook_url: docs/alerts.md#wagglemassdisconnects
+              runbook_url: docs/operating/alerts.md#wagglemassdisconnects
       - { eval_time: 5m, alertname: WaggleMassDisconnects, exp_alerts: [] }
 
   - name: A gray cell and a lost cell fire. A drained cell does not, nor one that only a single observer misses.
@@ -103,11 +103,11 @@ tests:
           - exp_labels: { severity: page, cell: gray }
             exp_annotations:
               summary: gray is gray, or at least half of its nodes are unhealthy.
-              runbook_url: docs/alerts.md#wagglecelldegraded
+              runbook_url: docs/operating/alerts.md#wagglecelldegraded
           - exp_labels: { severity: page, cell: lost }
             exp_annotations:
               summary: lost is gray, or at least half of its nodes are unhealthy.
-              runbook_url: docs/alerts.md#wagglecelldegraded
+              runbook_url: docs/operating/alerts.md#wagglecelldegraded
 
   - name: Nodes without slots do not lower the average.
     interval: 15s
@@ -132,7 +132,7 @@ tests:
           - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: a writes more than twice the average of the other nodes.
-              runbook_url: docs/alerts.md#wagglehotshard
+              runbook_url: docs/operating/alerts.md#wagglehotshard
 
   - name: A quiet cluster has no hot shard.
     interval: 15s
@@ -176,11 +176,11 @@ tests:
           - exp_labels: { severity: ticket, region: eu }
             exp_annotations:
               summary: More than 20 % of the edge cache's look-ups in eu miss.
-              runbook_url: docs/alerts.md#waggleedgecachemisses
+              runbook_url: docs/operating/alerts.md#waggleedgecachemisses
           - exp_labels: { severity: ticket, region: africa }
             exp_annotations:
               summary: More than 20 % of the edge cache's look-ups in africa miss.
-              runbook_url: docs/alerts.md#waggleedgecachemisses
+              runbook_url: docs/operating/alerts.md#waggleedgecachemisses
 
   - name: A consumer is behind by time or by logs.
     interval: 15s
@@ -197,11 +197,11 @@ tests:
           - exp_labels: { severity: ticket, consumer: search }
             exp_annotations:
               summary: The consumer search is more than a minute or 100,000 logs behind.
-              runbook_url: docs/alerts.md#waggleconsumerlag
+              runbook_url: docs/operating/alerts.md#waggleconsumerlag
           - exp_labels: { severity: ticket, consumer: kafka }
             exp_annotations:
               summary: The consumer kafka is more than a minute or 100,000 logs behind.
-              runbook_url: docs/alerts.md#waggleconsumerlag
+              runbook_url: docs/operating/alerts.md#waggleconsumerlag
 
   - name: A ratio of exactly 2 is tolerated.
     interval: 15s
@@ -218,7 +218,7 @@ tests:
           - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: a has more than two pending handshakes per connection.
-              runbook_url: docs/alerts.md#wagglehandshakespending
+              runbook_url: docs/operating/alerts.md#wagglehandshakespending
 
   - name: Each node is compared with its own capacity.
     interval: 15s
@@ -237,7 +237,7 @@ tests:
           - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: a has more than 80 % of the active channels that it is sized for.
-              runbook_url: docs/alerts.md#wagglechannelsnearcapacity
+              runbook_url: docs/operating/alerts.md#wagglechannelsnearcapacity
 
   - name: A certificate has 20 days left, and is then renewed.
     interval: 15s
@@ -254,7 +254,7 @@ tests:
           - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu, certificate: node }
             exp_annotations:
               summary: The node certificate of a expires within 21 days, or has expired.
-              runbook_url: docs/alerts.md#wagglecertificateexpiring
+              runbook_url: docs/operating/alerts.md#wagglecertificateexpiring
       - { eval_time: 4m, alertname: WaggleCertificateExpiring, exp_alerts: [] }
 
   - name: A disk becomes full, and then has space again.
@@ -270,7 +270,7 @@ tests:
           - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: The disk of a is full, so posts are refused.
-              runbook_url: docs/alerts.md#wagglediskfull
+              runbook_url: docs/operating/alerts.md#wagglediskfull
       - { eval_time: 3m, alertname: WaggleDiskFull, exp_alerts: [] }
 
   - name: Shedding presence and typing is tolerated.
@@ -288,7 +288,7 @@ tests:
           - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: a is overloaded, and sheds unread updates or sends.
-              runbook_url: docs/alerts.md#waggleoverloaded
+              runbook_url: docs/operating/alerts.md#waggleoverloaded
 
   - name: The breaker opens and closes between two scrapes.
     interval: 15s
@@ -304,7 +304,7 @@ tests:
           - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
             exp_annotations:
               summary: a refused new connections during a storm.
-              runbook_url: docs/alerts.md#waggleconnectionstorm
+              runbook_url: docs/operating/alerts.md#waggleconnectionstorm
       - { eval_time: 7m, alertname: WaggleConnectionStorm, exp_alerts: [] }
 
   - name: A restart is tolerated.
@@ -320,7 +320,7 @@ tests:
           - exp_labels: { severity: ticket, job: waggle, instance: "a:1" }
             exp_annotations:
               summary: a:1 does not answer scrapes.
-              runbook_url: docs/alerts.md#wagglenodedown
+              runbook_url: docs/operating/alerts.md#wagglenodedown
 
   - name: No gateway is ready during five of twenty minutes.
     interval: 15s
@@ -335,7 +335,7 @@ tests:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: No gateway accepts clients, or more than 5 % of the requests fail.
-              runbook_url: docs/alerts.md#waggleunavailable
+              runbook_url: docs/operating/alerts.md#waggleunavailable
       - { eval_time: 11m, alertname: WaggleUnavailable, exp_alerts: [] }
     promql_expr_test:
       - expr: waggle:availability:ratio30d
@@ -357,7 +357,7 @@ tests:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: No gateway accepts clients, or more than 5 % of the requests fail.
-              runbook_url: docs/alerts.md#waggleunavailable
+              runbook_url: docs/operating/alerts.md#waggleunavailable
     promql_expr_test:
       - expr: round(1000 * waggle:request_success:ratio30d)
         eval_time: 10m
@@ -376,5 +376,5 @@ tests:
           - exp_labels: { severity: page }
             exp_annotations:
               summary: Requests fail at 20 times the rate that 99.99 % allows.
-              runbook_url: docs/alerts.md#waggleerrorbudgetburning
+              runbook_url: docs/operating/alerts.md#waggleerrorbudgetburning
       - { eval_time: 17m, alertname: WaggleErrorBudgetBurning, exp_alerts: [] }

@@ -1,4 +1,4 @@
-# Prometheus rules for one Waggle cluster. docs/alerts.md has a runbook entry for each alert.
+# Prometheus rules for one Waggle cluster. docs/operating/alerts.md has a runbook entry for each alert.
 # Test them with `promtool test rules rules.test.yml`.
 #
 # Histograms have the labels cell and region. Other series get them from waggle:node_info.
@@ -98,7 +98,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Delivery p99 in {{ $labels.region }} is above 500 ms."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggledeliveryslow"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggledeliveryslow"
 
       - alert: WagglePersistSlow
         expr: waggle:message_persist_seconds:p99 > 0.05
@@ -106,14 +106,14 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Persist p99 in {{ $labels.cell }} is above 50 ms."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglepersistslow"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglepersistslow"
 
       - alert: WaggleMassDisconnects
         expr: waggle:unplanned_disconnects:increase1m > 10000
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.node }} lost more than 10,000 clients within a minute."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglemassdisconnects"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglemassdisconnects"
 
       - alert: WaggleCellDegraded
         expr: |
@@ -123,7 +123,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.cell }} is gray, or at least half of its nodes are unhealthy."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglecelldegraded"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglecelldegraded"
 
       - alert: WaggleHotShard
         expr: waggle:shard_events_to_others:ratio5m > 2 and waggle:shard_events:rate5m > 100
@@ -131,7 +131,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.node }} writes more than twice the average of the other nodes."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglehotshard"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglehotshard"
 
       - alert: WaggleEdgeCacheMisses
         expr: waggle:edge_cache_hit:ratio5m < 0.8 and sum by (region) (waggle:edge_cache_lookups:rate5m) > 1
@@ -139,7 +139,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "More than 20 % of the edge cache's look-ups in {{ $labels.region }} miss."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleedgecachemisses"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleedgecachemisses"
 
       - alert: WaggleConsumerLag
         expr: |
@@ -149,7 +149,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The consumer {{ $labels.consumer }} is more than a minute or 100,000 logs behind."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleconsumerlag"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleconsumerlag"
 
       - alert: WaggleHandshakesPending
         expr: |
@@ -159,7 +159,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.node }} has more than two pending handshakes per connection."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglehandshakespending"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglehandshakespending"
 
       - alert: WaggleChannelsNearCapacity
         expr: waggle:channels_of_capacity:ratio > 0.8
@@ -167,7 +167,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.node }} has more than 80 % of the active channels that it is sized for."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglechannelsnearcapacity"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglechannelsnearcapacity"
 
       - alert: WaggleCertificateExpiring
         expr: |
@@ -176,7 +176,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.node }} expires within 21 days, or has expired."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglecertificateexpiring"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglecertificateexpiring"
 
       - alert: WaggleDiskFull
         expr: |
@@ -185,7 +185,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "The disk of {{ $labels.node }} is full, so posts are refused."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglediskfull"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglediskfull"
 
       - alert: WaggleOverloaded
         expr: |
@@ -195,7 +195,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $labels.node }} is overloaded, and sheds unread updates or sends."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleoverloaded"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleoverloaded"
 
       - alert: WaggleConnectionStorm
         expr: |
@@ -204,7 +204,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.node }} refused new connections during a storm."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleconnectionstorm"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleconnectionstorm"
 
       - alert: WaggleNodeDown
         expr: up{job="waggle"} == 0
@@ -212,7 +212,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#wagglenodedown"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglenodedown"
 
       - alert: WaggleUnavailable
         expr: waggle:available == 0
@@ -220,7 +220,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "No gateway accepts clients, or more than 5 % of the requests fail."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleunavailable"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleunavailable"
 
       - alert: WaggleErrorBudgetBurning
         expr: waggle:request_success:ratio1h < 0.998 and waggle:request_success:ratio5m < 0.998
@@ -228,4 +228,4 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Requests fail at 20 times the rate that 99.99 % allows."
-          runbook_url: "{{ $externalLabels.source_url }}docs/alerts.md#waggleerrorbudgetburning"
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleerrorbudgetburning"

@@ -1,4 +1,5 @@
-//! The measured unit costs from which every plan is calculated. Each source is a benchmark in `docs/performance.md`.
+//! The measured unit costs from which every plan is calculated. Each source is a benchmark in
+//! `docs/reference/performance.md`.
 
 use serde::Serialize;
 

@@ -1,4 +1,4 @@
-//! The store engine for Cassandra and ScyllaDB. `docs/design/cassandra.md` explains the design.
+//! The store engine for Cassandra and ScyllaDB. `docs/internals/design/cassandra.md` explains the design.
 //!
 //! [`CassandraStore`] is written against the [`statement::Statements`] trait, and takes time and tasks from its host.
 //! The simulator can therefore run it. [`connect`] supplies the statements of a real database, and `cql.rs` holds the

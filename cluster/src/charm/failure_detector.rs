@@ -1,5 +1,6 @@
 //! Decides which nodes are declared dead: those that have no link and are either suspected by gossip or refuse
-//! connections. Pure. `docs/design/failure-detection.md` explains, with measurements, why two signals are required.
+//! connections. Pure. `docs/internals/design/failure-detection.md` explains, with measurements, why two signals are
+//! required.
 
 use super::peer_report::PeerReports;
 use crate::node::{BootId, CellId, NodeId};

@@ -30,7 +30,7 @@ pub const DATAGRAM_BYTES_MAX: usize = 1200;
 /// A timer that fires this late indicates that this node's event loop is slow.
 pub const TIMER_LAG_THRESHOLD: Duration = Duration::from_millis(100);
 
-/// The protocol's parameters. The measurements in `docs/design/failure-detection.md` use the defaults.
+/// The protocol's parameters. The measurements in `docs/internals/design/failure-detection.md` use the defaults.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SwimConfig {
     /// One member is probed each period.

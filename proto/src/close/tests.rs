@@ -1,8 +1,8 @@
-//! Tests of the close codes, including that `docs/native-protocol.md` lists each one exactly.
+//! Tests of the close codes, including that `docs/reference/native-protocol.md` lists each one exactly.
 
 use super::*;
 
-const PROTOCOL: &str = include_str!("../../../docs/native-protocol.md");
+const PROTOCOL: &str = include_str!("../../../docs/reference/native-protocol.md");
 
 #[test]
 fn protocol_md_lists_each_close_code_exactly() {

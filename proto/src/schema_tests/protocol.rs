@@ -1,5 +1,5 @@
-//! Checks `docs/native-protocol.md` against the code: its transcript parses and is consistent, its figures match the
-//! constants, and it names every frame and refusal.
+//! Checks `docs/reference/native-protocol.md` against the code: its transcript parses and is consistent, its figures
+//! match the constants, and it names every frame and refusal.
 
 use super::schema::Schema;
 use crate::frame::{self, FRAME_BYTES_MAX, SERVER_FRAME_BYTES_MAX, SUBPROTOCOLS, WireForm};
@@ -8,7 +8,7 @@ use crate::refusal::Refusal;
 use crate::{ts, v1};
 use serde_json::Value;
 
-const PROTOCOL: &str = include_str!("../../../docs/native-protocol.md");
+const PROTOCOL: &str = include_str!("../../../docs/reference/native-protocol.md");
 
 fn lines(prefix: &str) -> impl Iterator<Item = &str> {
     let transcript = PROTOCOL.split("```").nth(1).expect("a transcript");
@@ -71,7 +71,7 @@ fn every_frame_and_subprotocol_is_named() {
     let schema = Schema::load();
     for frame in schema.variants("ClientFrame").into_iter().chain(schema.variants("ServerFrame")) {
         let named = ["{", "`"].iter().any(|end| PROTOCOL.contains(&format!("`{frame}{end}")));
-        assert!(named, "docs/native-protocol.md does not name `{frame}`");
+        assert!(named, "docs/reference/native-protocol.md does not name `{frame}`");
     }
     for (name, _) in SUBPROTOCOLS {
         assert!(PROTOCOL.contains(&format!("| `{name}` |")), "{name}");

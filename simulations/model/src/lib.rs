@@ -1,5 +1,5 @@
-//! An exhaustive model check of the ownership protocol: the fencing rules F1-F7 (`docs/design/ownership.md`) under
-//! every order of events.
+//! An exhaustive model check of the ownership protocol: the fencing rules F1-F7 (`docs/internals/design/ownership.md`)
+//! under every order of events.
 //!
 //! The model has one channel, two nodes that may own it, a store, a gateway and a view. It has no time. Every possible
 //! next event is tried in every state, such as a lost response, or a request that commits after the serial read that

@@ -235,8 +235,8 @@ test('@slack/bolt: an app answers mentions, commands, buttons, shortcuts and for
   await app.stop();
 });
 
-test('@slack/bolt: an app begins with the lines in docs/apps.md', async () => {
-  const [, lines] = readFileSync(join(TOP, 'docs/apps.md'), 'utf8').match(/^```js\n(.*?)^```$/ms);
+test('@slack/bolt: an app begins with the lines in docs/building-apps/apps.md', async () => {
+  const [, lines] = readFileSync(join(TOP, 'docs/building-apps/apps.md'), 'utf8').match(/^```js\n(.*?)^```$/ms);
   const { bot, ...env } = await member({ display_information: { name: 'printed' } });
   const app = new Function('App', 'process', `${lines} return app;`)(bolt.App, { env });
   app.event('app_mention', ({ say }) => say('as printed'));

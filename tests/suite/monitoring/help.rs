@@ -77,11 +77,11 @@ fn rules_and_dashboard_use_only_metrics_that_exist() -> Result<()> {
 fn every_alert_has_a_runbook_entry_a_rule_test_and_a_panel() -> Result<()> {
     let (rules, tests, dashboard) =
         (shipped("rules.yml")?, shipped("rules.test.yml")?, shipped("dashboard.json")?);
-    let runbook = std::fs::read_to_string(repository_path("docs/alerts.md"))?;
+    let runbook = std::fs::read_to_string(repository_path("docs/operating/alerts.md"))?;
     let (alerts, links) = (values(&rules, "alert:"), values(&rules, "runbook_url:"));
     assert!(alerts.len() >= 11 && alerts.len() == links.len(), "{alerts:?} {links:?}");
     for (alert, link) in alerts.into_iter().zip(links) {
-        let anchor = format!("docs/alerts.md#{}", alert.to_lowercase());
+        let anchor = format!("docs/operating/alerts.md#{}", alert.to_lowercase());
         assert!(link.contains(&anchor), "{alert} links to {link}");
         assert!(runbook.contains(&format!("\n## {alert}\n")), "{alert} has no runbook entry");
         assert!(tests.contains(&anchor), "no test expects {alert} to fire");

@@ -162,7 +162,10 @@ async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result
     assert_eq!(fixture.node.api("chat.postMessage", &ann.token, post).await?["ok"], false);
     let posted = Box::pin(notification(&receiver, &admin, &hello["channel"], "WaggleDiskFull"));
     let message = step("the alert in the channel", posted).await??;
-    assert!(message.contains("store") && message.contains("docs/alerts.md#wagglediskfull"), "{message}");
+    assert!(
+        message.contains("store") && message.contains("docs/operating/alerts.md#wagglediskfull"),
+        "{message}"
+    );
     monitoring.wait_for("waggle:request_success:ratio5m < 1").await?;
 
     let queries = dashboard_queries()?;

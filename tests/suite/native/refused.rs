@@ -1,4 +1,4 @@
-//! Requests that the server rejects: every HTTP status and close code in `docs/native-protocol.md`.
+//! Requests that the server rejects: every HTTP status and close code in `docs/reference/native-protocol.md`.
 
 use super::fixture::{NodeFixture, WORKSPACE};
 use super::raw::{HandshakeResult, JSON, PROTO, RawSocket, Received};

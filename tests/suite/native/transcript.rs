@@ -1,4 +1,4 @@
-//! Replays the transcript in `docs/native-protocol.md` against a real node: post, ack, disconnect, resume.
+//! Replays the transcript in `docs/reference/native-protocol.md` against a real node: post, ack, disconnect, resume.
 //!
 //! The node must send the same frames with the same fields. Ids, times and positions may differ, but each value in the
 //! transcript must map to a single value in the run.
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use tests::client::{Client, KeyGenerator};
 use tests::harness::step;
 
-const PROTOCOL: &str = include_str!("../../../docs/native-protocol.md");
+const PROTOCOL: &str = include_str!("../../../docs/reference/native-protocol.md");
 
 /// A line of the transcript.
 enum TranscriptLine {

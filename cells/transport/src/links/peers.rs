@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 /// it.
 const PROBES_MAX: usize = 3;
 /// How long a refused connection counts as a failure signal. It expires because the peer may have restarted where this
-/// node cannot reach it. By then, gossip has detected a dead peer (see `docs/design/failure-detection.md`).
+/// node cannot reach it. By then, gossip has detected a dead peer (see `docs/internals/design/failure-detection.md`).
 const REFUSAL_TTL: Duration = Duration::from_secs(3);
 
 /// A node to which a link is maintained.

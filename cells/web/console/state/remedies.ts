@@ -46,7 +46,7 @@ export function issueOf(sentence: string): Issue {
       move: move && target ? { target, isDrain: move === "drain" } : undefined,
     };
   }
-  return { problem, command, isCritical: false, remedy: "See the problems in the runbook, docs/runbook.md." };
+  return { problem, command, isCritical: false, remedy: "See the problems in the runbook, docs/operating/runbook.md." };
 }
 
 /** Returns the issues, with the critical ones first. */
