@@ -12,6 +12,7 @@ import tempfile
 import time
 import tomllib
 import unittest
+import urllib.parse
 import urllib.request
 from collections.abc import Callable
 
@@ -24,6 +25,8 @@ PAGES = {
     "runbook": "docs/operating/runbook.md",
     "production": "docs/operating/production.md",
     "data": "docs/operating/data.md",
+    "retention": "docs/administering/retention.md",
+    "three-zones": "docs/operating/three-zones.md",
     "upgrading": "docs/operating/upgrading.md",
 }
 # The languages of blocks that hold no commands.
@@ -113,7 +116,7 @@ class Machines(unittest.TestCase):
         """Sets up a machine as the package does, with a node's credentials if it has any. `./waggle` is a new build."""
         root = self.folder / machine
         for folder in ("etc/waggle/credentials", "usr/bin", "var/lib"):
-            (root / folder).mkdir(parents=True)
+            (root / folder).mkdir(parents=True, exist_ok=True)
         (root / "etc/waggle/waggle.toml").write_text(self.localized(machine, config))
         (root / "etc/waggle/environment").write_text(environment)
         for file, build in (("usr/bin/waggle", "old"), ("waggle", "new")):
@@ -198,7 +201,10 @@ class Machines(unittest.TestCase):
         return reply["file"]["id"]
 
     def assert_downloads(self, machine: str, file: str) -> None:
-        url = self.client(machine).files_info(file=file)["file"]["url_private"]
+        client = self.client(machine)
+        # The public URL may name a load balancer, which the tests do not have.
+        path = urllib.parse.urlsplit(client.files_info(file=file)["file"]["url_private"]).path
+        url = urllib.parse.urljoin(client.base_url, path)
         request = urllib.request.Request(url, headers={"Authorization": f"Bearer {self.token}"})
         with urllib.request.urlopen(request, timeout=STEP_MAX_S) as response:
             self.assertEqual(response.read(), b"kept")

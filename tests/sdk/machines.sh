@@ -2,8 +2,9 @@
 # Each machine is a folder in $MACHINES, and $ROOT is the folder of the one that a command runs on.
 # shellcheck shell=bash disable=SC2154 # The test sets the variables.
 
-# sudo [NAME=VALUE...] COMMAND...
+# sudo [-u USER] [NAME=VALUE...] COMMAND...
 sudo() (
+  [ "$1" != -u ] || shift 2
   while [[ $1 == *=* ]]; do
     export "${1?}"
     shift
@@ -16,6 +17,17 @@ scp() {
   local target=${*: -1}
   cp "${@:1:$#-1}" "$MACHINES/${target%%:*}${target#*:}"
 }
+
+# aws s3 sync DIRECTORY s3://BUCKET: uploads with the key and the endpoint of the machine's service.
+aws() (
+  # shellcheck source=/dev/null
+  source "$ROOT/etc/waggle/environment"
+  find "$3" -type f -printf '%P\n' | while read -r file; do
+    curl --silent --show-error --fail --upload-file "$3/$file" --aws-sigv4 aws:amz:us-east-1:s3 \
+      --user "$AWS_ACCESS_KEY_ID:$AWS_SECRET_ACCESS_KEY" --header 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+      "$AWS_ENDPOINT_URL/${4#s3://}/$file" || exit
+  done
+)
 
 # editor FILE: makes the change that the test has put into $EDIT.
 editor() {

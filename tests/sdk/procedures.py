@@ -55,11 +55,15 @@ class Standalone(machines.Machines):
         output = self.run_on("one", check[0], {"127.0.0.1": f"{self.network}0.1"})
         self.assertRegex(output, r'(?s)node-1 .*the cluster is healthy.*demo.*\{"ready":true\}')
 
-    @runs("data", "Backup", "Restore", "Retention")
-    def test_a_backup_is_restored_elsewhere(self, backup: list[str], restore: list[str], retention: list[str]) -> None:
+    @runs("retention", "Retention")
+    def test_the_retention_is_set(self, retention: list[str]) -> None:
+        self.start_and_post()
+        self.assertIn("90d", self.run_on("one", retention[0]).splitlines()[-1])
+
+    @runs("data", "Backup", "Restore")
+    def test_a_backup_is_restored_elsewhere(self, backup: list[str], restore: list[str]) -> None:
         self.start_and_post()
         file = self.upload("one")
-        self.assertIn("90d", self.run_on("one", retention[0]).splitlines()[-1])
         self.run_on("one", backup[0])
         self.run_on("one", "systemctl stop waggle")
         self.install_standalone("two")

@@ -51,7 +51,7 @@ class ServerProcedures(machines.Machines):
         self.post("one")
         self.assert_downloads("one", file)
 
-    def production_config(self, name: str) -> str:
+    def production_config(self, name: str, database: str) -> str:
         """Returns the shipped configuration, with the settings that it marks as per node, and the test's database."""
         config = (TOP / "cells/config/production/waggle.toml").read_text()
         zone, number = name
@@ -60,20 +60,26 @@ class ServerProcedures(machines.Machines):
             ('"a1"', f'"{name}"'),
             ('"zone-a"', f'"zone-{zone}"'),
             (r'listen = "10\.0\.1\.11', f'listen = "{address}'),
-            ('cassandra://[^"]*', f"cassandra://{os.environ['CASSANDRA_CONTACT']}/production_{os.getpid()}"),
+            ('cassandra://[^"]*', database),
             ("ca_file = .*", ""),
         ]:
             config, count = re.subn(pattern, new, config)
             self.assertGreater(count, 0, pattern)
         return config
 
+    def install_production(self, names: list[str], keyspace: str) -> str:
+        """Gives the machines the shipped configuration and a new bucket. Returns the URL of their keyspace."""
+        environment = f"{KEY} AWS_ENDPOINT_URL={self.start_s3()}".replace(" ", "\n")
+        database = f"cassandra://{os.environ['CASSANDRA_CONTACT']}/{keyspace}_{os.getpid()}"
+        for name in names:
+            self.install(name, self.production_config(name, database), environment)
+            (self.folder / name / "etc/waggle/cassandra-password").write_bytes(b"\xef\xbb\xbfsecret\r\n")
+        return database
+
     @runs("production", "2. Issue certificates", "3. Install the nodes")
     def test_three_zones_are_set_up(self, issue: list[str], install: list[str]) -> None:
-        environment = f"{KEY} AWS_ENDPOINT_URL={self.start_s3()}".replace(" ", "\n")
         self.run_on("admin", issue[0])
-        for name in NODES:
-            self.install(name, self.production_config(name), environment)
-            (self.folder / name / "etc/waggle/cassandra-password").write_bytes(b"\xef\xbb\xbfsecret\r\n")
+        self.install_production(NODES, "production")
         self.run_on("a1", install[0])
         for name in NODES:
             self.run_on(name, install[1])
@@ -85,3 +91,43 @@ class ServerProcedures(machines.Machines):
         self.assertIn("https://chat.example.com/", self.run_on("c1", install[3]))
         self.sign_in("a1", "acme", "ada")
         self.post(*NODES)
+
+    def cells_with_slots(self) -> set[str]:
+        nodes = json.loads(self.operate("a1", "cluster status --json"))["nodes"]
+        return {node["cell"] for node in nodes if node["slots"]}
+
+    @runs(
+        "three-zones",
+        "1. Prepare",
+        "2. Configure the nodes",
+        "3. Move the data",
+        "4. Start the cluster",
+        "6. Drain a zone",
+    )
+    def test_one_node_grows_to_three_zones(
+        self, prepare: list[str], issue: list[str], move: list[str], start: list[str], drain: list[str]
+    ) -> None:
+        names = ["a1", "b1", "c1"]
+        self.install_standalone("a1")
+        self.start("a1")
+        self.sign_in("a1")
+        self.post("a1")
+        file = self.upload("a1")
+        self.run_on("a1", prepare[0])
+        self.run_on("admin", issue[0])
+        database = self.install_production(names, "grown")
+        self.run_on("a1", move[0], {self.localized("a1", "cassandra://10.0.1.5,10.0.2.5,10.0.3.5/waggle"): database})
+        for name in names:
+            self.run_on(name, start[0])
+        for name in names:
+            self.ready(name)
+        self.run_on("b1", start[1])
+        self.assertEqual(self.cells_with_slots(), {"zone-a", "zone-b", "zone-c"})
+        self.post(*names)
+        self.assert_downloads("c1", file)
+        self.run_on("a1", drain[0])
+        self.assertEqual(self.cells_with_slots(), {"zone-a", "zone-c"})
+        self.post("a1", "c1")
+        self.run_on("a1", drain[1])
+        self.assertIn("zone-b", self.cells_with_slots())
+        self.post("b1")

@@ -36,7 +36,7 @@ def sections(page: str) -> dict[str, list[tuple[str, str]]]:
 def blocks(page):
     """The shell examples of a page, except those that build, install, test or run a server in the foreground."""
     found = [block for section in sections(page).values() for language, block in section if language == "sh"]
-    elsewhere = r"^ *(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$|waggle up --cells 3 --nodes 2 +#)|pip install"
+    elsewhere = r"^ *(cargo|sudo|tests/run|cells/package/build|waggle (serve|up --nodes 3)$)|pip install"
     return [block for block in found if not re.search(elsewhere, block, re.MULTILINE)]
 
 
@@ -131,7 +131,7 @@ class Readme(unittest.TestCase):
         return node, captured
 
     def test_the_first_bot_answers(self):
-        self.follow("README.md", [], ["connected"], [r"\['ping', 'pong <@U\w+>'\]"])
+        self.follow("docs/building-apps/first-bot.md", [], ["connected"], [r"\['ping', 'pong <@U\w+>'\]"])
 
     def test_getting_started_posts_by_api_webhook_and_native_protocol(self):
         native = [r"acknowledged at (\d+)", r"received (\d+) Good morning", r"caught up on \[(\d+)\]"]

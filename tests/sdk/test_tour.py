@@ -137,7 +137,7 @@ class Tour:
 
 def table(client, column):
     """Compares a client's column of the method table with what came of the tour, or writes it there."""
-    readme = TOP / "docs/building-apps/slack-compatibility.md"
+    readme = TOP / "docs/reference/web-api.md"
     text = readme.read_text()
     head = next(line for line in text.splitlines() if line.startswith("| method |"))
     begin = text.index(head)

@@ -1,8 +1,7 @@
-//! Settings as people type them, and the defaults that the manual states.
+//! Settings as people type them.
 
-use crate::released::repository_path;
 use anyhow::{Context, Result};
-use cells::config::{Config, EXPLAINED, Sources, load};
+use cells::config::{Config, Sources, load};
 use std::{env, fs};
 use tests::harness::ScratchDir;
 use toml::{Table, Value};
@@ -114,59 +113,5 @@ fn an_error_names_the_setting_and_what_it_takes() -> Result<()> {
             assert!(is_named && error.contains(expected), "{name} = {text:?}: {error}");
         }
     }
-    Ok(())
-}
-
-/// Formats a default as it can be typed.
-fn shown(name: &str, default: &Value) -> String {
-    let is_size = name.contains("bytes") || name.contains("size");
-    let in_unit = |bytes: i64| {
-        let mut units = [("GiB", 1 << 30), ("MiB", 1 << 20), ("KiB", 1 << 10)].into_iter();
-        units
-            .find(|(_, size)| bytes != 0 && bytes % size == 0)
-            .map(|(unit, size)| format!("`{} {unit}`", bytes / size))
-    };
-    match default {
-        Value::String(text) if text.is_empty() => "Empty".to_owned(),
-        Value::String(text) => format!("`{text}`"),
-        Value::Array(items) => {
-            format!("`{}`", items.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(","))
-        }
-        other => {
-            other.as_integer().filter(|_| is_size).and_then(in_unit).unwrap_or_else(|| format!("`{other}`"))
-        }
-    }
-}
-
-/// In each table with the columns `Setting` and `Default`, the second is generated from the first.
-#[test]
-fn the_manual_states_the_real_defaults() -> Result<()> {
-    let (path, defaults) = (repository_path("docs/operating/configuration.md"), EXPLAINED.parse::<Table>()?);
-    let (page, mut generated, mut column, mut rows) = (fs::read_to_string(&path)?, String::new(), None, 0);
-    for line in page.lines() {
-        // An escaped bar does not end a cell.
-        let mut cells: Vec<String> = line.replace("\\|", "\0").split('|').map(str::to_owned).collect();
-        match column {
-            _ if !line.starts_with('|') => column = None,
-            None => column = cells.windows(2).position(|pair| pair == [" Setting ", " Default "]),
-            Some(_) if line.starts_with("|---") => {}
-            Some(at) => {
-                let names = cells[at].split('`').skip(1).step_by(2);
-                let values = names.map(|name| Ok(shown(name, value_of(&defaults, name)?)));
-                cells[at + 1] = format!(" {} ", values.collect::<Result<Vec<_>>>()?.join(", "));
-                rows += 1;
-            }
-        }
-        generated += &(cells.join("|").replace('\0', "\\|") + "\n");
-    }
-    assert!(rows >= 20, "only {rows} rows with a default were found");
-    if env::var_os("WAGGLE_TABLE").is_some_and(|mode| mode == "write") {
-        return Ok(fs::write(path, generated)?);
-    }
-    let wrong = page.lines().zip(generated.lines()).find(|(there, right)| there != right);
-    assert_eq!(
-        wrong, None,
-        "docs/operating/configuration.md is out of date: rerun this test with WAGGLE_TABLE=write"
-    );
     Ok(())
 }

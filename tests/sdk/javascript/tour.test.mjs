@@ -59,7 +59,7 @@ class Tour {
 
 /** Compares a client's column of the method table with what came of the tour, or writes it there. */
 function table(client, column) {
-  const readme = join(TOP, 'docs/building-apps/slack-compatibility.md');
+  const readme = join(TOP, 'docs/reference/web-api.md');
   const text = readFileSync(readme, 'utf8');
   const begin = text.indexOf('\n| method |') + 1;
   const end = text.indexOf('\n\n', begin);

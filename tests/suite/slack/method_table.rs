@@ -1,5 +1,5 @@
-//! Checks that the method table in `docs/building-apps/slack-compatibility.md` matches the server's.
-//! `WAGGLE_TABLE=write` regenerates it.
+//! Checks that the method table in `docs/reference/web-api.md` matches the server's. `WAGGLE_TABLE=write` regenerates
+//! it.
 
 use actors::methods::METHODS;
 use actors_api::method::Method;
@@ -29,7 +29,7 @@ fn is_write_mode() -> bool {
 
 #[test]
 fn documented_method_table_is_up_to_date() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/building-apps/slack-compatibility.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/web-api.md");
     let text = fs::read_to_string(&path).unwrap();
     let (before, rest) = text.split_once("\n| method |").unwrap();
     let (table, after) = rest.split_once("\n\n").unwrap();
