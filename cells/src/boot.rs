@@ -250,7 +250,7 @@ async fn start_node(
     }
 }
 
-/// Serves the store to other nodes. A non-empty `named` list replaces the cell's members, unless the same list was
+/// Serves the store to other nodes. A non-empty `named` list replaces the cluster's members, unless the same list was
 /// applied before.
 async fn serve_store(
     handles: &ClusterMembership,

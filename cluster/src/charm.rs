@@ -1,6 +1,6 @@
 //! CHARM, a node's consistent hash ring manager: tracks which nodes are up, and claims the slots this node should own.
 //!
-//! Owns: this node's view of the cell, and the reports of its peers.
+//! Owns: this node's view of the cluster, and the reports of its peers.
 //! Promises: a dead owner's slots go to their ring successors once two nodes in a majority agree (takeover, F1). A
 //! leaving node hands over its slots (handover, F2) and takes none. A returning node gets its ring share back. A
 //! degraded node reports itself and gives up its slots. A node that learns of a change notifies all peers.
@@ -78,9 +78,9 @@ const DRAIN_BATCH: usize = 128;
 pub struct Charm {
     host: Host,
     me: Arc<Node>,
-    /// The cell's members as of this tick.
+    /// The cluster's members as of this tick.
     members: Arc<BTreeSet<NodeId>>,
-    /// The cell's members as last read from the store.
+    /// The cluster's members as last read from the store.
     stored_members: SharedMembers,
     claims: Arc<dyn Claims>,
     routes: Router,
@@ -113,7 +113,7 @@ pub struct Charm {
     endpoint: AdvertisedEndpoint,
 }
 
-/// A table and a cell view that need no repair. Planning is skipped until one of them changes.
+/// A table and a cluster view that need no repair. Planning is skipped until one of them changes.
 struct SettledState {
     table: Arc<SlotTable>,
     view: Arc<ClusterView>,
@@ -128,7 +128,7 @@ pub struct DrainStatus {
     pub has_taker: bool,
 }
 
-/// A handle that tells the manager that its node is leaving. Cheap to clone.
+/// A handle that notifies the manager that its node is leaving. Cheap to clone.
 #[derive(Clone)]
 pub struct DrainHandle(mpsc::Sender<oneshot::Sender<DrainStatus>>);
 
@@ -160,7 +160,7 @@ pub struct CharmArgs {
     pub host: Host,
     /// This incarnation of this node.
     pub me: Arc<Node>,
-    /// The cell's members when this node started.
+    /// The cluster's members when this node started.
     pub members: BTreeSet<NodeId>,
     /// The slot rows in the store.
     pub claims: Arc<dyn Claims>,
@@ -228,7 +228,7 @@ impl Charm {
         self
     }
 
-    /// Returns a handle to the cell view, which each tick updates.
+    /// Returns a handle to the cluster view, which each tick updates.
     pub fn view_handle(&self) -> CellViewHandle {
         CellViewHandle {
             view: self.view.clone(),

@@ -1,4 +1,5 @@
-//! The operator's overview of a cell, as one node sees it: its nodes, their slots, and the reasons for each placement.
+//! The operator's overview of a cluster, as one node sees it: its nodes, their slots, and the reasons for each
+//! placement.
 
 pub mod cells;
 pub mod regions;
@@ -21,11 +22,11 @@ use std::{
 #[doc(hidden)]
 pub use crate::compat::overview::*;
 
-/// One node's view of its cell at one moment.
+/// One node's view of its cluster at one moment.
 pub struct Overview {
     /// The observing node.
     pub me: Arc<Node>,
-    /// The nodes that are up, dead or leaving.
+    /// The cluster's nodes that are up, dead or leaving.
     pub cell: CellView,
     /// The members according to gossip.
     pub seats: BTreeMap<NodeId, Member>,

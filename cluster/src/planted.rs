@@ -274,7 +274,7 @@ bugs! {
 }
 
 impl Bug {
-    /// Returns whether the bug shows only if a cell's links are cut for a while and the slot rows are checked
+    /// Returns whether the bug shows only if links between nodes are cut for a while and the slot rows are checked
     /// meanwhile.
     pub fn is_of_cut_links(self) -> bool {
         matches!(self, Bug::OneObserver | Bug::MinorityTakes)

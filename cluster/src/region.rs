@@ -12,7 +12,7 @@ pub use tracker::RegionTracker;
 /// The region of a node whose configuration names none.
 pub const DEFAULT_REGION: &str = "region-1";
 
-/// Where a node runs, as it tells its peers when a link comes up.
+/// Where a node runs, as it reports to its peers when a link comes up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Location {
     /// The node's region.

@@ -104,16 +104,16 @@ pub enum Fault {
     Takeover { site: usize, frozen_ms: u64 },
     /// Shuts a node down gracefully and restarts it after a delay.
     Stop { site: usize, down_ms: u64 },
-    /// Partitions two nodes of a cell, or a node and the store. The indices refer to the deployment's node slots, the
-    /// last of which is the store.
+    /// Partitions two nodes of a cluster, or a node and the store. The indices refer to the deployment's node slots,
+    /// the last of which is the store.
     CellCut { site: usize, one: usize, other: usize, way: Direction, for_ms: u64 },
-    /// Delays traffic between two machines of a cell, and drops and retransmits one in `one_in` segments.
+    /// Delays traffic between two machines of a cluster, and drops and retransmits one in `one_in` segments.
     GrayLink { site: usize, one: usize, other: usize, one_in: u64, late_ms: u64, for_ms: u64 },
-    /// Delays TCP streams between two machines of a cell but not datagrams, so gossip detects nothing.
+    /// Delays TCP streams between two machines of a cluster but not datagrams, so gossip detects nothing.
     SparedProbes { site: usize, one: usize, other: usize, late_ms: u64, for_ms: u64 },
-    /// Partitions a cell so that each node reaches only the store and its two neighbours in a ring.
+    /// Partitions a cluster so that each node reaches only the store and its two neighbours in a ring.
     CellRing { site: usize, for_ms: u64 },
-    /// Crashes and restarts a random node of a cell every second, `times` times.
+    /// Crashes and restarts a random node of a cluster every second, `times` times.
     CellChurn { site: usize, times: u64 },
 }
 
@@ -187,11 +187,11 @@ kinds! {
     LossyLink "lossy-link" "a link between two nodes loses packets";
     Takeover "takeover" "a second node replaces one that is only paused";
     Stop "stop" "a node shuts down gracefully and hands over its slots";
-    CellCut "cell-cut" "two nodes of a cell, or a node and the store, are partitioned in one or both directions";
-    GrayLink "gray-link" "two nodes of a cell, or a node and the store, have a slow and lossy link";
-    SparedProbes "spared-probes" "TCP streams between two nodes of a cell are delayed, but datagrams are not";
-    CellRing "cell-ring" "each node of a cell reaches only its neighbours in a ring";
-    CellChurn "cell-churn" "every second, one node of a cell crashes and restarts";
+    CellCut "cell-cut" "two nodes of a cluster, or a node and the store, are partitioned in one or both directions";
+    GrayLink "gray-link" "two nodes of a cluster, or a node and the store, have a slow and lossy link";
+    SparedProbes "spared-probes" "TCP streams between two nodes of a cluster are delayed, but datagrams are not";
+    CellRing "cell-ring" "each node of a cluster reaches only its neighbours in a ring";
+    CellChurn "cell-churn" "every second, one node of a cluster crashes and restarts";
 }
 
 impl Fault {

@@ -40,7 +40,7 @@ pub struct Plan {
     pub tight: bool,
 }
 
-/// A standalone node or a cell of several nodes, and its hardware.
+/// A standalone node or a cluster of several nodes, and its hardware.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DeploymentSpec {

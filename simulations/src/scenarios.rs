@@ -19,7 +19,7 @@ use std::time::Duration;
 #[doc(hidden)]
 pub use crate::compat::scenarios::*;
 
-/// Maximum number of nodes in a cell.
+/// Maximum number of nodes in a cluster.
 pub const NODES_MAX: usize = 12;
 
 /// Maximum length of a run, in virtual hours.
@@ -87,7 +87,7 @@ pub const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "company",
-        about: "a cell whose owners crash, pause and are partitioned while clients write and subscribe",
+        about: "a cluster whose owners crash, pause and are partitioned while clients write and subscribe",
         run: |world, settings| Box::pin(failover::run(world, settings)),
     },
     Scenario {
@@ -162,7 +162,7 @@ pub const SCENARIOS: &[Scenario] = &[
     },
     Scenario {
         name: "storm",
-        about: "all clients of a cell reconnect at once; measures store reads with warm and cold nodes",
+        about: "all clients of a cluster reconnect at once; measures store reads with warm and cold nodes",
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),
     },
     Scenario {

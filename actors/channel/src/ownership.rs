@@ -65,7 +65,7 @@ impl OwnershipCheck {
         Self(Arc::new(Shared { host, claims, routes, created_us, confirmed_us, cell, replaced }))
     }
 
-    /// Sets the view of the cell, which shows whether other nodes reach the store.
+    /// Sets the view of the cluster, which shows whether other nodes reach the store.
     pub fn set_cell_view(&self, cell: CellViewHandle) {
         let _ = self.0.cell.set(cell); // a node's cell never changes
     }

@@ -24,7 +24,7 @@ const DISCONNECT_GRACE: Duration = Duration::from_secs(1);
 /// A user who was asked to change gateways, or whose gateway was lost, stays active this long. It covers the 5 s in
 /// which a client leaves a frozen gateway, and a reconnection.
 pub(crate) const MOVE_GRACE: Duration = Duration::from_secs(8);
-/// Minimum time between two changes of one user that a gateway receives. A change by hand is sent at once.
+/// Minimum time between two changes of one user that a gateway receives. A manual change is sent at once.
 const CHANGE_INTERVAL: Duration = Duration::from_secs(5);
 /// A user who was active under a previous owner stays active this long, so that their gateways can resubscribe.
 const TAKEOVER_GRACE: Duration = Duration::from_secs(5);

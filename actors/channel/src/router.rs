@@ -137,7 +137,7 @@ impl Router {
     pub fn timers(&self) -> &Timers {
         &self.0.timers
     }
-    /// Returns the feed that tells log consumers about changes.
+    /// Returns the feed that notifies log consumers of changes.
     pub fn changes(&self) -> &ChangeFeed {
         &self.0.changes
     }

@@ -1,4 +1,4 @@
-//! Tells whether a request of several steps has already changed something.
+//! Tracks whether a request of several steps has already changed something.
 //!
 //! A refusal promises that nothing was changed, but it speaks only for its own step. The caller of [`track`] must not
 //! pass that promise on once an earlier step has taken effect.

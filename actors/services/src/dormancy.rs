@@ -1,7 +1,8 @@
 //! Detects the workspaces that this node no longer serves, so that their cached state can leave memory.
 //!
 //! Owns: each awake workspace's connection count and time of last use.
-//! Promises: listeners hear of a workspace once it has had no connection and no request for `actors.dormant_after_ms`.
+//! Promises: listeners are notified of a workspace once it has had no connection and no request for
+//! `actors.dormant_after_ms`.
 //! May lose: nothing that matters. Listeners drop only what the store can restore, so they may run at any time.
 //! Never does: touch timers, logs or subscriptions, or run a timer while no workspace can become dormant.
 

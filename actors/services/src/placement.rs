@@ -24,7 +24,7 @@ pub struct Home {
 #[derive(Clone)]
 pub struct Placement {
     config: Arc<Config>,
-    /// The view of the cell. `None` on a standalone node.
+    /// The view of the cluster. `None` on a standalone node.
     cell: Option<CellViewHandle>,
     /// Whether the public URL reaches all gateways.
     url_covers_cluster: bool,
@@ -43,7 +43,7 @@ impl Placement {
         Self { routes: Some(routes), ..self }
     }
 
-    /// Returns the slot that determines a workspace's home: the slot of its own log.
+    /// Returns the slot that determines a workspace's home cell: the slot of the workspace log.
     pub fn slot_of(workspace: &WorkspaceId) -> Slot {
         Router::slot(&LogId::of_workspace(workspace))
     }

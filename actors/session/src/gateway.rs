@@ -68,7 +68,7 @@ impl SessionPermit {
         }
         self.user.is_some()
     }
-    /// Makes a client's connection move with its workspace's home, and keep the workspace awake.
+    /// Makes a client's connection move with its workspace's home cell, and keep the workspace awake.
     pub(crate) fn follow_home(&mut self, workspace: &WorkspaceId, connection: Connection) {
         if !self.is_pinned {
             self.has_client = true;
@@ -211,7 +211,7 @@ impl Gateway {
             return Err(Refusal::Unavailable("the node is shutting down".into()));
         }
         if self.is_suspended() {
-            return Err(Refusal::Unavailable("the node is partitioned from other nodes of its cell".into()));
+            return Err(Refusal::Unavailable("the node is partitioned from other nodes".into()));
         }
         let Some(permit) = self.0.limiter.try_acquire() else {
             metrics::counter!("waggle_sessions_refused_total").increment(1);

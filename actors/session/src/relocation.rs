@@ -29,7 +29,7 @@ const CLOSE_GRACE: Duration = Duration::from_secs(1);
 /// the load balancers and the other nodes had learned of the drain.
 const ADMISSION_GRACE: Duration = Duration::from_secs(5);
 
-/// The way to ask a connection to leave.
+/// The handle that asks a connection to leave.
 pub(crate) enum Connection {
     /// A native or RTM session.
     Session(MailboxSender),

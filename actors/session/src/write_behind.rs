@@ -36,7 +36,7 @@ const WRITE_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Interval at which a stopping node checks whether its journal is empty.
 const EMPTY_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A step in the life of a journaled post.
+/// A change in the state of a journaled post.
 #[derive(Debug)]
 pub(crate) enum Progress {
     /// The post is synced to the journal.

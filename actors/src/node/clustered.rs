@@ -60,14 +60,15 @@ pub struct ClusterHandles {
     pub board: Rpc,
     /// The gossip membership.
     pub gossip: Gossip,
-    /// The cell's members: the configured ones until the stored list is read. Includes this node if it may own slots.
+    /// The cluster's members: the configured ones until the stored list is read. Includes this node if it may own
+    /// slots.
     pub members: BTreeSet<NodeId>,
     /// Whether the public URL also leads to the other nodes, rather than defaulting to this node's own address.
     pub shares_url: bool,
 }
 
-/// Returns the node's initial view of its cell and the stored layout, and joins the cell if the node may own slots. A
-/// standalone node is the whole cell.
+/// Returns the node's initial view of its cluster and the stored layout, and joins the cluster if the node may own
+/// slots. A standalone node is the whole cluster.
 pub(super) async fn initial_cell_view(
     handles: Option<&mut ClusterHandles>,
     claims: &dyn Claims,

@@ -1,4 +1,4 @@
-//! Handles operators' requests about the node's cell.
+//! Handles operators' requests about the node's cluster.
 
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
@@ -46,7 +46,7 @@ pub(super) struct ClusterAccess {
 }
 
 impl ClusterAccess {
-    /// Removes a permanently dead node from the cell, so that it no longer counts towards a majority.
+    /// Removes a permanently dead node from the cluster, so that it no longer counts towards a majority.
     async fn forget(&self, name: &str) -> Result<Value, AdminError> {
         let cell = self.view.now();
         let node = NodeId::parse(name).ok().filter(|node| cell.members.contains(node));
@@ -163,7 +163,7 @@ impl Service for NodeStats {
 }
 
 impl Node {
-    /// Handles an operator's request. Verbs that start with `cluster.` concern the cell; all others go to
+    /// Handles an operator's request. Verbs that start with `cluster.` concern the cluster; all others go to
     /// [`actors_admin::run`].
     pub async fn operate(&self, verb: &str, args: &Value) -> Result<Value, AdminError> {
         let asked = || json!({ "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str() });
@@ -264,7 +264,7 @@ impl Node {
         asked.into_iter().flatten().chain([own]).collect()
     }
 
-    /// Returns the cell's health issues, one sentence each.
+    /// Returns the cluster's health issues, one sentence each.
     async fn health_issues(&self) -> Vec<String> {
         let (stats, me) = (self.collect_stats().await, self.me.id.as_str());
         let clocks = stats.iter().filter_map(|(node, (_, clock))| clock.health_issue(node.as_str(), me));

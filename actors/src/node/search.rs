@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 impl Node {
-    /// Starts indexing, and tells other nodes about this node's new events. Call it at most once. A node without an
+    /// Starts indexing, and notifies other nodes of this node's new events. Call it at most once. A node without an
     /// index searches the store.
     pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
         let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));

@@ -1,5 +1,5 @@
 //! Recovers slots that this node has acquired or whose actor has failed. It completes their channels' unfinished work
-//! and announces appends that went unnoticed. The cost depends on those slots, not on the size of the cell.
+//! and announces appends that went unnoticed. The cost depends on those slots, not on the size of the cluster.
 
 use actors_channel::channel::load;
 use actors_channel::peer_client::Peers;

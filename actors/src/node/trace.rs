@@ -1,4 +1,4 @@
-//! Traces a message: collects its spans from the cell's nodes and aligns them to one clock.
+//! Traces a message: collects its spans from the cluster's nodes and aligns them to one clock.
 
 pub mod sampled;
 pub mod spans;

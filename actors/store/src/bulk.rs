@@ -18,7 +18,7 @@ const CHUNK_BYTES: usize = 1024 * 1024;
 pub enum Part {
     /// A log with its views. A workspace's log includes the workspace's users and conversations.
     Log(LogId),
-    /// The rows that are not stored by log: tokens, activity, slots and the cell row.
+    /// The rows that are not stored by log: tokens, activity, slots and the cluster's members.
     Shared,
 }
 

@@ -1,4 +1,4 @@
-//! The identity of a store, which tells it from all others, also from its own copies and restored backups.
+//! The identity of a store, which distinguishes it from all others, also from its own copies and restored backups.
 //!
 //! It is the head of a log beside the audit log, so every engine and every earlier build can keep it. The head's batch
 //! id is the random part. A new store has one event there. A restore or a copy appends more, which renews it.

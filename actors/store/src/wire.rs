@@ -205,7 +205,7 @@ pub fn claim_message(claim: Claim) -> StoreSlotClaim {
     StoreSlotClaim { slot: slot.number().into(), from_epoch, to: Some(to) }
 }
 
-/// Encodes a change of the cell's membership.
+/// Encodes a change of the cluster's membership.
 pub fn enrolment_message(MembershipChange { joins, leaves }: MembershipChange) -> StoreEnrol {
     let [joins, leaves] = [joins, leaves].map(|nodes| nodes.iter().map(NodeId::to_string).collect());
     StoreEnrol { joins, leaves }

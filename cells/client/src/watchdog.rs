@@ -7,7 +7,7 @@
 use super::Shared;
 use std::time::Duration;
 
-/// Silence is counted in ticks. If this process itself stands still, that counts as one tick.
+/// Silence is counted in ticks. If this process itself is paused, that counts as one tick.
 const TICK: Duration = Duration::from_millis(250);
 /// Silence after which the gateway is pinged.
 const PROBE_AFTER: Duration = Duration::from_secs(1);

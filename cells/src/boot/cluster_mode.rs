@@ -261,7 +261,7 @@ async fn check_name_is_free(
         let query = async |seed: &String| Some((links.ask_holder(seed).await.ok()?, seed.clone()));
         let responses: Vec<_> = join_all(seeds.iter().map(query)).await.into_iter().flatten().collect();
         if responses.is_empty() && !seeds.is_empty() {
-            // This is normal for the first node of a cell.
+            // This is normal for the first node of a cluster.
             tracing::info!(node = %me.id, "no seed responded to the check for a duplicate node name");
         }
         match name_check.record_round(responses) {

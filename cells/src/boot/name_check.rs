@@ -87,7 +87,7 @@ mod tests {
     #[test]
     fn name_is_free_once_every_witness_has_retracted() {
         use crate::boot::name_check::NameStatus::{Free, Unknown};
-        assert_eq!(verdicts(&[&[]]).1, [Free], "the first node of a cell has no seed to ask");
+        assert_eq!(verdicts(&[&[]]).1, [Free], "the first node of a cluster has no seed to ask");
         assert_eq!(verdicts(&[&[("a", 0), ("b", 0)]]).1, [Free]);
         assert_eq!(verdicts(&[&[("a", 7)], &[("a", 0)]]).1, [Unknown, Free]);
         let both: &[&[_]] = &[&[("a", 7), ("b", 8)], &[("a", 0), ("b", 9)], &[("b", 0)]];

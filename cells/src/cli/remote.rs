@@ -10,7 +10,8 @@ use std::{path::PathBuf, process::ExitCode};
 
 #[derive(Debug, Args)]
 pub(super) struct RemoteOptions {
-    /// The operator certificate for `--node tls://HOST:PORT`. Its key and authority.pem must be in the same folder.
+    /// The operator certificate for `--node tls://HOST:PORT`. Its key and the CA certificate, authority.pem, must be in
+    /// the same folder.
     #[arg(long, value_name = "FILE", env = "WAGGLE_CERTIFICATE", global = true)]
     certificate: Option<PathBuf>,
     /// The deadline of each request to a remote node [default: 60].

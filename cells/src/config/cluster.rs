@@ -18,7 +18,7 @@ pub struct Cluster {
     pub advertise: String,
     /// Addresses of nodes through which to join the cluster. One reachable seed is enough.
     pub seeds: Vec<String>,
-    /// The cell's members. Used only on the store node, and usually empty, because nodes with role
+    /// The cluster's members. Used only on the store node, and usually empty, because nodes with role
     /// channels join automatically. A changed list replaces the members when the store next starts.
     pub members: Vec<String>,
     /// Name of the store node. Empty: this node.

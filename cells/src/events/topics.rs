@@ -22,7 +22,7 @@ const RETENTION_MS: &str = "604800000";
 const CURSOR_SEGMENT_BYTES: &str = "16777216";
 /// Timeout of a request.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(10);
-/// Time after which a new client looks whether the brokers have refused its connection.
+/// Time after which a new client checks whether the brokers have refused its connection.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause after a failed attempt to create the topics or a client.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);

@@ -31,7 +31,7 @@ pub struct Database {
     pub(crate) session: Arc<Session>,
     pub(crate) keyspace: String,
     pub(crate) datacenter: String,
-    /// Tells this process's connections from those of others.
+    /// Distinguishes this process's connections from those of others.
     pub(crate) client_id: String,
 }
 

@@ -57,9 +57,9 @@ pub struct NodeReport {
     pub address: String,
     /// The node's rack.
     pub rack: String,
-    /// `batch`, `group` or `periodic`. `None` if the node did not say.
+    /// `batch`, `group` or `periodic`. `None` if the node did not report it.
     pub commit_log: Option<String>,
-    /// The version of ScyllaDB. `None` on Cassandra, or if the node did not say.
+    /// The version of ScyllaDB. `None` on Cassandra, or if the node did not report it.
     pub scylla_version: Option<String>,
 }
 

@@ -42,7 +42,7 @@ pub enum Register {
     Head,
     /// The claims of each partition of the slot table.
     Slots,
-    /// The cell row.
+    /// The `cell` row, which holds the cluster's members and layout.
     Cell,
 }
 

@@ -119,7 +119,7 @@ impl RedbStore {
         self.writer.counts()
     }
 
-    /// Replaces the cell's members with the configured list, if that list has changed since it was last applied.
+    /// Replaces the cluster's members with the configured list, if that list has changed since it was last applied.
     /// Otherwise, later joins and leaves stay in effect.
     pub async fn apply_configured_members(&self, named: BTreeSet<NodeId>) -> Result<(), StoreError> {
         self.submit("found_cell", WriteOp::FoundCell(named)).await.map(drop)

@@ -1,4 +1,4 @@
-//! The slot table and the cell's member list.
+//! The slot table and the cluster's member list.
 //!
 //! The slot table has one row per partition, so a starting node reads and claims all slots in 64 rows. The members,
 //! which are the nodes that may own slots, are stored in one row.
@@ -28,7 +28,7 @@ pub fn read(snapshot: &ReadTransaction, partition: u16) -> Result<Vec<(Slot, Slo
     Ok(owned.filter_map(|(number, slot)| Some((Slot::new(number)?, slot))).collect())
 }
 
-/// Returns the cell's members. The set is empty if no node has joined.
+/// Returns the cluster's members. The set is empty if no node has joined.
 pub fn members(snapshot: &ReadTransaction) -> Result<BTreeSet<NodeId>, EngineError> {
     nodes(&read_cell(snapshot)?)
 }
@@ -67,7 +67,7 @@ pub fn read_slot(snapshot: &ReadTransaction, slot: Slot) -> Result<SlotRow, Engi
 }
 
 impl Tables<'_> {
-    /// Adds and removes cell members, and returns the resulting members.
+    /// Adds and removes cluster members, and returns the resulting members.
     pub fn enrol(&mut self, change: &MembershipChange) -> Result<BTreeSet<NodeId>, EngineError> {
         let row = cell(&self.cell)?;
         let mut members = nodes(&row)?;

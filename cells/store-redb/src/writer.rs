@@ -62,7 +62,7 @@ pub enum WriteOutcome {
     Appended(Appended),
     /// The outcome of each claim.
     Claimed(Vec<ClaimOutcome>),
-    /// The cell's members.
+    /// The cluster's members.
     Enrolled(BTreeSet<NodeId>),
     /// Whether the layout was replaced.
     LayoutReplaced(bool),
@@ -359,7 +359,7 @@ impl GroupCommitter {
         }
         self.full = refusal.or(full.map(|why| (now + FULL_RETRY, why)));
         for (answer, waiting) in answers.into_iter().zip(waiting) {
-            let _ = waiting.send(answer); // the write stands even if the caller has stopped waiting
+            let _ = waiting.send(answer); // the write remains even if the caller has stopped waiting
         }
     }
 }

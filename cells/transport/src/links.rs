@@ -119,7 +119,7 @@ impl<T: Transport> StreamLinks<T> {
         Self::start_in_region(host, node, None, config, transport)
     }
 
-    /// Like [`Self::start`], for a node that tells its peers its location.
+    /// Like [`Self::start`], for a node that reports its location to its peers.
     pub fn start_in_region(
         host: &Host,
         node: Node,

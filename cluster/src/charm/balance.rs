@@ -1,7 +1,7 @@
 //! Decides when this node hands slots to their owners on the ring, for example after a node has returned.
 //!
-//! A move forces the slot's channels to reload. Slots therefore move in small batches, and only after the cell has been
-//! stable for [`HOLD_MIN`] and this node has held the slot equally long (the handover rule, F2). An operator's
+//! A move forces the slot's channels to reload. Slots therefore move in small batches, and only after the cluster has
+//! been stable for [`HOLD_MIN`] and this node has held the slot equally long (the handover rule, F2). An operator's
 //! order to rebalance skips both waits.
 
 use super::HANDOVER_BATCH;
@@ -20,7 +20,7 @@ use std::{
 /// Interval between checks of all slots while none has to move.
 const BALANCED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The parts of the cell view that affect placement.
+/// The parts of the cluster view that affect placement.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct PlacementInputs {
     linked: BTreeMap<NodeId, BootId>,
@@ -31,7 +31,7 @@ struct PlacementInputs {
     layout_version: u64,
 }
 
-/// Tracks how long the cell has been stable and how long each slot has been held.
+/// Tracks how long the cluster has been stable and how long each slot has been held.
 #[derive(Debug, Default)]
 pub(super) struct Rebalancer {
     inputs: PlacementInputs,

@@ -1,4 +1,4 @@
-//! Builds a node's view of the cell on each tick, from gossip, its links and the reports of its peers.
+//! Builds a node's view of the cluster on each tick, from gossip, its links and the reports of its peers.
 
 use super::Charm;
 use super::failure_detector::FailureSignals;

@@ -1,4 +1,4 @@
-//! The messages that the nodes of a cell exchange: reports on the state of the cell, and updates on slot owners.
+//! The messages that the nodes of a cluster exchange: reports on the state of the cluster, and updates on slot owners.
 
 use super::layout_sync::SharedLayout;
 use crate::node::NodeId;
@@ -47,7 +47,7 @@ struct Peer {
     report: Option<Arc<PeerReport>>,
 }
 
-/// A node's report on itself and on the cell.
+/// A node's report on itself and on the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerReport {
     /// The nodes that the sender declares dead.
@@ -230,8 +230,8 @@ impl Service for PeerReportService {
                     self.0.layout.learn(Layout::from_row(&row));
                 }
             }
-            Ok(None) => tracing::debug!(peer = %from, "ignored a cell message from a newer build"),
-            Err(error) => tracing::warn!(peer = %from, %error, "cannot decode a cell message"),
+            Ok(None) => tracing::debug!(peer = %from, "ignored a CHARM message from a newer build"),
+            Err(error) => tracing::warn!(peer = %from, %error, "cannot decode a CHARM message"),
         }
     }
 

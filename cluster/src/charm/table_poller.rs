@@ -89,11 +89,11 @@ pub(super) struct TablePoller {
     pub(super) claims: Arc<dyn Claims>,
     pub(super) routes: Router,
     pub(super) store_health: StoreHealth,
-    /// The cell's members as last read from the store.
+    /// The cluster's members as last read from the store.
     pub(super) members: SharedMembers,
 }
 
-/// The cell's members, shared between the poller and the manager. Cheap to clone.
+/// The cluster's members, shared between the poller and the manager. Cheap to clone.
 pub(super) type SharedMembers = Arc<ArcSwap<BTreeSet<NodeId>>>;
 
 impl TablePoller {
@@ -137,7 +137,7 @@ impl TablePoller {
         if let Ok(members) = members
             && members != *known
         {
-            tracing::info!(members = members.len(), "cell membership changed");
+            tracing::info!(members = members.len(), "cluster membership changed");
             self.members.store(Arc::new(members));
         }
         Ok(())

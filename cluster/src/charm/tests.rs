@@ -40,7 +40,7 @@ impl Claims for NoRows {
     }
 }
 
-/// A cell whose members are `a` to `d`.
+/// A cluster whose members are `a` to `d`.
 struct Cell {
     host: Host,
     network: MemoryNetwork,

@@ -20,7 +20,7 @@ pub struct CellViewHandle {
 }
 
 impl From<CellView> for CellViewHandle {
-    /// Wraps a cell view that never changes.
+    /// Wraps a cluster view that never changes.
     fn from(cell: CellView) -> Self {
         ClusterView::single(cell).into()
     }

@@ -1,7 +1,8 @@
 //! Decides which cells are gray, from the evidence of all nodes. It is pure.
 //!
-//! A cell is judged only against another cell, so trouble that all cells share makes none of them gray. An observer
-//! cannot tell its own faults from those of its peer, so no other cell's word alone is enough while a third disagrees.
+//! A cell is judged only against another cell, so a fault that all cells share makes none of them gray. An observer
+//! cannot tell its own faults from those of its peer, so no other cell's report alone is enough while a third
+//! disagrees.
 
 use super::evidence::{Evidence, Incidents, SLOW, Tally, WINDOW_SECONDS, most_reach};
 use crate::node::CellId;
@@ -13,7 +14,7 @@ use std::fmt;
 const FAILED_PERCENT_MAX: u64 = 5;
 /// A cell may be gray if more than this percentage of its operations are slow.
 const SLOW_PERCENT_MAX: u64 = 25;
-/// Trouble must occur in this many seconds of the window. A crash or a pause affects fewer.
+/// Bad outcomes must occur in this many seconds of the window. A crash or a pause affects fewer.
 const SECONDS_MIN: u32 = 5;
 /// A gray cell's share of bad operations is at least this many times that of a healthy cell.
 const SHARE_FACTOR: u128 = 4;

@@ -209,7 +209,7 @@ impl GossipTask {
             self.unknown_key_logged.is_some_and(|logged_at| now - logged_at < UNKNOWN_KEY_LOG_INTERVAL);
         let advice = match error {
             SealError::Key => "gossip.keys must be the same on all nodes",
-            SealError::Version(_) => "the nodes of a cell must run consecutive builds",
+            SealError::Version(_) => "the nodes of a cluster must run consecutive builds",
             _ => return tracing::debug!(%from, %error, "rejected a gossip datagram"),
         };
         if !is_logged {

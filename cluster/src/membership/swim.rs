@@ -2,7 +2,8 @@
 //! by address alone, authenticated datagrams ([`seal`]), and longer timeouts while this node is slow itself
 //! ([`health`]). [`crate::membership::gossip`] runs it.
 //!
-//! Owns: this node's view of the members of its cell. It is pure: datagrams, time and timers are arguments and effects.
+//! Owns: this node's view of the members of its cluster. It is pure: datagrams, time and timers are arguments and
+//! effects.
 //! Promises: all nodes soon learn that a node has started, died or restarted. A view is never proof of that.
 //! May lose: any datagram.
 //! Never does: decide ownership. The view is a hint for [`crate::ownership::fence`], and safety does not depend on it.
@@ -47,7 +48,7 @@ pub struct SwimConfig {
     pub gossip_members: usize,
     /// The maximum number of times that each member sends an update.
     pub transmissions: u8,
-    /// The interval at which one member is asked for its member list. In a large cell the response fills a datagram.
+    /// The interval at which one member is asked for its member list. In a large cluster the response fills a datagram.
     pub announce: Duration,
     /// The interval at which two down members are contacted, so that one that is actually up can rejoin.
     pub announce_to_down: Duration,

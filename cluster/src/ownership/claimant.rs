@@ -37,7 +37,8 @@ pub const ROUNDS_MAX: u32 = 8;
 /// The backoff before the third round. It doubles with each further round (3.2 s in total).
 pub const ROUND_BACKOFF: Duration = Duration::from_millis(50);
 
-/// The state of the cell, according to its configuration and this node's observations.
+/// The state of the cluster, according to its configuration and this node's observations. Despite the name, it covers
+/// the nodes of all cells.
 #[derive(Debug, Clone)]
 pub struct CellView {
     /// Members: the nodes that may own slots.
@@ -68,7 +69,7 @@ pub struct CellView {
 }
 
 impl CellView {
-    /// Returns the view of a node that is the only one in its cell.
+    /// Returns the view of a node that is the only one in its cluster.
     pub fn alone(me: &Node) -> Self {
         Self::starting([me.id.clone()].into())
     }
@@ -162,7 +163,7 @@ pub fn plan(rows: &BTreeMap<Slot, Owner>, me: &Node, cell: &CellView, ring: &Rin
     plan
 }
 
-/// Plans the claim of one slot, given its successor on the cell's ring and the number of reachable members.
+/// Plans the claim of one slot, given its successor on the cluster's ring and the number of reachable members.
 pub fn plan_slot(
     slot: Slot,
     owner: Option<&Owner>,

@@ -58,7 +58,7 @@ pub enum ClaimOutcome {
 #[error("the slot table could not be read or written ({0}); whether the claim was applied is not known")]
 pub struct ClaimsError(pub String);
 
-/// A change to the cell's member list.
+/// A change to the cluster's member list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MembershipChange {
     /// Nodes that may own slots from now on.
@@ -67,7 +67,7 @@ pub struct MembershipChange {
     pub leaves: BTreeSet<NodeId>,
 }
 
-/// Access to the compare-and-set rows of the `slot` table, and to the `cell` row.
+/// Access to the compare-and-set rows of the `slot` table, and to the `cell` row, which lists the cluster's members.
 pub trait Claims: Send + Sync + 'static {
     /// Returns the existing rows of a partition (`partition < 64`).
     fn read(&self, partition: u16) -> BoxFuture<'static, Result<Vec<(Slot, SlotRow)>, ClaimsError>>;
@@ -93,13 +93,13 @@ pub trait Claims: Send + Sync + 'static {
     }
 }
 
-/// The number of attempts to join the cell, and the delay between two attempts.
+/// The number of attempts to join the cluster, and the delay between two attempts.
 const JOIN_ATTEMPTS_MAX: u32 = 8;
 const JOIN_RETRY_DELAY: Duration = Duration::from_millis(400);
 
-/// Joins the cell at startup and returns its members.
+/// Joins the cluster at startup and returns its members.
 ///
-/// `first` holds the configured members, including this node if it may own slots. They become the members of a cell
+/// `first` holds the configured members, including this node if it may own slots. They become the members of a cluster
 /// that no node has joined yet. Otherwise the node adds only itself. If the store does not report members, the
 /// configured ones apply.
 pub async fn join_cell(
@@ -111,7 +111,7 @@ pub async fn join_cell(
     for _ in 0..JOIN_ATTEMPTS_MAX {
         match try_join(claims, me, first).await {
             Ok(members) => return members,
-            Err(error) => tracing::warn!(%error, "cannot read the cell's members yet"),
+            Err(error) => tracing::warn!(%error, "cannot read the cluster's members yet"),
         }
         host.sleep(JOIN_RETRY_DELAY).await;
     }

@@ -1,4 +1,4 @@
-//! The desired placement of slots: a consistent-hash ring over the members of a cell. It is used only for planning. The
+//! The desired placement of slots: a consistent-hash ring over a set of members. It is used only for planning. The
 //! claim in a slot's row determines the actual owner.
 //!
 //! The ring uses `hashring`, with our own virtual nodes because that crate has none. Its hash is SipHash-2-4 with a

@@ -40,7 +40,7 @@ mod planted {
 
     /// CPU seconds after which a seed counts as stuck in a loop: four times the cost of a passing failover run.
     const CPU_SECONDS: u64 = 120;
-    /// Size of the cell used for bugs that need several nodes.
+    /// Size of the cluster used for bugs that need several nodes.
     const NODES: usize = 3;
     /// Maximum number of plans tried when shrinking one failure.
     const TRIES: usize = 250;

@@ -10,7 +10,7 @@ use std::{process::ExitCode, time::Duration};
 /// Measure failure detection: false positive rate and detection time.
 #[derive(Args)]
 pub struct Membership {
-    /// Cell sizes to measure.
+    /// Cluster sizes to measure.
     #[arg(long, value_delimiter = ',', default_value = "5,12")]
     nodes: Vec<usize>,
     /// Packet loss rates to measure, in percent.
@@ -42,7 +42,7 @@ fn timings() -> [(&'static str, SwimConfig); 4] {
 }
 
 impl Membership {
-    /// Prints one row per combination of cell size, loss rate, timing and failure signal.
+    /// Prints one row per combination of cluster size, loss rate, timing and failure signal.
     pub fn run(self) -> ExitCode {
         if self.gossip {
             return self.print_gossip_scaling();
@@ -71,7 +71,7 @@ impl Membership {
 }
 
 impl Membership {
-    /// Prints one row per cell size.
+    /// Prints one row per cluster size.
     fn print_gossip_scaling(self) -> ExitCode {
         println!(
             "| nodes | fewest members known | bytes/s per node | failure detected by all: median, max s |"

@@ -24,7 +24,7 @@ pub struct RunArgs {
     /// Workload for the chaos scenario; see `list` for the names.
     #[arg(long, value_parser = name_in(names::WORKLOADS))]
     pub workload: Option<String>,
-    /// Number of nodes. Chaos scenario: the size of the first deployment, where 2 or more make it a cell in every seed.
+    /// Number of nodes. Chaos scenario: the size of the first deployment, where 2 or more make every seed clustered.
     /// Failover scenario: the nodes that own slots, at least 4.
     #[arg(long)]
     pub nodes: Option<usize>,

@@ -88,7 +88,7 @@ pub struct CellNetwork {
     proofs: links::PeerIdentities,
 }
 
-/// The nodes of a cell and their machines.
+/// The nodes of a cluster and their machines.
 pub struct Topology {
     /// Nodes that may own slots.
     pub members: BTreeMap<NodeId, MachineId>,
@@ -101,7 +101,7 @@ pub struct Topology {
 }
 
 impl CellNetwork {
-    /// Creates a cell with this topology.
+    /// Creates a cluster with this topology.
     pub fn new(world: &World, cell: &str, cast: Topology) -> Self {
         let Topology { members, roles, gateways, store } = cast;
         let (name, gateway_roles, store_nodes) =
@@ -182,7 +182,7 @@ impl CellNetwork {
     }
 
     /// Runs the duplicate-name check of a second process on a freshly booted machine. Asks `others` whether the name is
-    /// in use, and returns the incarnations that they report. The process does not join the cell.
+    /// in use, and returns the incarnations that they report. The process does not join the cluster.
     pub async fn holders(
         &self,
         host: &Host,
@@ -200,7 +200,7 @@ impl CellNetwork {
         holders
     }
 
-    /// Serves the cell's store from the store node.
+    /// Serves the cluster's store from the store node.
     pub fn serve_store<S: Store + Claims>(&self, host: &Host, store: Arc<S>) {
         let rpc = self.start_rpc(host, &self.new_incarnation(&self.store, host));
         StoreServer::register(&rpc, store);

@@ -1,4 +1,4 @@
-//! A deployment: a store with either one standalone node or a cell of several nodes that share it.
+//! A deployment: a store with either one standalone node or a cluster of several nodes that share it.
 
 mod boot;
 mod cells;
@@ -42,7 +42,7 @@ pub struct Deployment {
     pub vault: SimStore,
     /// The standalone nodes of all deployments.
     peers: BTreeMap<NodeId, MachineId>,
-    /// The cell's network, if the deployment has several nodes.
+    /// The cluster's network, if the deployment has several nodes.
     network: Option<CellNetwork>,
     /// See [`FakeSlotTable`].
     fake_table: Arc<FakeSlotTable>,
@@ -196,7 +196,7 @@ impl Deployment {
             several => Some(run.swap_remove(rng.below(several as u64) as usize)),
         }
     }
-    /// Returns the store: as the node sees it in a standalone deployment, and directly in a cell.
+    /// Returns the store: as the node sees it in a standalone deployment, and directly in a cluster.
     pub fn store(&self) -> Option<Arc<dyn Store>> {
         if self.is_cell() { self.vault.engine() } else { self.node().map(|node| node.context.store.clone()) }
     }

@@ -1,5 +1,5 @@
-//! A miniature cell. Standalone nodes share a fake table of a few slots, and claim and hand them over as the takeover
-//! (F1) and handover (F2) rules allow. No traffic is served from these slots.
+//! A miniature cluster. Standalone nodes share a fake table of a few slots, and claim and hand them over as the
+//! takeover (F1) and handover (F2) rules allow. No traffic is served from these slots.
 
 use crate::harness::deployment::lock;
 use crate::harness::node_slot::NodeSlot;
@@ -40,7 +40,7 @@ pub struct PeerView {
     pub said: BTreeMap<NodeId, BTreeSet<NodeId>>,
 }
 
-/// One node's participant in the miniature cell.
+/// One node's participant in the miniature cluster.
 pub struct FakeClaimant {
     world: World,
     host: Host,

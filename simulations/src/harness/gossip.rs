@@ -39,7 +39,7 @@ struct Heartbeat {
 }
 
 impl StandaloneGossip {
-    /// Starts sending and receiving heartbeats, and taking part in the miniature cell.
+    /// Starts sending and receiving heartbeats, and taking part in the miniature cluster.
     pub fn start(host: &Host, links: Arc<SimLinks>, me: &Me, mut claimant: FakeClaimant) -> Self {
         let gossip = Self::default();
         let (peer_view, speaking) = (Arc::new(Mutex::new(PeerView::default())), host.clone());

@@ -1,4 +1,4 @@
-//! Checks that a cell's slots stabilize: all nodes agree on one running owner per slot, and no slot moves any more.
+//! Checks that a cluster's slots stabilize: all nodes agree on one running owner per slot, and no slot moves any more.
 
 use crate::harness::Harness;
 use crate::harness::deployment::Deployment;
@@ -34,7 +34,7 @@ fn owners(table: &SlotTable) -> Owners {
     Slot::all().filter_map(owner).collect()
 }
 
-/// Returns the owners, if all nodes of the cell agree on them and all of them are running.
+/// Returns the owners, if all nodes of the cluster agree on them and all of them are running.
 fn agreed(site: &Deployment) -> Result<Owners, Violation> {
     let nodes: Vec<Node> = site.nodes().filter_map(|node_slot| node_slot.node()).collect();
     let incarnations: Vec<(String, u64)> =
@@ -52,7 +52,7 @@ fn agreed(site: &Deployment) -> Result<Owners, Violation> {
     Ok(first)
 }
 
-/// Waits until the cell's slots are stable.
+/// Waits until the cluster's slots are stable.
 async fn wait_until_stable(world: &World, site: &Deployment) -> Result<Owners, Violation> {
     let until = world.now() + SETTLED_WITHIN;
     let (mut since, mut last) = (world.now(), Owners::new());
@@ -91,7 +91,7 @@ pub async fn watch(harness: &Harness) -> Result<(), Violation> {
     std::future::pending().await
 }
 
-/// Checks that every cell stabilizes, and that no log has an epoch that was never claimed.
+/// Checks that every cluster stabilizes, and that no log has an epoch that was never claimed.
 pub async fn check(harness: &Harness) -> Result<(), Violation> {
     for site in harness.sites.iter().filter(|site| site.is_cell()) {
         let owners = wait_until_stable(&harness.world, site).await?;

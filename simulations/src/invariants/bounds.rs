@@ -45,7 +45,7 @@ pub struct Work {
 }
 
 impl Work {
-    /// Returns the totals so far. `clustered_nodes` is the number of nodes in multi-node cells.
+    /// Returns the totals so far. `clustered_nodes` is the number of nodes in multi-node clusters.
     pub fn so_far(world: &World, clustered_nodes: usize) -> Self {
         let gauges = world.metrics();
         let writes = ["append", "claim", "retain_log", "retain_views"];

@@ -1,4 +1,4 @@
-//! Invariant: each block is in one cell, drains empty their target, and a cell's trouble moves no other cell's slots.
+//! Invariant: each block is in one cell, drains empty their target, and a cell's fault moves no other cell's slots.
 
 use super::Invariant;
 use crate::world::report::Violation;
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 /// The invariant's name and description.
 pub const INVARIANT: Invariant = Invariant {
     name: "cell placement",
-    says: "Each block is in one cell, drains empty their target, and a cell's trouble moves no other cell's slots.",
+    says: "Each block is in one cell, drains empty their target, and a cell's fault moves no other cell's slots.",
 };
 
 /// The stored owner of each slot.

@@ -26,12 +26,13 @@ pub fn settled(owned: &[usize], played: usize) -> Result<(), Violation> {
     })
 }
 
-/// Checks that a node agrees with its cell's first node on all slot owners. `other` is a slot on which they disagree.
+/// Checks that a node agrees with its cluster's first node on all slot owners. `other` is a slot on which they
+/// disagree.
 pub fn agree(node: &str, other: Option<(Slot, String)>) -> Result<(), Violation> {
     INVARIANT.check(other.is_none(), || format!("{node} disagrees about the owner of a slot: {other:?}"))
 }
 
-/// Returns the violation for a cell whose slots keep moving.
+/// Returns the violation for a cluster whose slots keep moving.
 pub fn still_moving(node: &NodeId, within: Duration) -> Violation {
-    INVARIANT.violation(format!("slots in the cell of {node} are still changing owners after {within:?}"))
+    INVARIANT.violation(format!("slots in the cluster of {node} are still changing owners after {within:?}"))
 }

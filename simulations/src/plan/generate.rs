@@ -39,11 +39,11 @@ const OF_KIND_MAX: u64 = 2;
 const PANICS_MORE_MAX: u64 = 6;
 /// A seed omits one in this many kinds of operations.
 const LEFT_OUT_ONE_IN: u64 = 5;
-/// In one in this many seeds, the first deployment is a cell of several nodes.
+/// In one in this many seeds, the first deployment is a cluster of several nodes.
 const CELL_ONE_IN: u64 = 12;
-/// Minimum and maximum number of nodes in a cell.
+/// Minimum and maximum number of nodes in a cluster.
 const CELL_NODES: (u64, u64) = (2, 5);
-/// Kinds of faults that apply only to cells. Each is injected into two of three cells.
+/// Kinds of faults that apply only to clusters. Each is injected into two of three clusters.
 const CELL_FAULTS: [&str; 5] = ["cell-cut", "gray-link", "spared-probes", "cell-ring", "cell-churn"];
 /// Minimum and maximum number of crashes in a churn fault.
 const CHURNS: (u64, u64) = (3, 8);
@@ -382,7 +382,7 @@ fn link_fault(rng: &Entropy, name: &str, plan: &Plan, drawn: &FaultParams) -> Op
         let have_links = other != site && !plan.sites[site].is_cell() && !plan.sites[other].is_cell();
         have_links.then_some((site, other))
     };
-    // Picks two node slots of the first cell, counting the store as one.
+    // Picks two node slots of the first cluster, counting the store as one.
     let seats = || {
         let site = plan.sites.iter().position(DeploymentSpec::is_cell)?;
         let (seats, one) = (plan.sites[site].nodes + 1, below(rng, plan.sites[site].nodes));

@@ -230,7 +230,7 @@ fn check_history(harness: &Harness, logs: &Logs) -> Result<(), Violation> {
     harness.tenants.iter().try_for_each(|tenant| {
         let site = harness.deployment_of(tenant.number);
         match site.is_cell() {
-            // In a cell, each claim begins an epoch; [`slot_stability::check`] checks those.
+            // In a cluster, each claim begins an epoch; [`slot_stability::check`] checks those.
             true => Ok(()),
             false => one_owner::check(logs, tenant.workspace.as_str(), site.starts()),
         }

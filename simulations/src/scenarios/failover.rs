@@ -1,6 +1,6 @@
-//! The failover scenario runs a cell of slot owners and gateway-only nodes that share a store. Nodes lose power, pause,
-//! lag, shut down, hold wrong views, get a slow path to the store, or are partitioned from one or all peers. Clients
-//! write and subscribe at any node, and resume from their cursors at another node when theirs fails.
+//! The failover scenario runs a cluster of slot owners and gateway-only nodes that share a store. Nodes lose power,
+//! pause, lag, shut down, hold wrong views, get a slow path to the store, or are partitioned from one or all peers.
+//! Clients write and subscribe at any node, and resume from their cursors at another node when theirs fails.
 //!
 //! The scenario checks that:
 //! - every acknowledged post is in the log once, at its acknowledged seq;

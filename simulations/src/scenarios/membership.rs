@@ -3,7 +3,7 @@
 //! healthy network must never be declared dead.
 //!
 //! The same fixture is used to measure false positives and detection time ([`measure`]), and the cost of gossip as the
-//! cell grows ([`scaling`]).
+//! cluster grows ([`scaling`]).
 
 pub mod measure;
 pub mod scaling;

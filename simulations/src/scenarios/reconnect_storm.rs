@@ -1,6 +1,6 @@
-//! Reconnect storm: all clients of a cell lose their connections at once, and resume from their cursors within seconds.
-//! In the warm round only the connections are lost, as when a load balancer fails, so the nodes' caches survive. In the
-//! cold round all nodes restart as well.
+//! Reconnect storm: all clients of a cluster lose their connections at once, and resume from their cursors within
+//! seconds. In the warm round only the connections are lost, as when a load balancer fails, so the nodes' caches
+//! survive. In the cold round all nodes restart as well.
 //!
 //! All clients must reconnect in time without missing any event. The warm round may make almost no store reads. The
 //! cold round may make one read per active log, plus a fixed number of batched reads per second for all reconnecting

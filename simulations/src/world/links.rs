@@ -71,7 +71,7 @@ pub fn join(
     join_in_region(world, machine, host, (node, None), config, peers)
 }
 
-/// Like [`join`], for a node that may tell its peers its location.
+/// Like [`join`], for a node that may report its location to its peers.
 pub fn join_in_region(
     world: &World,
     machine: MachineId,

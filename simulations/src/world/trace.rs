@@ -26,7 +26,7 @@ pub enum TraceLevel {
     /// Nothing.
     #[default]
     Silent,
-    /// Readable sentences about who did what.
+    /// The event trace: one readable sentence for each action of a client or node.
     Story,
     /// Every event.
     Events,

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use tests::harness::ScratchDir;
 
-/// A short chaos run in which a node of a cell loses power.
+/// A short chaos run in which a node of a cluster loses power.
 const RUN: [&str; 9] = ["replay", "3", "--json", "--nodes", "3", "--fault", "power-cut", "--hours", "0.004"];
 
 fn replay(page: Option<&Path>) -> Result<Child> {

@@ -7,7 +7,7 @@ use actors_store::{LogId, READ_ROWS_MAX};
 use proto::id::WorkspaceId;
 use std::time::Duration;
 
-/// Interval between sweeps that nobody requested.
+/// Interval between the sweeps that run without a request.
 const INTERVAL: Duration = Duration::from_secs(3600);
 /// Minimum pause between sweeps. After a long sweep, the pause is as long as the sweep.
 const PAUSE_MIN: Duration = Duration::from_secs(1);

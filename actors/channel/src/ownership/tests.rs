@@ -87,7 +87,7 @@ fn owner(machine: &Arc<FakeMachine>) -> (OwnershipCheck, impl Fn(u64) -> ReadMod
     (ownership, mode)
 }
 
-/// Returns a cell in which `b` cannot reach the store.
+/// Returns a cluster in which `b` cannot reach the store.
 fn cell(is_storeless_alone: bool) -> CellViewHandle {
     let storeless = [(id("b"), 5)].into();
     CellView { storeless, is_storeless_alone, ..CellView::starting([id("a"), id("b")].into()) }.into()

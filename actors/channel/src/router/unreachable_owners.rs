@@ -1,4 +1,4 @@
-//! Handles owners that this node cannot reach and that no node replaces, for example when half of a cell is down.
+//! Handles owners that this node cannot reach and that no node replaces, for example when half of a cluster is down.
 //!
 //! Their channels accept no writes from this node. Reads go directly to the store, which has every acknowledged event.
 

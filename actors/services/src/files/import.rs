@@ -21,7 +21,7 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Maximum number of transfers that a node keeps. The oldest idle one gives way to a new one.
+/// Maximum number of transfers that a node keeps. A new one evicts the oldest idle one.
 const TRANSFERS_MAX: usize = 32;
 /// A download fails if the server sends nothing for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);

@@ -25,7 +25,7 @@ const UNITS: [(u64, &[&str]); 6] = [
 /// How long a workspace keeps messages and files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Period {
-    /// As long as the node's `retention_hours` says.
+    /// The period in the node's `retention_hours`.
     Default,
     /// Without a limit.
     Forever,

@@ -10,7 +10,7 @@ use proto::v1::Beacon;
 use proto::v1::server_frame::Frame as Say;
 use std::time::Duration;
 
-/// Interval between the empty beacons that show life.
+/// Interval between the empty beacons that show that the gateway is alive.
 const BEACON_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum number of beacons per wait. After that, the client should try another gateway.
 const BEACONS_MAX: u32 = 15;

@@ -164,7 +164,7 @@ pub fn claims() -> Vec<Claim> {
     vec![claim(4095, 0), claim(4094, 1)]
 }
 
-/// Returns a membership change in which `joins` join the cell and `leaves` leave it.
+/// Returns a membership change in which `joins` join the cluster and `leaves` leave it.
 pub fn enrolment(joins: &[&str], leaves: &[&str]) -> MembershipChange {
     let nodes = |names: &[&str]| names.iter().map(|name| NodeId::parse(name).expect("a name")).collect();
     MembershipChange { joins: nodes(joins), leaves: nodes(leaves) }

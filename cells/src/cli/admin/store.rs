@@ -34,8 +34,8 @@ pub(super) enum DatabaseCommand {
         #[command(flatten)]
         database: DatabaseArgs,
     },
-    /// Report the replication, commit log mode and schema version of the Cassandra keyspace. Fails unless they are fit
-    /// for this build.
+    /// Report the replication, commit log mode and schema version of the Cassandra keyspace. Fails unless they are
+    /// suitable for this build.
     Check(DatabaseArgs),
     /// Copy all data from the embedded store to Cassandra, or back. Stop all nodes first.
     Copy(super::store_copy::StoreCopy),

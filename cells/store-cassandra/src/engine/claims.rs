@@ -1,4 +1,5 @@
-//! The slot table and the cell row. Each change reads a register, and swaps in the result if the version is unchanged.
+//! The slot table and the `cell` row. Each change reads a register, and swaps in the result if the version is
+//! unchanged.
 
 use super::CassandraStore;
 use super::gate::Failure;
@@ -16,7 +17,7 @@ use proto::v1::{CellRow, LayoutRow, SlotRow};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The key of the cell row.
+/// The key of the `cell` row.
 pub(super) const CELL: &str = "cell";
 /// Maximum number of swaps for one change. A refused swap means that another node's change was applied.
 const SWAPS_MAX: u32 = 16;

@@ -8,7 +8,7 @@ fn ids(names: &[&str]) -> BTreeSet<NodeId> {
 }
 const TENTH: Duration = Duration::from_millis(100);
 
-/// A cell with members `a` to `d`, a store node and gateways without slots, and the links missing between them.
+/// A cluster with members `a` to `d`, a store node and gateways without slots, and the links missing between them.
 struct Cell {
     cuts: Vec<(&'static str, &'static str)>,
     /// Links that the first node of the pair considers bad.
@@ -25,7 +25,7 @@ struct Cell {
 }
 
 impl Cell {
-    /// Creates a cell with the gateways `Gate` and `gate`.
+    /// Creates a cluster with the gateways `Gate` and `gate`.
     fn with_cuts(cuts: &[(&'static str, &'static str)]) -> Self {
         Self::of(&["Gate", "gate"], cuts)
     }

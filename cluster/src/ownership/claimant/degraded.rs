@@ -63,7 +63,7 @@ mod tests {
     fn ids(names: &str) -> BTreeSet<NodeId> {
         names.split_whitespace().map(|name| NodeId::parse(name).unwrap()).collect()
     }
-    /// Returns the degraded nodes in a cell of six, given each reporting node and the peers that it cannot reach.
+    /// Returns the degraded nodes in a cluster of six, given each reporting node and the peers that it cannot reach.
     fn gray(reports: &[(&str, &str)]) -> String {
         let report = |misses: &str| DegradedReport { why: "cut off".into(), misses: ids(misses) };
         let reports = reports.iter().map(|(node, misses)| (NodeId::parse(node).unwrap(), report(misses)));

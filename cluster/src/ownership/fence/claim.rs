@@ -9,7 +9,7 @@ use std::time::Duration;
 
 /// A node whose event loop lags this much does not judge its peers, because it may be the slow one.
 pub const LOOP_LAG_MAX: Duration = Duration::from_millis(100);
-/// Cells up to this size have no majority once a node is lost, so the store acts as the witness.
+/// Clusters up to this size have no majority once a node is lost, so the store acts as the witness.
 pub const WITNESSED_MAX: usize = 2;
 /// A slot that has moved stays with its owner at least this long, so that rebalancing cannot oscillate.
 pub const HOLD_MIN: Duration = Duration::from_secs(10);

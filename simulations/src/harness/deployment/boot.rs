@@ -1,4 +1,4 @@
-//! Boots a node slot: a standalone node with its store, a clustered node, or a cell's store.
+//! Boots a node slot: a standalone node with its store, a clustered node, or a cluster's store.
 
 use super::Deployment;
 use crate::clients::PORT;
@@ -132,7 +132,7 @@ impl Deployment {
         Ok(RunningProcess { life: *incarnation, node: Some(node), gossip: Some(gossip) })
     }
 
-    /// Starts a cell's shared store.
+    /// Starts a cluster's shared store.
     fn start_store(&self, booted: &Booted, neighbours: &CellNetwork) -> Result<RunningProcess, BootError> {
         let Booted { host, machine, incarnation } = booted;
         neighbours.serve_store(host, self.opened(self.vault.open_to_serve(host, *machine), *machine)?);

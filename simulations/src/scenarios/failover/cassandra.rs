@@ -1,6 +1,6 @@
-//! The Cassandra scenario. Each node of a cell runs the real engine on a simulated database, whose statements are slow
-//! or time out. Users post, reply, edit, react and delete. Meanwhile an owner crashes between its conditional write and
-//! its plain writes, an owner is paused until it is replaced, and the database is down for a while.
+//! The Cassandra scenario. Each node of a cluster runs the real engine on a simulated database, whose statements are
+//! slow or time out. Users post, reply, edit, react and delete. Meanwhile an owner crashes between its conditional
+//! write and its plain writes, an owner is paused until it is replaced, and the database is down for a while.
 //!
 //! The scenario checks that:
 //! - every acknowledged command is in its log once, at its acknowledged seq, and in its sender's order;

@@ -1,4 +1,4 @@
-//! A reader with its own engine, which checks a channel while the cell writes to it.
+//! A reader with its own engine, which checks a channel while the cluster writes to it.
 
 use super::cassandra::{History, read_log};
 use crate::fold::ConversationFold;

@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 
-/// Default and minimum number of nodes that may own slots. With fewer, one node could be half of the cell.
+/// Default and minimum number of nodes that may own slots. With fewer, one node could be half of the cluster.
 pub(super) const NODES_MIN: usize = 4;
 /// Number of gateway-only nodes.
 pub(super) const GATEWAYS: usize = 2;

@@ -1,4 +1,4 @@
-//! Measures gossip bandwidth per node, and the time until all nodes detect a failure, as the cell grows.
+//! Measures gossip bandwidth per node, and the time until all nodes detect a failure, as the cluster grows.
 
 use super::{GossipCluster, name};
 use crate::world::World;
@@ -22,13 +22,13 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub struct ScalingResult {
     /// The smallest number of members that any node knows. With full discovery, it is the number of other nodes.
     pub least_known: usize,
-    /// Gossip bytes sent per node and second while the cell is idle.
+    /// Gossip bytes sent per node and second while the cluster is idle.
     pub bytes: f64,
     /// Time from a node's power loss until all others declare it dead, or `None` if that takes over a minute.
     pub known: Option<Duration>,
 }
 
-/// Runs a cell of `nodes` gossiping nodes, and measures its traffic for the duration `watch`.
+/// Runs a cluster of `nodes` gossiping nodes, and measures its traffic for the duration `watch`.
 pub fn measure_scaling(seed: u64, nodes: usize, watch: Duration) -> ScalingResult {
     let result = Arc::new(Mutex::new(ScalingResult::default()));
     let shared_result = result.clone();

@@ -1,4 +1,4 @@
-//! The cell's nodes, and a store that counts its reads.
+//! The cluster's nodes, and a store that counts its reads.
 
 use super::clients::{StormClient, StormClients};
 use crate::harness::cell_network::{CellNetwork, Topology};
@@ -57,7 +57,7 @@ fn name(number: usize) -> NodeId {
 }
 
 impl StormCell {
-    /// Builds the cell and starts its nodes.
+    /// Builds the cluster and starts its nodes.
     pub(super) async fn build(world: &World) -> Arc<Self> {
         let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
         let members: BTreeMap<NodeId, MachineId> = (0..NODES).map(name).map(machine).collect();
@@ -165,7 +165,7 @@ impl StormCell {
     }
 
     /// Writes to every slot for several minutes. Most user logs then drop out of the recently active set that a
-    /// starting node loads, as in any long-running cell.
+    /// starting node loads, as in any long-running cluster.
     async fn age(&self, user_count: usize) {
         let slot = |number| Router::slot(&Context::user(&workspace(number), &user(number)));
         let busy: BTreeMap<_, usize> = (0..user_count).map(|number| (slot(number), number)).collect();
