@@ -1,5 +1,5 @@
-//! A minimal HTTP server, the baseline for the Web API benchmark (`tests/benches/run W1`). It uses hyper, on which axum
-//! is built, to read each request and return a fixed body.
+//! A minimal HTTP server, the baseline for the Web API benchmark (`tests/benches/run api-posts`). It uses hyper, on
+//! which axum is built, to read each request and return a fixed body.
 //!
 //! `cargo bench -p cells --bench bare` prints its port and exits when its stdin closes.
 

@@ -9,7 +9,7 @@ ROW_HEIGHT = 22
 LABELS = {
     "waggle": "Waggle",
     "indexing": "Waggle with search",
-    "baseline": "Waggle, first release",
+    "baseline": "Waggle, baseline",
     "nats": "nats-server",
     "jetstream": "JetStream",
     "floor": "C floor",

@@ -10,13 +10,13 @@ from rows import Samples, crowd, fan_figures, floor_sample, idle, load_phase
 
 
 def relayed(repeats, scale):
-    """P5: send to last push in channels of 20 that two nodes share, stored durably, at half load.
+    """cross-node: send to last push in channels of 20 that two nodes share, stored durably, at half load.
 
     Half load is half of the core's time (`cores`). The same at half of the posts that they can take (`half_peak`), which is
     most of the core's time, since frames and commits are shared by fewer posts then. The floor is a queue that uses as much
     of the core a post, on the same schedule, right after the sample, and does nothing else.
     """
-    samples, users, channels = Samples("P5"), 1000, 100
+    samples, users, channels = Samples("cross-node"), 1000, 100
     with Cluster(2, core=0, settings=PLAIN) as cluster:
         members = [[c % channels + 100 * k for k in range(10)] + [(c + 50) % channels + 100 * k for k in range(10)]
                    for c in range(channels)]
@@ -60,8 +60,8 @@ def relayed(repeats, scale):
 
 
 def last_push(repeats, scale):
-    """P6: from one post in a channel with 10,000 listeners to the last of them; a node on one core."""
-    samples, sockets = Samples("P6"), int(10_000 * scale)
+    """last-delivery: from one post in a channel with 10,000 listeners to the last of them; a node on one core."""
+    samples, sockets = Samples("last-delivery"), int(10_000 * scale)
     with crowd(sockets) as (floor, _, watch, publish):
         for _ in range(5 * repeats):
             _, rate = floor.broadcast(1, 1)
@@ -74,8 +74,8 @@ def last_push(repeats, scale):
 
 
 def everybody(repeats, scale):
-    """P7: from one post in a channel with 100,000 members and as many listeners at ten gateways to the last of them."""
-    samples, gateways = Samples("P7"), 10
+    """many-gateways: from one post in a channel with 100,000 members and as many listeners at ten gateways to the last of them."""
+    samples, gateways = Samples("many-gateways"), 10
     sockets = int(10_000 * scale)
     users = gateways * sockets
     with Cluster(gateways, settings=PLAIN) as cluster:
@@ -106,8 +106,8 @@ def everybody(repeats, scale):
 
 
 def growth(repeats, scale):
-    """P20: server CPU of a delivery in one channel with 1,000 to 16,000 listeners, each beside the floor's."""
-    samples = Samples("P20")
+    """listener-scaling: server CPU of a delivery in one channel with 1,000 to 16,000 listeners, each beside the floor's."""
+    samples = Samples("listener-scaling")
     for sockets in [int(scale * 1000 * 2 ** power) for power in range(5)]:
         posts = max(32, 3_000_000 // sockets)
         with crowd(sockets) as (floor, node, watch, publish):
@@ -121,9 +121,9 @@ def growth(repeats, scale):
 
 
 def growth_of_channels(_repeats, scale):
-    """P20: server CPU of a post with 1,000 to 100,000 channels, each with one member who listens to nothing; the first
+    """channel-scaling: server CPU of a post with 1,000 to 100,000 channels, each with one member who listens to nothing; the first
     post of each channel, which wakes it, and the next ones."""
-    samples = Samples("P20-channels")
+    samples = Samples("channel-scaling")
     for count in [int(scale * 1000 * 10 ** power) for power in range(3)]:
         users = min(100, count)
         with Node(0, PLAIN) as node:
@@ -140,10 +140,10 @@ def growth_of_channels(_repeats, scale):
 
 
 def among_a_million(repeats, scale):
-    """P20: server CPU of a post to 1,000 channels that lie among 10,000 to a million, in turn with a node that has those
+    """million-channels: server CPU of a post to 1,000 channels that lie among 10,000 to a million, in turn with a node that has those
     1,000 alone; the first post of each, which wakes it, and the next ones. Both nodes are new at each size: they hold the
     same messages and differ in channels alone. Channels fall asleep after 5 s here."""
-    samples, users, used = Samples("P20-million"), 100, 1000
+    samples, users, used = Samples("million-channels"), 100, 1000
     settings, members = {**PLAIN, "actors.channel_idle_ms": 5000}, [[c % users] for c in range(used)]
 
     def cost(town, channels):
@@ -174,8 +174,8 @@ def among_a_million(repeats, scale):
 
 
 def kills(repeats, _scale):
-    """R1: how long the slowest of some 700 posts waited at a node that was well while another one was killed."""
-    samples, users, channels = Samples("R1"), 100, 300
+    """failover: how long the slowest of some 700 posts waited at a node that was well while another one was killed."""
+    samples, users, channels = Samples("failover"), 100, 300
     rate, seconds = 200, 4
     with Cluster(3, settings=PLAIN) as cluster:
         # A workspace's channels are on one block of slots by default, and a node may own none of them. That node would
@@ -212,5 +212,13 @@ def at_rest(repeats, _scale):
     return samples
 
 
-ROWS = {"P5": relayed, "P6": last_push, "P7": everybody, "P20": growth, "P20-channels": growth_of_channels,
-        "P20-million": among_a_million, "R1": kills, "idle-cluster": at_rest}
+ROWS = {
+    "cross-node": relayed,
+    "last-delivery": last_push,
+    "many-gateways": everybody,
+    "listener-scaling": growth,
+    "channel-scaling": growth_of_channels,
+    "million-channels": among_a_million,
+    "failover": kills,
+    "idle-cluster": at_rest,
+}

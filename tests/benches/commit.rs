@@ -1,7 +1,8 @@
-//! Benchmark P11: the cost of a durable append when 64 senders share commits, compared with a bare write and
-//! `fdatasync` on the same disk.
+//! The `group-commit` benchmark: the cost of a durable append when 64 senders share commits, compared with a bare write
+//! and `fdatasync` on the same disk.
 //!
-//! Run `tests/benches/run P11` or `cargo bench -p cells --bench commit -- REPEATS`. It prints one JSON line per repeat.
+//! Run `tests/benches/run group-commit` or `cargo bench -p cells --bench commit -- REPEATS`. It prints one JSON line
+//! per repeat.
 
 use actors_store::{Append, Appended, BatchId, LogId, Store};
 use cells_machine::{Machine, Threads};

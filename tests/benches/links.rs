@@ -1,6 +1,6 @@
-//! Benchmark P19: the throughput of 128-byte envelopes over one link with production mutual TLS. The same run measures
-//! a bare TCP stream and remote actors for comparison. It also measures call latency and the memory cost of a peer that
-//! does not read.
+//! The `links` benchmark: the throughput of 128-byte envelopes over one link with production mutual TLS. The same run
+//! measures a bare TCP stream and remote actors for comparison. It also measures call latency and the memory cost of a
+//! peer that does not read.
 //!
 //! Run `cargo bench -p cells --bench links -- REPEATS`. It prints one JSON line per repeat, and a final one.
 
@@ -93,8 +93,8 @@ fn main() -> Result<(), Failure> {
             let bare = within(&host, bare(&host)).await?;
             let link = within(&host, link(&host, &from, &to, &peer)).await?;
             println!(
-                "{{\"row\":\"P19\",\"repeat\":{repeat},\"link_per_s\":{:.0},\"bare_per_s\":{:.0},\
-                 \"actors_per_s\":{:.0}}}",
+                "{{\"benchmark\":\"links\",\"row\":\"P19\",\"repeat\":{repeat},\"link_per_s\":{:.0},\
+                 \"bare_per_s\":{:.0},\"actors_per_s\":{:.0}}}",
                 ENVELOPES as f64 / link.as_secs_f64(),
                 ENVELOPES as f64 / bare.as_secs_f64(),
                 within(&host, remote.per_s(&host)).await?

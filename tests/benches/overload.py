@@ -1,4 +1,4 @@
-"""The overload row: a quiet workspace beside a noisy one (R9), threefold overload (R18) and a reconnect storm (P9)."""
+"""The overload benchmark: a quiet workspace beside a noisy one, threefold overload and a reconnect storm."""
 
 import contextlib
 import json

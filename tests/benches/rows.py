@@ -7,6 +7,7 @@ import tempfile
 import time
 
 import machine
+from aliases import FORMER_NAMES
 from machine import Floor, Meter, Watch, post
 from node import PLAIN, Node, Town, write_lines
 
@@ -22,7 +23,8 @@ class Samples(dict):
         for name, value in figures.items():
             if isinstance(value, (int, float)) and not isinstance(value, bool):
                 self.setdefault(name, []).append(value)
-        line = json.dumps({"row": self.row, "at": int(time.time()), **figures})
+        line = json.dumps({"benchmark": self.row, "row": FORMER_NAMES.get(self.row, self.row), "at": int(time.time()),
+                           **figures})
         print(line, flush=True)
         with open(os.path.join(machine.OUT, "results.jsonl"), "a") as file:
             file.write(line + "\n")
@@ -65,12 +67,12 @@ def fan_figures(prefix, floor_us, seen, meter, sent, wanted):
 
 
 def memory(repeats, scale):
-    """P1: user memory of an idle connection with 20 subscriptions: own log, workspace, 18 of 180 conversations.
+    """connections: user memory of an idle connection with 20 subscriptions: own log, workspace, 18 of 180 conversations.
 
     Each connection is of another user. The first fifth of them takes what the start left free, the rest is measured.
     Channels that nobody writes to fall asleep after 5 s here instead of 60, and are asleep when memory is read.
     """
-    samples, sockets = Samples("P1"), int(10_000 * scale)
+    samples, sockets = Samples("connections"), int(10_000 * scale)
     first = sockets // 5
     data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
     settings = {"storage.cache_bytes": 4 << 20, "node.bootstrap": "none", "actors.channel_idle_ms": 5000}
@@ -124,8 +126,8 @@ def crowd(sockets):
 
 
 def one_channel(repeats, scale):
-    """P2 and P3: all sockets on one channel; 2 posts/s on a schedule, then as fast as one sender is allowed."""
-    samples, sockets = Samples("P2"), int(10_000 * scale)
+    """large-channel: all sockets on one channel; 2 posts/s on a schedule, then as fast as one sender is allowed."""
+    samples, sockets = Samples("large-channel"), int(10_000 * scale)
     steady, saturated = 20, 500
     with crowd(sockets) as (floor, node, watch, publish):
         for _ in range(repeats):
@@ -152,8 +154,8 @@ def idle(node, seconds):
 
 
 def heartbeat(repeats, scale):
-    """P22: CPU of 1,000 idle sockets with pings each 10 s, over 60 s; beside the same node without sockets."""
-    samples, sockets, users = Samples("P22"), int(1000 * scale), 100
+    """idle-connections: CPU of 1,000 idle sockets with pings each 10 s, over 60 s; beside the same node without sockets."""
+    samples, sockets, users = Samples("idle-connections"), int(1000 * scale), 100
     with Node(0, PLAIN) as node:
         town = Town(node, users, [list(range(users))])
         hellos = town.hellos()
@@ -182,8 +184,8 @@ def many_channels(node, users=1000, stride=100):
 
 
 def stored(repeats, scale):
-    """P23: the whole cost of a stored message: 1,000 channels of 10 over 1,000 sockets, saturated, one core."""
-    samples, posts, sockets = Samples("P23"), int(40_000 * scale), 1000
+    """small-channels: the whole cost of a stored message: 1,000 channels of 10 over 1,000 sockets, saturated, one core."""
+    samples, posts, sockets = Samples("small-channels"), int(40_000 * scale), 1000
     with Floor(sockets) as floor, Node(0, PLAIN) as node:
         town, channels = many_channels(node)
         hellos, manual = town.hellos(), town.hellos(manual=True)
@@ -212,8 +214,8 @@ def sync_times(count=300):
 
 
 def acks(repeats, scale):
-    """P24: durable acks with 32 senders and with one; 10 listening members a channel; both cores free for all."""
-    samples, posts, sockets = Samples("P24"), int(40_000 * scale), 1000
+    """durable-posts: durable acks with 32 senders and with one; 10 listening members a channel; both cores free for all."""
+    samples, posts, sockets = Samples("durable-posts"), int(40_000 * scale), 1000
     with Node(None, PLAIN) as node:
         town, channels = many_channels(node)
         hellos, manual = town.hellos(), town.hellos(manual=True)
@@ -278,8 +280,8 @@ def under_load(node, hellos, channels):
 
 
 def commit(repeats, _scale):
-    """P11: group commit of 64 senders beside a bare fdatasync loop; a Rust bench of its own."""
-    samples = Samples("P11")
+    """group-commit: group commit of 64 senders beside a bare fdatasync loop; a Rust bench of its own."""
+    samples = Samples("group-commit")
     command = ["cargo", "bench", "-q", "--profile", "dist", "-p", "cells", "--bench", "commit", "--", str(repeats)]
     with machine.Process(command, None, "commit") as bench:
         for _ in range(repeats):
@@ -288,7 +290,13 @@ def commit(repeats, _scale):
     return samples
 
 
-ROWS = {"P1": memory, "P2": one_channel, "P11": commit, "P22": heartbeat, "P23": stored, "P24": acks,
-        "ready": ready, "ready-million": ready_again}
-# P3 is the saturated half of P2's run.
-ALIASES = {"P3": "P2"}
+ROWS = {
+    "connections": memory,
+    "large-channel": one_channel,
+    "group-commit": commit,
+    "idle-connections": heartbeat,
+    "small-channels": stored,
+    "durable-posts": acks,
+    "ready": ready,
+    "ready-million": ready_again,
+}

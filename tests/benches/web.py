@@ -46,8 +46,8 @@ class Bare(machine.Process):
 
 
 def posts(repeats, scale):
-    """W1: `chat.postMessage`, each answered when it is on disk."""
-    samples = Samples("W1")
+    """api-posts: `chat.postMessage`, each answered when it is on disk."""
+    samples = Samples("api-posts")
     for _ in range(repeats):
         with Bare() as bare, Node(0, PLAIN) as node:
             town = Town(node, 1, [[0]])
@@ -61,8 +61,8 @@ def posts(repeats, scale):
 
 
 def reads(repeats, scale):
-    """W2: `conversations.history`, 100 messages a page; `rtm.start` of a workspace of 5,000 users."""
-    samples, users = Samples("W2"), int(5000 * scale)
+    """api-reads: `conversations.history`, 100 messages a page; `rtm.start` of a workspace of 5,000 users."""
+    samples, users = Samples("api-reads"), int(5000 * scale)
     with Node(0, PLAIN) as node:
         town = Town(node, users, [[0]])
         channel, token = town.channels[0], town.tokens[0]
@@ -75,4 +75,4 @@ def reads(repeats, scale):
     return samples
 
 
-ROWS = {"W1": posts, "W2": reads}
+ROWS = {"api-posts": posts, "api-reads": reads}
