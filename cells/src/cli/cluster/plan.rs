@@ -111,7 +111,7 @@ fn text(plan: &Plan) -> String {
     ];
     let head = ["ROLE", "NODES", "CORES EACH", "MEMORY EACH", "CORES", "MEMORY", "USED CORES", "USED MEMORY"];
     let cost = |cost: &UnitCost| {
-        vec![cost.name.to_owned(), format!("{} {}", cost.value, cost.unit), cost.source.to_owned()]
+        vec![cost.name.to_owned(), format!("{} {}", cost.value, cost.unit), cost.origin.to_owned()]
     };
     format!(
         "A calculation for {} cells, with room to lose one. It is not a measurement.\n\n{}\n\n{}\n\n{}",
