@@ -72,8 +72,8 @@ export function restorePending(): void {
 export function pendingIn({ channel, threadUs, messages }: Timeline): Message[] {
   // History has no keys, so a message that was loaded before its acknowledgement is recognised by its text.
   const isShown = ({ key, post, afterUs }: Pending) =>
-    messages.some((one) =>
-      one.key ? one.key === key : one.us > afterUs && one.user === myId() && one.text === post.content.text,
+    messages.some(
+      (one) => one.user === myId() && (one.key ? one.key === key : one.us > afterUs && one.text === post.content.text),
     );
   return pending.value
     .filter(({ post }) => post.channel === channel && (post.threadUs ?? 0) === threadUs)

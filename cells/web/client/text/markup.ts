@@ -5,7 +5,10 @@ import { addFoundChannels, conversation, conversations, isDirect } from "../stat
 import { activeUsers, addFoundUsers, displayName, knowsAllUsers, RESULTS_MAX, user } from "../state/users";
 
 export const REFERENCE = /<([^<>\n]+)>/g;
-export const BARE_URL = /https?:\/\/[^\s<>`|]*[^\s<>`|.,;:!?'"*_~()\]](?:\([^\s<>`|()]*\))?/;
+/** Punctuation after a URL is not part of it, except for a pair of parentheses, as in `/wiki/Bee_(insect)`. */
+const ENDS_IN_PARENTHESES = /[^\s<>`|]*\([^\s<>`|()]*\)(?=[.,;:!?'"*_~)\]]*(?![^\s<>`|]))/;
+const ENDS_IN_WORD = /[^\s<>`|]*[^\s<>`|.,;:!?'"*_~()\]]/;
+export const BARE_URL = new RegExp(`https?://(?:${ENDS_IN_PARENTHESES.source}|${ENDS_IN_WORD.source})`);
 /** A message waits this long for the names in it to be looked up. Unknown names then stay plain text. */
 const LOOK_UP_TIMEOUT_MS = 3000;
 const EVERYONE = ["here", "channel", "everyone"];

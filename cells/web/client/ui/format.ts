@@ -32,6 +32,7 @@ export const plural = (count: number, one: string, many = `${one}s`) =>
   `${count.toLocaleString()} ${count === 1 ? one : many}`;
 
 export function fileSize(bytes: number): string {
-  const power = Math.min(3, Math.floor(Math.log10(Math.max(1, bytes)) / 3));
+  // Each limit is the smallest size that would be rounded to 1000 of the smaller unit.
+  const power = [1000, 999_950, 999_950_000].filter((limit) => bytes >= limit).length;
   return `${Number((bytes / 1000 ** power).toFixed(1))} ${["B", "kB", "MB", "GB"][power]}`;
 }
