@@ -2,7 +2,7 @@
 //
 //   node build.mjs            writes dist/
 //   node build.mjs --check    fails unless dist/ is what the source gives
-//   node build.mjs --tests    compiles the SDK's tests into build/
+//   node build.mjs --tests    compiles the SDK's tests into build/, and the client's into build/client/
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
@@ -63,6 +63,10 @@ async function bundle() {
 if (process.argv[2] === "--tests") {
   const options = { outdir: "build", bundle: true, format: "esm", platform: "node", packages: "external" };
   await build({ entryPoints: ["sdk/test/*.test.ts"], ...options });
+  // The libraries are bundled too, because they hold state that each test needs afresh.
+  const client = { ...options, outdir: "build/client", packages: "bundle", mainFields: ["module", "main"] };
+  rmSync(client.outdir, { recursive: true, force: true });
+  await build({ entryPoints: ["client/test/*.test.ts", "client/test/modules.ts"], ...client });
 } else if (process.argv[2] === "--check") {
   const files = await bundle();
   const present = new Map(readdirSync("dist").map((name) => [name, readFileSync(`dist/${name}`, "utf8")]));

@@ -1,0 +1,14 @@
+// The code under test. It is bundled on its own, so that each page of a test can load it with fresh state.
+
+export { h, render } from "preact";
+export * from "../messages/rows";
+export * from "../state/connection";
+export * from "../state/conversations";
+export * from "../state/emoji";
+export * from "../state/pending";
+export * from "../state/sync";
+export * from "../state/threads";
+export * from "../state/timeline";
+export * from "../text/Markdown";
+export * from "../text/Mrkdwn";
+export * from "../text/markup";

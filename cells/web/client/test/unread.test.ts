@@ -1,0 +1,102 @@
+// The counts of unread messages and mentions, and the read marks that devices exchange.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { DIRECT, type EventBody, GENERAL, ME, MY_LOG, Page, posted } from "./page";
+
+function counts({ app }: Page, channel = GENERAL): { unread: number; mentions: number } {
+  const conversation = app.ensureConversation(channel);
+  return { unread: app.unreadCount(conversation), mentions: app.mentionCount(conversation) };
+}
+
+/** Returns a conversation's nth message, whose time is 10 times n. */
+const nth = (n: number, more: EventBody = {}): EventBody => posted(n * 10, "text", { countable: String(n), ...more });
+const mention = (us: number, channel = GENERAL): EventBody => ({ mentioned: { channel, targetUs: String(us) } });
+const mark = (n: number, key = "elsewhere"): EventBody => ({
+  key,
+  marked: { channel: GENERAL, targetUs: String(n * 10), countable: String(n) },
+});
+
+test("starts with the counts of the first screen", async (t) => {
+  const state = { seq: 9, countable: 7, read_countable: 2, broadcast: 3, read_broadcast: 2, mentions: [50, 60] };
+  const page = await Page.open(t, { conversations: [{ id: GENERAL, ...state }] });
+  assert.deepEqual(counts(page), { unread: 5, mentions: 3 });
+});
+
+test("counts messages, mentions and @channel, each once", async (t) => {
+  const page = await Page.open(t);
+  const reaction = { reacted: { targetUs: "10", name: "eyes" }, countable: "3", broadcast: "1" };
+  await page.deliver(GENERAL, nth(1), nth(2), nth(3, { broadcast: "1" }), reaction, nth(1, { seq: "1" }));
+  await page.deliver(MY_LOG, mention(20), mention(20));
+  assert.deepEqual(counts(page), { unread: 3, mentions: 2 });
+  assert.deepEqual(counts(page, DIRECT), { unread: 0, mentions: 0 });
+});
+
+test("each direct message counts as one mention", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(DIRECT, nth(1), nth(2));
+  await page.deliver(MY_LOG, mention(20, DIRECT));
+  assert.deepEqual(counts(page, DIRECT), { unread: 2, mentions: 2 });
+});
+
+test("the user's own message reads the conversation, but their reply in a thread does not", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(GENERAL, nth(1), posted(15, "reply", { sender: ME, countable: "1", posted: { threadUs: "10" } }));
+  assert.equal(counts(page).unread, 1);
+  await page.deliver(GENERAL, nth(2, { sender: ME }));
+  assert.equal(counts(page).unread, 0);
+});
+
+test("deleting a message withdraws its mention", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(GENERAL, nth(1), nth(2));
+  await page.deliver(MY_LOG, mention(10), mention(20));
+  await page.deliver(GENERAL, { deleted: { targetUs: "20" }, countable: "2" });
+  assert.equal(counts(page).mentions, 1);
+});
+
+test("follows another device's mark forwards and backwards, and ignores a late mention before it", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(GENERAL, nth(1), nth(2), nth(3));
+  await page.deliver(MY_LOG, mention(20), mention(30), mark(2), mention(10));
+  assert.deepEqual(counts(page), { unread: 1, mentions: 1 });
+  await page.deliver(MY_LOG, mark(1));
+  assert.equal(counts(page).unread, 2);
+});
+
+test("a mark that arrives before its messages gives no negative count", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(MY_LOG, mark(2));
+  assert.equal(counts(page).unread, 0);
+  await page.deliver(GENERAL, nth(1), nth(2), nth(3));
+  assert.equal(counts(page).unread, 1);
+});
+
+test("reading clears the counts at once, and a burst sends only its first and last mark", async (t) => {
+  const page = await Page.open(t);
+  await page.deliver(MY_LOG, mention(10));
+  for (const n of [1, 2, 3]) {
+    await page.deliver(GENERAL, nth(n));
+    page.app.markRead(page.app.ensureConversation(GENERAL), n * 10);
+    assert.deepEqual(counts(page), { unread: 0, mentions: 0 });
+  }
+  await page.deliver(MY_LOG, mark(1, page.sent("mark")[0]?.key));
+  assert.equal(counts(page).unread, 0, "the tab's own mark came back and moved the position backwards");
+  await page.advance(500);
+  assert.deepEqual(
+    page.sent("mark").map(({ targetUs }) => targetUs),
+    [10, 30],
+  );
+});
+
+test("a joined channel counts from the join, and a left one counts nothing", async (t) => {
+  const page = await Page.open(t);
+  const channel = "CNEW";
+  await page.deliver(MY_LOG, { conversationJoined: { channel, seq: "50", kind: "" } });
+  await page.deliver(channel, { seq: "50", joined: { user: ME }, countable: "40", broadcast: "4" });
+  await page.deliver(channel, nth(41, { broadcast: "4" }));
+  await page.deliver(MY_LOG, mention(410, channel));
+  assert.deepEqual(counts(page, channel), { unread: 1, mentions: 1 });
+  await page.deliver(MY_LOG, { conversationLeft: { channel } });
+  assert.deepEqual(counts(page, channel), { unread: 0, mentions: 0 });
+});
