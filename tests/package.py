@@ -8,6 +8,7 @@ The tests unpack into a temporary directory and install nothing on the system.
 
 import json
 import os
+import re
 import select
 import shutil
 import subprocess
@@ -27,6 +28,7 @@ FILES = {
     "lib/sysusers.d/waggle.conf",
     "share/bash-completion/completions/waggle",
     "share/doc/waggle/LICENSE",
+    "share/doc/waggle/THIRD-PARTY-NOTICES",
     "share/doc/waggle/default.toml",
     "share/doc/waggle/waggle.toml",
     "share/fish/vendor_completions.d/waggle.fish",
@@ -79,9 +81,27 @@ class Packages(InstallTest):
         cls.packages = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="waggle-packages-")))
         run(ROOT / "cells/package/build", cls.packages, env={"WAGGLE_GZIP_LEVEL": "1"})
 
+    def assert_names_third_parties(self, notices: str) -> None:
+        """Checks for crates, bundled C libraries and the web client's libraries, and for their licence texts."""
+        for pattern in (
+            r"^foca \S+: MPL-2.0\n(    .*\n)?    https://",
+            r"^Mozilla Public License Version 2.0$",
+            r"^tokio-\S+/LICENSE$",
+            r"^aws-lc-sys-\S+/aws-lc/LICENSE$",
+            r"^openssl-src-\S+/openssl/LICENSE.txt$",
+            r"^rdkafka-sys-\S+/librdkafka/LICENSES.txt$",
+            r"^libz-sys-\S+/zlib/LICENSE$",
+            r"Jean-loup Gailly and Mark Adler",
+            r"^zstd-sys-\S+/zstd/LICENSE$",
+            r"^==== preact ====$",
+        ):
+            self.assertTrue(re.search(pattern, notices, re.MULTILINE), f"the notices lack {pattern}")
+        self.assertFalse(re.search(r"^(proptest|cells) \d", notices, re.MULTILINE), "the notices list too much")
+
     def assert_installation_works(self, unpacked: Path, prefix: str, config: Path) -> None:
         """Checks the files in `unpacked`, which the package would install under `prefix`."""
         self.assertEqual((unpacked / "share/doc/waggle/LICENSE").read_text(), (ROOT / "LICENSE").read_text())
+        self.assert_names_third_parties((unpacked / "share/doc/waggle/THIRD-PARTY-NOTICES").read_text("utf-8"))
         for shell in ("bash-completion", "zsh", "fish"):
             (completions,) = (unpacked / "share" / shell).glob("*/*")
             self.assertIn("serve", completions.read_text())
