@@ -19,12 +19,12 @@ pub mod api {
     pub use actors_api::{ApiResult as Answer, Call, Request, Response, api_test, error_response as refused};
     pub use actors_model::idempotency::Args;
     pub mod access {
+        pub use actors_access::visibility::{viewer_membership as standing, visible};
         pub use actors_api::access::{
             ChangeKind as Part, destination, id, may_change, reject_guest as no_guest, scope,
             visible_channel as seen, visible_for_change as seen_to_change, visible_with_scope as seen_with,
             writable_conversation as place,
         };
-        pub use actors_services::visibility::{viewer_membership as standing, visible};
         pub use actors_slack::json::conversation::VisibleConversation as Seen;
     }
     pub mod account {
@@ -88,7 +88,7 @@ pub mod api {
     pub mod method {
         pub use crate::methods::{METHODS, find};
         pub use actors_api::method::{Method, MethodHandler as Run};
-        pub use actors_services::rate_limits::Tier;
+        pub use actors_context::rate_limits::Tier;
     }
     pub mod oauth {
         pub use actors_apps::token_exchange::v2_access;
@@ -112,7 +112,7 @@ pub mod api {
         pub use actors_api::profile::{profile_json as shown, set};
     }
     pub mod rates {
-        pub use actors_services::rate_limits::RateLimiter as Rates;
+        pub use actors_context::rate_limits::RateLimiter as Rates;
     }
     pub mod reactions {
         pub use actors_api::reactions::{add, get, item, list, remove};
@@ -167,7 +167,7 @@ pub mod api {
 
 pub mod app {
     pub use actors_apps::APP_CONNECTIONS_MAX as LINES_MAX;
-    pub use actors_services::context::AppsHandle as Feeds;
+    pub use actors_context::AppsHandle as Feeds;
     pub mod answer {
         pub use actors_apps::response::call;
     }
@@ -184,15 +184,15 @@ pub mod app {
         };
     }
     pub mod courier {
-        pub use actors_services::http_client::{
+        pub use actors_context::http_client::{
             DeliveryError as NoReply, OutboundHttpClient as Courier, SharedHttpClient as Couriers,
             WebhookRequest as Letter, WebhookResponse as Reply,
         };
     }
     pub mod ear {
         pub use actors_apps::event_filter::EventFilter as Ear;
+        pub use actors_context::app_registry::{APP, app_settings as registered, domain_of};
         pub use actors_model::schedule::uses_http as is_posted;
-        pub use actors_services::app_registry::{APP, app_settings as registered, domain_of};
     }
     pub mod feed {}
     pub mod home {
@@ -243,11 +243,11 @@ pub mod archive {
 }
 
 pub mod auth {
-    pub use actors_model::login::{app_id, refusal};
-    pub use actors_services::auth::{
+    pub use actors_access::auth::{
         Identity, TOKEN_BYTES_MAX, check_token as still_in, check_token_and_user as still_stands, hash, hex,
         identify, login_by_token, new_token, secret,
     };
+    pub use actors_model::login::{app_id, refusal};
 }
 
 pub mod channel {
@@ -298,7 +298,7 @@ pub mod config {
 }
 
 pub mod context {
-    pub use actors_services::context::Context;
+    pub use actors_context::Context;
 }
 
 pub mod conversation {
@@ -313,26 +313,24 @@ pub mod delivery {
 }
 
 pub mod files {
-    pub use actors_services::files::{
-        BlobNames as Names, FileLimits as Limits, FileStore, SharedFileStore as Files,
-    };
+    pub use actors_files::{BlobNames as Names, FileLimits as Limits, FileStore, SharedFileStore as Files};
     pub mod access {
-        pub use actors_services::files::access::{
+        pub use actors_files::access::{
             AccessibleFile as Found, find, sharing_messages as places, stored_metadata as kept,
         };
         pub use actors_slack::json::file::{FileShare as Share, MessagePosition as Place};
     }
     pub mod blobs {
-        pub use actors_services::files::blobs::{
+        pub use actors_files::blobs::{
             BlobError, BlobFuture as BlobAnswer, BlobReader as Reading, BlobStore as Blobs,
             BlobWriter as Writing,
         };
     }
     pub mod download {
-        pub use actors_services::files::download::{Download, SCOPE};
+        pub use actors_files::download::{Download, SCOPE};
     }
     pub mod intake {
-        pub use actors_services::files::upload::{
+        pub use actors_files::upload::{
             FileUpload as Intake, FileUploadError as IntakeError, SCOPE, UploadMetadata as Asked,
             reserve as promise, sanitize_name as short,
         };
@@ -341,13 +339,13 @@ pub mod files {
         pub use actors_slack::file_type::{FileType as Kind, HEAD_BYTES, detect as of, pretty};
     }
     pub mod memory {
-        pub use actors_services::files::memory::MemoryBlobs;
+        pub use actors_files::memory::MemoryBlobs;
     }
     pub mod sweep {
-        pub use actors_services::files::sweep::{SweepError, sweep};
+        pub use actors_files::sweep::{SweepError, sweep};
     }
     pub mod thumbs {
-        pub use actors_services::files::thumbs::add;
+        pub use actors_files::thumbs::add;
         pub use actors_slack::json::file::fit;
     }
 }
@@ -384,7 +382,7 @@ pub mod limits {
 }
 
 pub mod marks {
-    pub use actors_services::read_marks::mark;
+    pub use actors_conversations::read_marks::mark;
 }
 
 pub mod markup {
@@ -403,7 +401,7 @@ pub mod once {
 }
 
 pub mod opening {
-    pub use actors_services::create_conversation::{
+    pub use actors_conversations::create_conversation::{
         DIRECT_MEMBERS_MAX, NewConversation as Plan, OpenedConversation as Opened, direct_kind as kind,
         id_prefix as letter, open, open_direct as direct, record_membership as note,
         run_follow_ups as follow_up,
@@ -421,7 +419,7 @@ pub mod peers {
 }
 
 pub mod placement {
-    pub use actors_services::placement::Placement;
+    pub use actors_context::placement::Placement;
 }
 
 pub mod presence {
@@ -437,7 +435,7 @@ pub mod relay {
 }
 
 pub mod returns {
-    pub use actors_services::resume_cache::{
+    pub use actors_context::resume_cache::{
         ResumeCache as Returns, ResumePosition as Place, ResumeState as Known,
     };
 }
@@ -457,7 +455,7 @@ pub mod router {
 }
 
 pub mod rtm {
-    pub use actors_services::user_events::{kind_name as kind_word, own_event, own_events};
+    pub use actors_conversations::user_events::{kind_name as kind_word, own_event, own_events};
     pub use actors_slack::rtm::{
         FRAME_BYTES_MAX, RtmError, RtmMessage, RtmRequest as RtmIn, ack, author, conversation_events, events,
         expired, goodbye, hello, parse, pong, presence, presence_name as presence_word, reconnect_url,
@@ -567,8 +565,8 @@ pub mod tenure {
 }
 
 pub mod tickets {
+    pub use actors_context::tickets::Tickets;
     pub use actors_model::login::Login;
-    pub use actors_services::tickets::Tickets;
 }
 
 pub mod timers {

@@ -1,10 +1,11 @@
 //! Dispatches a Web API request: looks up the method, authenticates the caller, checks limits and runs the handler.
 
 use crate::methods;
+use actors_access::{auth, session_key};
 use actors_api::method::{Method, MethodHandler};
 use actors_api::{ApiResult, Call, Request, Response, args, respond};
-use actors_services::context::Context;
-use actors_services::{auth, changes, session_key};
+use actors_context::Context;
+use actors_context::changes;
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;

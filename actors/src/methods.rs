@@ -10,7 +10,7 @@ use actors_api::{
     threads, usergroups, users,
 };
 use actors_apps::{block_actions, home, interaction, options, shortcut, token_exchange, uninstall, view};
-use actors_services::rate_limits::Tier;
+use actors_context::rate_limits::Tier;
 
 const READ: &[&str] = &["channels:read", "groups:read", "im:read", "mpim:read"];
 const HISTORY: &[&str] = &["channels:history", "groups:history", "im:history", "mpim:history"];

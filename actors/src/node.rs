@@ -29,13 +29,13 @@ use actors_channel::config::Config;
 use actors_channel::ownership::OwnershipCheck;
 use actors_channel::peer_client::Peers;
 use actors_channel::router::Router;
-use actors_services::context::{AppsHandle, Context};
-use actors_services::files::SharedFileStore;
-use actors_services::http_client::SharedHttpClient;
-use actors_services::placement::Placement;
-use actors_services::rate_limits::RateLimiter;
-use actors_services::resume_cache::ResumeCache;
-use actors_services::tickets::Tickets;
+use actors_context::http_client::SharedHttpClient;
+use actors_context::placement::Placement;
+use actors_context::rate_limits::RateLimiter;
+use actors_context::resume_cache::ResumeCache;
+use actors_context::tickets::Tickets;
+use actors_context::{AppsHandle, Context};
+use actors_files::SharedFileStore;
 use actors_session::gateway::Gateway;
 use actors_session::relay::{Relay, RelayHandle};
 use actors_session::shard::{GoAway, SHARD_MAILBOX_MAX, Shard};
@@ -177,7 +177,7 @@ impl Node {
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
         let context = new_context(&appender, router, config, handles.as_ref(), charm.as_ref());
-        actors_services::edge_cache::EdgeCache::of(&context);
+        actors_edge::edge_cache::EdgeCache::of(&context);
         let (shards, relay) = start_relay(&context, me.id.as_str());
         let gateway = Gateway::new(context.clone(), shards, relay.watches.clone(), me.id.as_str(), me.boot.0);
         let gossip = handles.as_ref().map(|handles| handles.gossip.clone());
@@ -335,7 +335,7 @@ fn new_context(
         store: store.clone(),
         router,
         returns: ResumeCache::new(host.clone(), config.sessions_max),
-        files: SharedFileStore::default(),
+        files: SharedFileStore::new(actors_files::start_jobs),
         rates: RateLimiter::new(host.clone(), config.api_rate_factor, config.api_rates_max),
         placement: Placement::new(config.clone(), charm.map(Charm::view_handle), is_url_for_all)
             .with_routes(routes.clone()),

@@ -2,37 +2,36 @@
 
 mod cluster_mode;
 mod credential_reloader;
-mod data_directory;
 mod database;
 mod error;
 mod files;
 mod journal;
 mod name_check;
 mod peer_tracker;
-mod ready;
 mod remote_region;
 mod scrape;
 pub(crate) mod sign_in;
 
-use crate::http_client::HyperHttpClient;
-use crate::operator::OperatorService;
 use actors::node::clustered::ClusterHandles as Peers;
 use actors_store::link::{StoreLink, StoreServer};
+pub use cells_machine::data_directory::DataDirectory;
+use cells_machine::data_directory::STORE_FILE;
+use cells_operator::OperatorService;
+use cells_outbound::http_client::HyperHttpClient;
+use cells_telemetry::ready;
+pub use cells_telemetry::ready::ReadyInfo;
 use cluster_mode::ClusterMembership;
 pub use cluster_mode::JoinError;
-pub use data_directory::{DataDirectory, DirectoryError};
 pub use error::BootError;
-pub use ready::{NodeReady, ReadyInfo, url};
 
-use crate::config::{Config, OWN_URL};
-use crate::telemetry::Telemetry;
-use crate::{config, operator};
 use actors::node::{Node, StartError};
 use actors_admin::{AdminError, Bootstrap};
 use actors_store::identity::StoreIdentity;
 use actors_store::remote::RemoteStore;
+use cells_config::{Config, OWN_URL};
 use cells_http::{Gateway, Phase, listener, tls::Tls};
 use cells_store_redb::RedbStore;
+use cells_telemetry::Telemetry;
 use cluster::host::Host;
 use cluster::node::{BootId, CellId, Node as Me, NodeId};
 use std::{collections::BTreeSet, io, path::Path, sync::Arc, time::Duration};
@@ -42,8 +41,6 @@ use tokio_util::sync::CancellationToken;
 #[doc(hidden)]
 pub use crate::compat::boot::*;
 
-/// Name of the store's file in the data directory.
-pub(crate) const STORE_FILE: &str = "store.redb";
 /// How long a starting node waits for every slot to have an owner. Members that never start are replaced within this
 /// time.
 const OWNER_DISCOVERY_TIMEOUT: Duration = Duration::from_secs(10);
@@ -118,7 +115,7 @@ impl RunningNode {
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
-            let operator = directory.path().join(operator::SOCKET_FILE);
+            let operator = directory.path().join(cells_operator::SOCKET_FILE);
             serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;
             ready.set_operator_socket(&operator);
             host.spawn_critical("name", step_down_on_name_loss(name_lost.clone(), started.clone()));
@@ -195,7 +192,7 @@ impl RunningNode {
         };
         // The socket is no longer served. If removing it fails, the next process removes it.
         let _ = std::fs::remove_file(&self.ready.operator);
-        let _ = std::fs::remove_file(self._directory.path().join(crate::backup::SOCKET_FILE));
+        let _ = std::fs::remove_file(self._directory.path().join(cells_data::backup::SOCKET_FILE));
         drained && answered && closed
     }
 }
@@ -300,10 +297,12 @@ async fn start_and_bootstrap(
             return Err(BootError::Replaced);
         }
     };
-    crate::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
+    cells_outbound::traces::start(&node, &config.traces).map_err(BootError::Traces)?;
     journal::open(&node, &config.node.data).await?;
-    crate::notifications::start(&node, config).map_err(BootError::Notifications)?;
-    crate::events::start(&node, &config.events).map_err(BootError::Events)?;
+    let (url, owns_channels) = (&config.actors.public_url, config.node.has_role("channels"));
+    cells_outbound::notifications::start(&node, &config.notifications, &config.courier, url, owns_channels)
+        .map_err(BootError::Notifications)?;
+    cells_kafka::start(&node, &config.events).map_err(BootError::Events)?;
     crate::search::start(&node, config).map_err(BootError::Search)?;
     Ok((node, seeded))
 }
@@ -326,11 +325,11 @@ fn serve_operator_socket(
     gateway: &Gateway,
     handles: Option<&ClusterMembership>,
 ) -> Result<(), BootError> {
-    let socket = operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
+    let socket = cells_operator::bind(path).map_err(|e| BootError::Operator(path.to_owned(), e))?;
     let certificates = handles.map(|handles| handles.certificates.clone());
     let operated = OperatorService { node: node.clone(), certificates };
-    gateway.open_console(operator::console::new(host, &operated));
-    host.spawn_critical("operators", operator::serve(socket, host.clone(), operated));
+    gateway.open_console(cells_operator::console::new(host, &operated));
+    host.spawn_critical("operators", cells_operator::serve(socket, host.clone(), operated));
     Ok(())
 }
 
@@ -389,7 +388,7 @@ async fn seed(
     node: &Node,
     clustered: bool,
 ) -> Result<Option<Bootstrap>, BootError> {
-    if config.node.bootstrap == config::Bootstrap::None {
+    if config.node.bootstrap == cells_config::Bootstrap::None {
         return Ok(None);
     }
     let mut attempts = StartupRetry { host, attempts: 0 };

@@ -42,7 +42,7 @@ enum Command {
     Completions(completions::Completions),
     /// Print the text of the document on standard input. A node runs this as a child process.
     #[command(hide = true)]
-    ExtractText(crate::file_pipeline::text::ExtractText),
+    ExtractText(cells_files::pipeline::text::ExtractText),
 }
 
 impl Cli {

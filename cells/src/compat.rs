@@ -2,16 +2,25 @@
 //! uses the names that they point to.
 #![allow(missing_docs)]
 
+pub use cells_config as config;
+pub use cells_files::blobs;
+pub use cells_kafka as events;
+pub use cells_outbound::{http_client, notifications, traces};
+pub use cells_telemetry as telemetry;
+
 pub mod archive {
-    pub use crate::archive::{AdminClient as Desk, ArchiveSummary as Summary};
+    pub use cells_data::archive::*;
+    pub use cells_data::archive::{AdminClient as Desk, ArchiveSummary as Summary};
 }
 
 pub mod boot {
-    pub use crate::boot::{DataDirectory as Directory, ReadyInfo as Ready, RunningNode as Running};
+    pub use crate::boot::RunningNode as Running;
+    pub use cells_machine::data_directory::{DataDirectory as Directory, DirectoryError};
+    pub use cells_telemetry::ready::{NodeReady, ReadyInfo as Ready, url};
 }
 
 pub mod courier {
-    pub use crate::http_client::{Config, HyperHttpClient as HttpCourier};
+    pub use cells_outbound::http_client::{Config, HyperHttpClient as HttpCourier};
 }
 
 pub mod credentials {
@@ -71,13 +80,20 @@ pub mod machine {
 }
 
 pub mod operator {
-    pub use crate::operator::{OperatorErrorKind as Kind, OperatorService as Operated, SOCKET_FILE as FILE};
+    pub use cells_operator::*;
+    pub use cells_operator::{OperatorErrorKind as Kind, OperatorService as Operated, SOCKET_FILE as FILE};
     pub mod certificates {
-        pub use crate::operator::certificates::CertificateChecker as Certificates;
+        pub use cells_operator::certificates::CertificateChecker as Certificates;
+        pub use cells_operator::certificates::*;
     }
     pub mod client {
-        pub use crate::operator::client::{OperatorClientError as AskError, send_request as ask};
+        pub use cells_operator::client::*;
+        pub use cells_operator::client::{OperatorClientError as AskError, send_request as ask};
     }
+}
+
+pub mod search {
+    pub use cells_search::Config;
 }
 
 pub mod storage {
@@ -85,42 +101,6 @@ pub mod storage {
 }
 
 pub mod up {
-    pub use crate::up::{LocalCluster as Up, UpOptions as Wish};
-}
-
-impl crate::boot::ReadyInfo {
-    #[deprecated(note = "renamed to `set_operator_socket`")]
-    #[doc(hidden)]
-    pub fn operated_at(&mut self, operator: &std::path::Path) {
-        self.set_operator_socket(operator)
-    }
-}
-
-impl crate::config::Cluster {
-    #[deprecated(note = "renamed to `is_clustered`")]
-    #[doc(hidden)]
-    pub fn is_several(&self) -> bool {
-        self.is_clustered()
-    }
-}
-
-impl crate::operator::certificates::CertificateChecker {
-    #[deprecated(note = "renamed to `health_issues`")]
-    #[doc(hidden)]
-    pub async fn troubles(&self) -> Vec<String> {
-        self.health_issues().await
-    }
-}
-
-impl crate::telemetry::Telemetry {
-    #[deprecated(note = "renamed to `forward_record`")]
-    #[doc(hidden)]
-    pub fn pass_on(&self, line: &[u8]) {
-        self.forward_record(line)
-    }
-    #[deprecated(note = "renamed to `spawn_upkeep`")]
-    #[doc(hidden)]
-    pub fn keep_up(&self, host: &cluster::host::Host) {
-        self.spawn_upkeep(host)
-    }
+    pub use cells_up::*;
+    pub use cells_up::{LocalCluster as Up, UpOptions as Wish};
 }

@@ -1,43 +1,20 @@
-//! The `[search]` settings, and the choice of an index engine.
+//! Chooses a node's search index.
 
 use actors::node::Node;
 use actors_search::index::Index;
 use cells_search::embedded::EmbeddedIndex;
 use cells_search::opensearch::OpenSearchIndex;
-use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
+
+#[doc(hidden)]
+pub use crate::compat::search::*;
 
 /// The embedded index's folder in the data directory.
 const FOLDER: &str = "search";
 
-/// Search settings. Unknown keys are errors.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct Config {
-    /// Whether to keep a search index. Without one, a search reads only the newest messages.
-    pub enabled: bool,
-    /// URL of an OpenSearch cluster that holds the index. If empty, each gateway keeps an index in its data
-    /// directory. All nodes must have the same setting.
-    pub url: String,
-    /// Name of the index on OpenSearch. Each installation needs its own.
-    pub index: String,
-    /// User name for OpenSearch, if it requires one.
-    pub username: String,
-    /// File that contains that user's password.
-    pub password_file: PathBuf,
-}
-
-impl Default for Config {
-    fn default() -> Self {
-        let (url, username, password_file) = Default::default();
-        Self { enabled: true, url, index: "waggle".to_owned(), username, password_file }
-    }
-}
-
 /// Starts the node's indexing. It waits for neither the disk nor OpenSearch. The error names an invalid setting.
-pub(crate) fn start(node: &Node, all: &crate::config::Config) -> Result<(), String> {
+pub(crate) fn start(node: &Node, all: &cells_config::Config) -> Result<(), String> {
     let config = &all.search;
     if !config.enabled {
         return Ok(());
@@ -59,11 +36,12 @@ pub(crate) fn start(node: &Node, all: &crate::config::Config) -> Result<(), Stri
     Ok(())
 }
 
-fn credentials(Config { username, password_file, .. }: &Config) -> Result<Option<(String, String)>, String> {
+fn credentials(config: &cells_search::Config) -> Result<Option<(String, String)>, String> {
+    let cells_search::Config { username, password_file, .. } = config;
     if username.is_empty() {
         return Ok(None);
     }
-    let password = crate::text_file::read(password_file)
+    let password = cells_machine::text_file::read(password_file)
         .map_err(|error| format!("cannot read search.password_file {}: {error}", password_file.display()))?;
     Ok(Some((username.clone(), password.trim_end_matches(['\r', '\n']).to_owned())))
 }

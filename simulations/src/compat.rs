@@ -504,7 +504,7 @@ impl crate::harness::tenant::Tenant {
     #[deprecated(note = "renamed to `create`")]
     #[doc(hidden)]
     pub async fn found(
-        context: &actors_services::context::Context,
+        context: &actors_context::Context,
         number: usize,
         plan: &crate::plan::Workspace,
     ) -> Result<Self, proto::refusal::Refusal> {

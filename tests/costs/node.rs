@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result, ensure};
 use cells::boot::RunningNode;
-use cells::config::{self, Config, Sources};
-use cells::telemetry::Telemetry;
+use cells_config::{Config, Sources};
 use cells_machine::{Machine, Threads};
+use cells_telemetry::Telemetry;
 use cluster::host::{Blocking, Host};
 use futures::FutureExt;
 use futures::future::{BoxFuture, poll_fn};
@@ -84,7 +84,7 @@ impl CountedNode {
         let data = TempDir::new()?;
         let mut sets = SETTINGS.map(String::from).to_vec();
         sets.push(format!("node.data={}", data.path().display()));
-        let config = config::load(Sources { sets, ..Sources::default() })?;
+        let config = cells_config::load(Sources { sets, ..Sources::default() })?;
         let telemetry = Telemetry::start(&config.log)?;
         Self::start_with((config, telemetry, data))
     }

@@ -25,8 +25,8 @@ mod typing;
 
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::relay_message::RelayMessage;
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
-use actors_services::context::Context;
 use proto::refusal::Refusal;
 use proto::v1::client_frame::Frame as Ask;
 use proto::v1::event::Body;

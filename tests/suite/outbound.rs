@@ -1,9 +1,9 @@
 //! The outbound HTTP client: redirects and connection reuse.
 
 use crate::mock_server::{MockServer, Received};
-use actors_services::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest};
-use cells::http_client::{Config, HyperHttpClient};
+use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest};
 use cells_machine::{Machine, Threads};
+use cells_outbound::http_client::{Config, HyperHttpClient};
 use std::collections::BTreeSet;
 use tests::harness::STEP_MAX;
 

@@ -3,7 +3,7 @@
 use crate::released::repository_path;
 use crate::serve::text;
 use anyhow::{Context, Result};
-use cells::config::{Sources, load};
+use cells_config::{Sources, load};
 use std::{fs, process::Command};
 use tests::harness::ScratchDir;
 

@@ -170,7 +170,7 @@ async fn config_explain_prints_a_valid_config_file() -> Result<()> {
     assert_eq!(explained.status.code(), Some(0));
     let settings: toml::Table = toml::from_str(&text(&explained.stdout))?;
     let sections: Vec<&str> = settings.keys().map(String::as_str).collect();
-    let known = toml::Table::try_from(cells::config::Config::default())?;
+    let known = toml::Table::try_from(cells_config::Config::default())?;
     assert_eq!(sections.len(), known.len(), "{sections:?}");
     let scratch = ScratchDir::new()?;
     let file = scratch.root().join("all.toml");

@@ -1,7 +1,7 @@
 //! Settings as people type them.
 
 use anyhow::{Context, Result};
-use cells::config::{Config, Sources, load};
+use cells_config::{Config, Sources, load};
 use std::{env, fs};
 use tests::harness::ScratchDir;
 use toml::{Table, Value};

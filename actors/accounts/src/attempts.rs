@@ -1,7 +1,7 @@
 //! Limits password guesses per account name and per client address. Each node counts separately.
 
+use actors_access::auth;
 use actors_model::limits::TokenBucket;
-use actors_services::auth;
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use std::collections::BTreeMap;

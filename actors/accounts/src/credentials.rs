@@ -1,9 +1,9 @@
 //! Reads and writes `Credential` items. The id of an item is its kind's prefix and a name.
 
 use actors_channel::channel::load;
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::refusal::Refusal;
 use proto::ts::Micros;

@@ -1,9 +1,10 @@
 //! Everything that the web client shows before its socket is open, in one response.
 
 use actors_api::{ApiResult, Call, conversations, emoji, items, membership, prefs};
-use actors_services::context::Context;
-use actors_services::edge_cache::EdgeCache;
-use actors_services::first_screen::{self, Entry, PARTNERS_MAX};
+use actors_context::Context;
+use actors_edge::edge_cache::EdgeCache;
+use actors_edge::first_screen;
+use actors_edge::first_screen::{Entry, PARTNERS_MAX};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use actors_store::LogId;

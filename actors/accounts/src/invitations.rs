@@ -3,15 +3,15 @@
 
 use crate::credentials::{Credentials, SECRET_BYTES, Stored, expiry};
 use crate::{Accounts, Request, active_person, after_change, passwords, person_json, sessions, team_json};
+use actors_access::auth;
+use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, Call, account, args, provision};
+use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::names;
 use actors_model::workspace_log::{NAME_CHARS_MAX, profile};
-use actors_services::auth;
-use actors_services::context::Context;
-use actors_services::session_key::SessionKey;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::id::{UserId, WorkspaceId};

@@ -15,11 +15,11 @@ mod notifications;
 pub mod passwords;
 pub mod sessions;
 
+use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, Call, account, args};
+use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
-use actors_services::context::Context;
-use actors_services::session_key::SessionKey;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use attempts::Attempts;

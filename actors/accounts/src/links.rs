@@ -2,12 +2,12 @@
 
 use crate::credentials::{Credentials, SECRET_BYTES, expiry};
 use crate::{Request, active_person, person_json, sessions, team_json};
+use actors_access::auth;
+use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, account};
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
-use actors_services::auth;
-use actors_services::context::Context;
-use actors_services::session_key::SessionKey;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use proto::id::{UserId, WorkspaceId};

@@ -1,7 +1,7 @@
 //! The web client's calls about notifications. They need its session, with which a push subscription ends.
 
 use actors_api::{ApiResult, Call, access, args};
-use actors_services::notifications::{Notifier, devices, threads};
+use actors_notifications::{Notifier, devices, threads};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use serde_json::json;

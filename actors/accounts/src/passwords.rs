@@ -3,12 +3,12 @@
 use crate::credentials::Credentials;
 use crate::sessions::{self, Person};
 use crate::{Accounts, Request, after_change, is_active_person, links};
+use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, Call, args};
+use actors_context::Context;
+use actors_edge::edge_cache;
 use actors_model::item_table::PutCondition;
 use actors_model::names;
-use actors_services::context::Context;
-use actors_services::edge_cache;
-use actors_services::session_key::SessionKey;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use proto::id::{UserId, WorkspaceId};

@@ -3,13 +3,14 @@
 
 use crate::credentials::{Credentials, Stored, expiry};
 use crate::{passwords, team_json};
+use actors_access::auth;
+use actors_access::auth::Identity;
+use actors_access::session_key::{SessionKey, TOKEN_TTL};
 use actors_api::{ApiResult, Call, args};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::scopes::Scopes;
-use actors_services::auth::{self, Identity};
-use actors_services::context::Context;
-use actors_services::session_key::{SessionKey, TOKEN_TTL};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use futures::future::{try_join_all, try_join3};

@@ -1,17 +1,17 @@
 //! Admin commands for apps. An app consists of a bot, event subscriptions, commands and tokens.
 
 use crate::{AdminError, AdminRequest, find};
+use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
 use actors_apps::manifest::{AppPlan, Manifest};
 use actors_apps::{event_scopes, install, oauth};
+use actors_context::Context;
+use actors_context::app_registry::{app_settings, is_uninstalled};
+use actors_edge::edge_cache;
 use actors_model::login;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
-use actors_services::app_registry::{app_settings, is_uninstalled};
-use actors_services::auth;
-use actors_services::context::Context;
-use actors_services::edge_cache;
 use proto::id::UserId;
 use proto::v1::{App, SlashCommand, TokenKind};
 use serde_json::{Value, json};

@@ -12,10 +12,10 @@ mod users;
 
 use crate::{AdminError, AdminRequest};
 use actors_channel::router::back_off;
+use actors_context::Context;
 use actors_model::archive::time;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
-use actors_services::context::Context;
 use actors_store::LogId;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;

@@ -1,9 +1,9 @@
 //! Creates the initial workspace in an empty store.
 
 use crate::{AdminError, NewUser, create_channel, create_user, create_workspace, find};
+use actors_context::Context;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
-use actors_services::context::Context;
 use proto::id::{Spread, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;

@@ -1,10 +1,10 @@
 //! Admin commands for a workspace's custom emoji.
 
 use crate::{AdminError, AdminRequest};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::names;
-use actors_services::context::Context;
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{Emoji, ItemKind, ItemRow};

@@ -2,8 +2,9 @@
 
 use crate::AdminError;
 use actors_api::provision::find_channel;
-use actors_services::context::Context;
-use actors_services::{edge_cache, workspaces};
+use actors_context::Context;
+use actors_context::workspaces;
+use actors_edge::edge_cache;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 
 /// Finds a workspace by id, name or domain.

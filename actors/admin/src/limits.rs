@@ -2,9 +2,9 @@
 
 use crate::{AdminError, AdminRequest};
 use actors_channel::fairness::limits::{ITEM_ID, Overrides, default_rates};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use proto::id::WorkspaceId;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Preference};

@@ -1,10 +1,10 @@
 //! The admin commands that read and change how long a workspace keeps messages and files.
 
 use crate::{AdminError, AdminRequest};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
-use actors_services::retention::{ITEM_ID, Period};
+use actors_retention::{ITEM_ID, Period};
 use proto::id::WorkspaceId;
 use proto::v1::item_row::What;
 use proto::v1::{ItemRow, Preference};

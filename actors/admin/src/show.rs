@@ -1,7 +1,7 @@
 //! Describes one workspace, channel or user for an operator. No description holds the content of a message.
 
 use crate::{AdminError, AdminRequest, find, list, retention, write_behind};
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, message_pages};
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId, WorkspaceId};

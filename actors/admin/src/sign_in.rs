@@ -3,7 +3,7 @@
 use crate::bootstrap::{ADMIN, NAME};
 use crate::{AdminError, AdminRequest, find};
 use actors_accounts::{links, passwords, sessions};
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use serde_json::{Value, json};

@@ -1,9 +1,9 @@
 //! The admin commands that read and change a workspace's write-behind setting.
 
 use crate::{AdminError, AdminRequest};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_session::write_behind::setting::{ITEM_ID, is_on};
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, Preference};

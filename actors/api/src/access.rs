@@ -1,8 +1,9 @@
 //! Resolves the arguments that name conversations, checks scopes, and asks the access policy.
 
 use crate::{Call, args};
+use actors_conversations::create_conversation;
+use actors_edge::edge_cache;
 use actors_model::access::{InConversation, InWorkspace};
-use actors_services::{create_conversation, edge_cache};
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use proto::id::{ConversationId, UserId};

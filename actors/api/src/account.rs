@@ -1,10 +1,10 @@
 //! The caller's identity, workspace and RTM connection: `auth.*`, `team.*`, `rtm.connect`.
 
 use crate::{ApiResult, Call, args};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::login;
 use actors_model::login::Login;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use proto::id::WorkspaceId;
@@ -92,7 +92,5 @@ pub async fn workspace(call: &Call) -> Result<WorkspaceRow, Failure> {
 
 /// Reads a workspace, or fails with `team_not_found`.
 pub async fn workspace_of(context: &Context, workspace: &WorkspaceId) -> Result<WorkspaceRow, Failure> {
-    actors_services::workspaces::row(context, workspace)
-        .await?
-        .ok_or_else(|| Failure::named("team_not_found"))
+    actors_context::workspaces::row(context, workspace).await?.ok_or_else(|| Failure::named("team_not_found"))
 }

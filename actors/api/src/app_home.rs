@@ -1,10 +1,11 @@
 //! Reads an app's Home tab and renders its views. Both `conversations.info` and `actors-apps` need them.
 
 use crate::Call;
+use actors_access::visibility;
+use actors_context::Context;
+use actors_context::app_registry;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::login;
-use actors_services::context::Context;
-use actors_services::{app_registry, visibility};
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::{Object, view_without_app};

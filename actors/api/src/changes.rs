@@ -3,11 +3,11 @@
 use crate::access::ChangeKind;
 use crate::conversations::conversation_json;
 use crate::{ApiResult, Call, access, args, users};
+use actors_context::Context;
+use actors_conversations::create_conversation;
 use actors_model::access::{InConversation, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::names;
-use actors_services::context::Context;
-use actors_services::create_conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;

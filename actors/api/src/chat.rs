@@ -7,8 +7,8 @@ pub mod stream;
 pub mod unfurl;
 
 use crate::{ApiResult, Call, access, account, args};
+use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, message};

@@ -1,7 +1,7 @@
 //! Listing conversations and their members: `conversations.list|info|members`, `users.conversations`.
 
 use crate::{ApiResult, Call, access, app_home, args, membership, page, unread};
-use actors_services::visibility;
+use actors_access::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::conversation::VisibleConversation;

@@ -2,10 +2,11 @@
 
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, args, users};
+use actors_context::Context;
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
-use actors_services::notifications::{self, prefs, prefs::Prefs};
+use actors_notifications::prefs;
+use actors_notifications::prefs::Prefs;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
@@ -34,7 +35,7 @@ pub async fn set_snooze(call: &Call) -> ApiResult {
     let until_us = now_us + minutes * 60_000_000;
     let snooze = (SNOOZE.to_owned(), What::Snooze(Snooze { until_us }));
     ITEM_ERRORS.put(call, Context::user(call.workspace(), call.user()), snooze, PutCondition::Either).await?;
-    Box::pin(notifications::wake(&call.context, call.workspace(), call.user())).await;
+    Box::pin(actors_notifications::wake(&call.context, call.workspace(), call.user())).await;
     Ok(snooze_json(now_us, until_us))
 }
 
@@ -126,6 +127,6 @@ pub async fn snoozed_until(call: &Call, user: &UserId) -> Result<Micros, Failure
 async fn end(call: &Call) -> Result<CommandResult, Failure> {
     let log = Context::user(call.workspace(), call.user());
     let ended = ITEM_ERRORS.remove(call, log, ItemKind::Snooze, SNOOZE.to_owned()).await;
-    Box::pin(notifications::wake(&call.context, call.workspace(), call.user())).await;
+    Box::pin(actors_notifications::wake(&call.context, call.workspace(), call.user())).await;
     ended
 }

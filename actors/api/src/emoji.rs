@@ -1,7 +1,7 @@
 //! `emoji.list`: the workspace's custom emoji. Operators add them with `waggle admin emoji add`.
 
 use crate::{ApiResult, Call, items};
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_slack::json;
 use actors_slack::json::emoji_value;
 use proto::v1::ItemKind;

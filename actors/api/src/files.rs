@@ -1,5 +1,5 @@
 //! `files.*`: uploading, sharing, listing and deleting files. File content is transferred through separate URLs
-//! ([`actors_services::files`]).
+//! ([`actors_files`]).
 
 pub mod list;
 mod share;
@@ -9,15 +9,15 @@ pub use share::{complete_upload_external, upload};
 
 use crate::items::ItemErrors as ItemNames;
 use crate::{ApiResult, Call, account, args};
+use actors_access::auth;
+use actors_context::Context;
+use actors_files::access::AccessibleFile;
+use actors_files::upload::{FileUploadError, UploadMetadata};
+use actors_files::{BlobNames, FileStore, access, content, scan, upload};
 use actors_model::access::OnFile;
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::share_id;
 use actors_model::item_table::PutCondition;
-use actors_services::auth;
-use actors_services::context::Context;
-use actors_services::files::access::AccessibleFile;
-use actors_services::files::upload::{FileUploadError, UploadMetadata};
-use actors_services::files::{BlobNames, FileStore, access, content, scan, upload};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::file::FileShare;

@@ -41,12 +41,12 @@ pub mod usergroups;
 pub mod users;
 pub mod webhook;
 
+use actors_access::auth::Identity;
+use actors_access::visibility;
+use actors_context::Context;
 use actors_model::access::{InConversation, InWorkspace};
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::idempotency::Args;
-use actors_services::auth::Identity;
-use actors_services::context::Context;
-use actors_services::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::{self, JsonList, StoredJson};

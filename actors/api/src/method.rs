@@ -1,9 +1,9 @@
 //! The description of a Web API method: its requirements and its handler. `actors::methods` lists all methods.
 
 use crate::{ApiResult, Call};
+use actors_context::Context;
+use actors_context::rate_limits::{RateLimited, Tier};
 use actors_model::idempotency::Args;
-use actors_services::context::Context;
-use actors_services::rate_limits::{RateLimited, Tier};
 use futures::future::BoxFuture;
 
 /// The function that implements a method.

@@ -1,10 +1,11 @@
-//! `users.setPhoto|deletePhoto`: the caller's profile photo. [`actors_services::files::photos`] stores the images.
+//! `users.setPhoto|deletePhoto`: the caller's profile photo. [`actors_files::photos`] stores the images.
 
 use crate::{ApiResult, Call, account, args, users};
+use actors_context::Context;
+use actors_files::photos;
+use actors_files::photos::Crop;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::profile::PHOTO_URL;
-use actors_services::context::Context;
-use actors_services::files::photos::{self, Crop};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::id::FileId;

@@ -3,9 +3,8 @@
 
 use crate::items::{ITEMS_MAX, ItemErrors};
 use crate::{ApiResult, Call, args, items};
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
-use actors_services::notifications;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
@@ -49,14 +48,15 @@ pub async fn set(call: &Call) -> ApiResult {
     let log = Context::user(call.workspace(), call.user());
     check_capacity(call, &log, &changes).await?;
     let is_about_notifications =
-        changes.keys().any(|name| notifications::prefs::NAMES.contains(&name.as_str()));
+        changes.keys().any(|name| actors_notifications::prefs::NAMES.contains(&name.as_str()));
     for (name, value) in changes {
         let set = What::Preference(Preference { value });
         ITEM_ERRORS.put(call, log.clone(), (name, set), PutCondition::Either).await?;
     }
     if is_about_notifications {
         let changed =
-            Box::pin(notifications::prefs_changed(&call.context, call.workspace(), call.user())).await?;
+            Box::pin(actors_notifications::prefs_changed(&call.context, call.workspace(), call.user()))
+                .await?;
         changed.problems.into_iter().for_each(|problem| call.warn(INVALID, problem));
     }
     get(call).await

@@ -3,8 +3,8 @@
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, args, users};
 use actors_channel::presence::AWAY;
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::{json, rtm};

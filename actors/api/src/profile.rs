@@ -1,9 +1,9 @@
 //! `users.profile.set`: edits a user's profile. `users.profile.get` reads it.
 
 use crate::{ApiResult, Call, args, users};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::profile::is_field;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, Viewer};

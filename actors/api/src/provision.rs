@@ -1,9 +1,11 @@
 //! Creates tokens, memberships and webhooks, for operator commands and for OAuth installs.
 
 use crate::webhook;
+use actors_access::auth;
+use actors_context::Context;
+use actors_conversations::create_conversation;
+use actors_edge::edge_cache;
 use actors_model::command::{Command, Operation};
-use actors_services::context::Context;
-use actors_services::{auth, create_conversation, edge_cache};
 use actors_store::StoreError;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;

@@ -4,11 +4,11 @@ mod parse_time;
 
 use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items};
+use actors_context::Context;
+use actors_conversations::create_conversation;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::markup;
-use actors_services::context::Context;
-use actors_services::create_conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::{json, rtm};

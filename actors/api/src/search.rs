@@ -4,13 +4,13 @@ mod files;
 
 use crate::page::{self, NumberedPage};
 use crate::{ApiResult, Call, args, chat};
+use actors_access::visibility;
 use actors_model::access::InConversation;
 use actors_search::highlight::highlight;
 use actors_search::index::{HITS_MAX, Hit, Order};
 use actors_search::query::resolve::{Resolved, resolve};
 use actors_search::query::{Query, QueryError};
 use actors_search::service::{Search, Searchable};
-use actors_services::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::stored::{JsonList, StoredJson};

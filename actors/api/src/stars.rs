@@ -2,8 +2,8 @@
 
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, access, args, history, items, page};
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::stored::{JsonList, StoredJson};

@@ -4,9 +4,8 @@
 
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, access, args};
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
-use actors_services::notifications;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use proto::v1::item_row::What;
@@ -45,7 +44,7 @@ async fn record_step(call: &Call, step: ThreadStep, read: &str) -> ApiResult {
     let about = Thread { channel: conversation.id.to_string(), thread_us, step: step.into(), read_us };
     ITEM_ERRORS.put(call, log, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either).await?;
     let log = call.log(&conversation.id);
-    Box::pin(notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us))
+    Box::pin(actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us))
         .await?;
     Ok(Object::new())
 }

@@ -2,11 +2,11 @@
 
 use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, args, items};
+use actors_context::Context;
+use actors_conversations::create_conversation::check_addable;
 use actors_model::access::InWorkspace;
 use actors_model::item_table::PutCondition;
 use actors_model::names;
-use actors_services::context::Context;
-use actors_services::create_conversation::check_addable;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_store::LogId;

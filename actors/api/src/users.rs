@@ -1,9 +1,9 @@
 //! `users.list|info|lookupByEmail|identity|setActive`, `users.profile.get`, `bots.info`.
 
 use crate::{ApiResult, Call, args, page, profile};
+use actors_edge::edge_cache;
+use actors_edge::edge_cache::directory::{Directory, User};
 use actors_model::access::InWorkspace;
-use actors_services::edge_cache;
-use actors_services::edge_cache::directory::{Directory, User};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_store::READ_ROWS_MAX;

@@ -2,9 +2,9 @@
 //! of the posting bot. Its scopes name the conversation and allow no other method.
 
 use crate::{Call, Response, args, chat};
+use actors_access::auth;
+use actors_context::Context;
 use actors_model::idempotency::Args;
-use actors_services::auth;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use proto::id::ConversationId;
 

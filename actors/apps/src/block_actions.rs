@@ -2,7 +2,7 @@
 
 use crate::{ephemeral, interaction, view};
 use actors_api::{ApiResult, Call, access, app_home, args, history};
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;

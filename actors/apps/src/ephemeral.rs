@@ -2,8 +2,8 @@
 //! message is an event in its recipient's log and cannot be edited. A marker in the same log withdraws it.
 
 use crate::install::{put_item, remove_expired};
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_store::{LogId, StoreError};
 use proto::refusal::Refusal;
 use proto::ts::Micros;

@@ -3,13 +3,13 @@
 
 use crate::outbox::Envelope;
 use crate::{event_scopes, home, interaction};
+use actors_context::Context;
+use actors_context::app_registry::{APP, app_settings, domain_of, is_uninstalled};
+use actors_conversations::user_events;
 use actors_model::command::EventContext;
 use actors_model::login::Login;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
-use actors_services::app_registry::{APP, app_settings, domain_of, is_uninstalled};
-use actors_services::context::Context;
-use actors_services::user_events;
 use actors_slack::json::stored::StoredJson;
 use actors_slack::json::{Object, object};
 use actors_slack::rtm;

@@ -10,14 +10,14 @@ use crate::dispatcher::{JoinRequest, ToAppDispatcher};
 use crate::failure_rate::{FAILURE_WINDOW, FailureRate};
 use crate::outbox::{Envelope, Lane, PENDING_MAX, RetryInfo};
 use crate::socket_mode::ToAppConnection;
+use actors_access::auth;
 use actors_channel::router::Router;
+use actors_context::Context;
+use actors_context::app_registry::app_settings;
+use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::login::Login;
 use actors_model::schedule::uses_http;
-use actors_services::app_registry::app_settings;
-use actors_services::auth;
-use actors_services::context::Context;
-use actors_services::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use actors_slack::json::stored;
 use actors_store::LogId;
 use form_urlencoded::Serializer;
@@ -318,7 +318,7 @@ fn is_stopped(bot: &proto::v1::UserRow) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use actors_services::http_client::{DeliveryError, WebhookResponse};
+    use actors_context::http_client::{DeliveryError, WebhookResponse};
 
     #[test]
     fn signature_matches_slacks_example() {

@@ -3,8 +3,8 @@
 
 use crate::install::remove_expired;
 use crate::view::{find_open, store_command};
+use actors_context::Context;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_store::LogId;
 use proto::refusal::Refusal;

@@ -3,11 +3,11 @@
 
 use crate::manifest;
 use actors_channel::channel::load;
+use actors_context::Context;
+use actors_context::app_registry::APP;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::names;
-use actors_services::app_registry::APP;
-use actors_services::context::Context;
 use actors_store::{LogId, READ_ROWS_MAX};
 use proto::id::{UserId, WorkspaceId, mint};
 use proto::refusal::Refusal;

@@ -46,8 +46,8 @@ mod progress;
 mod registration;
 
 use actors_channel::router::Router;
+use actors_context::Context;
 use actors_model::login::Login;
-use actors_services::context::Context;
 use actors_session::gateway::Gateway;
 use actors_store::LogId;
 use cluster::host::Host;

@@ -1,7 +1,7 @@
 //! Keeps a message's content out of the interactions in a bot's log, where an edit or a deletion would not reach it.
 //! The content is read from the conversation when the interaction is delivered.
 
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_slack::json::message::content_fields_as;
 use actors_slack::json::stored::StoredJson;
 use actors_store::StoreError;

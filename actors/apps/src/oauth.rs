@@ -6,17 +6,17 @@
 
 use crate::install::{Installation, put_item, remove_expired};
 use crate::{other_workspaces, uninstall};
+use actors_access::auth::Identity;
+use actors_access::{auth, visibility};
 use actors_api::{args, provision, webhook};
 use actors_channel::channel::load;
+use actors_context::Context;
+use actors_context::app_registry::{APP, app_settings, is_uninstalled};
 use actors_model::access::{Actor, InConversation, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::item_table::PutCondition;
 use actors_model::login;
-use actors_services::app_registry::{APP, app_settings, is_uninstalled};
-use actors_services::auth::Identity;
-use actors_services::context::Context;
-use actors_services::{auth, visibility};
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use form_urlencoded::Serializer;

@@ -1,9 +1,9 @@
 //! Persists an app's delivery progress as items in its bot's log. Each item holds the positions of many logs.
 
 use actors_channel::channel::load;
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use proto::id::ChannelId;
 use proto::refusal::Refusal;

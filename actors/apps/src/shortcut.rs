@@ -3,9 +3,9 @@
 
 use crate::interaction;
 use actors_api::{ApiResult, Call, access, app_home, args, history, items};
+use actors_context::Context;
 use actors_model::access::InConversation;
 use actors_model::login;
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;

@@ -194,7 +194,7 @@ async fn documents(
                 document.tags.extend([tag::REACTION.to_owned(), tag::reaction(&reaction.name)]);
             }
         }
-        for text in actors_services::files::text::of_message(store, log, row).await? {
+        for text in actors_files::text::of_message(store, log, row).await? {
             document.add_text(&text);
         }
         document.tags.extend(pins.contains(&row.us).then(|| tag::PIN.to_owned()));

@@ -6,7 +6,7 @@ use crate::document::tag;
 use crate::index::{Hit, Hits, Index, Order, Request};
 use crate::indexer::{self, History, Indexer};
 use actors_channel::consumer::{Batch, Consumer, ConsumerError, Scope};
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
 use futures::TryStreamExt;
 use proto::id::{ConversationId, WorkspaceId};

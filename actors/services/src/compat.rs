@@ -1,122 +1,14 @@
 //! Names of earlier releases that have moved or were renamed. They keep existing programs compiling; new code
 //! uses the names that they point to.
+#![allow(missing_docs)]
 
-impl crate::context::Context {
-    #[deprecated(note = "renamed to `with_idempotency_key`")]
-    #[doc(hidden)]
-    pub fn once(
-        &self,
-        call: (&str, &str),
-        args: &actors_model::idempotency::Args,
-        key: &str,
-    ) -> Result<Self, proto::key::KeyError> {
-        self.with_idempotency_key(call, args, key)
-    }
-}
-
-impl crate::files::FileStore {
-    #[deprecated(note = "renamed to `is_upload_open`")]
-    #[doc(hidden)]
-    pub fn is_open(&self, id: &proto::id::FileId, now_us: proto::ts::Micros) -> bool {
-        self.is_upload_open(id, now_us)
-    }
-}
-
-impl crate::files::blobs::BlobReader {
-    #[deprecated(note = "renamed to `read_to_end`")]
-    #[doc(hidden)]
-    pub async fn whole(self) -> Result<Vec<u8>, crate::files::blobs::BlobError> {
-        self.read_to_end().await
-    }
-}
-
-impl crate::files::download::Download {
-    #[deprecated(note = "renamed to `open_public`")]
-    #[doc(hidden)]
-    pub async fn open_to_all(
-        context: &crate::context::Context,
-        address: &str,
-    ) -> Result<Self, actors_slack::failure::Failure> {
-        Self::open_public(context, address).await
-    }
-}
-
-impl crate::files::upload::FileUpload {
-    #[deprecated(note = "renamed to `from_url`")]
-    #[doc(hidden)]
-    pub async fn at(
-        context: &crate::context::Context,
-        address: &str,
-    ) -> Result<Self, crate::files::upload::FileUploadError> {
-        Self::from_url(context, address).await
-    }
-    #[deprecated(note = "renamed to `for_identity`")]
-    #[doc(hidden)]
-    pub async fn by(
-        context: &crate::context::Context,
-        me: &crate::auth::Identity,
-        asked: crate::files::upload::UploadMetadata,
-    ) -> Result<Self, crate::files::upload::FileUploadError> {
-        Self::for_identity(context, me, asked).await
-    }
-    #[deprecated(note = "renamed to `check_size`")]
-    #[doc(hidden)]
-    pub fn announced(&self, bytes: u64) -> Result<(), crate::files::upload::FileUploadError> {
-        self.check_size(bytes)
-    }
-}
-
-impl crate::http_client::SharedHttpClient {
-    #[deprecated(note = "renamed to `set`")]
-    #[doc(hidden)]
-    pub fn open(&self, courier: std::sync::Arc<dyn crate::http_client::OutboundHttpClient>) {
-        self.set(courier)
-    }
-}
-
-impl crate::placement::Placement {
-    #[deprecated(note = "renamed to `preferred_url`")]
-    #[doc(hidden)]
-    pub fn home(
-        &self,
-        workspace: &proto::id::WorkspaceId,
-        user: &proto::id::UserId,
-        path: &str,
-    ) -> Option<String> {
-        self.preferred_url(workspace, user, path)
-    }
-    #[deprecated(note = "renamed to `cluster_url`")]
-    #[doc(hidden)]
-    pub fn anywhere(&self, path: &str) -> String {
-        self.cluster_url(path)
-    }
-    #[deprecated(note = "renamed to `drain_url`")]
-    #[doc(hidden)]
-    pub fn elsewhere(&self, path: &str) -> String {
-        self.drain_url(path)
-    }
-}
-
-impl crate::resume_cache::ResumeCache {
-    #[deprecated(note = "renamed to `insert`")]
-    #[doc(hidden)]
-    pub fn keep(&self, state: crate::resume_cache::ResumeState) {
-        self.insert(state)
-    }
-}
-
-impl crate::resume_cache::ResumeState {
-    #[deprecated(note = "renamed to `can_resume_from`")]
-    #[doc(hidden)]
-    pub fn is_gone_on_from(&self, cursors: &std::collections::BTreeMap<proto::id::ChannelId, u64>) -> bool {
-        self.can_resume_from(cursors)
-    }
-}
-
-impl crate::tickets::Tickets {
-    #[deprecated(note = "renamed to `issue_for_reconnect`")]
-    #[doc(hidden)]
-    pub fn spare(&self, login: actors_model::login::Login, longer: std::time::Duration) -> Option<String> {
-        self.issue_for_reconnect(login, longer)
-    }
-}
+pub use actors_access::{auth, deactivation, session_key, visibility};
+pub use actors_context as context;
+pub use actors_context::{
+    app_registry, changes, dormancy, http_client, placement, rate_limits, resume_cache, tickets, workspaces,
+};
+pub use actors_conversations::{create_conversation, read_marks, user_events};
+pub use actors_edge::{edge_cache, first_screen};
+pub use actors_files as files;
+pub use actors_notifications as notifications;
+pub use actors_retention as retention;

@@ -12,7 +12,7 @@ pub mod turns;
 
 use actors_channel::config::Config;
 use actors_channel::overload::Overload;
-use actors_services::context::Context;
+use actors_context::Context;
 use breaker::Breaker;
 use budget::Budget;
 use cluster::host::Host;

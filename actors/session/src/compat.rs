@@ -42,7 +42,7 @@ impl crate::session::cursors::Cursors {
     }
     #[deprecated(note = "renamed to `resume_positions`")]
     #[doc(hidden)]
-    pub fn places(&self) -> impl Iterator<Item = actors_services::resume_cache::ResumePosition> {
+    pub fn places(&self) -> impl Iterator<Item = actors_context::resume_cache::ResumePosition> {
         self.resume_positions()
     }
     #[deprecated(note = "renamed to `request_from`")]

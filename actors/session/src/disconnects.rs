@@ -2,7 +2,7 @@
 //!
 //! Only clients that had signed in count. A disconnect is planned if the gateway asked the client to leave.
 
-use actors_services::context::Context;
+use actors_context::Context;
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 use tokio::sync::Notify;

@@ -7,8 +7,8 @@
 
 use crate::session::ToSession;
 use crate::session::mailbox::MailboxSender;
-use actors_services::context::Context;
-use actors_services::placement::{Home, Placement};
+use actors_context::Context;
+use actors_context::placement::{Home, Placement};
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use proto::id::WorkspaceId;

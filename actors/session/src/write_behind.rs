@@ -9,8 +9,8 @@
 mod flush;
 pub mod setting;
 
+use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_services::context::Context;
 use actors_store::journal::{Journal, JournalChange};
 use actors_store::{LogId, StoreError};
 use cluster::node::NodeId;

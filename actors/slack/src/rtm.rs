@@ -1,6 +1,6 @@
 //! RTM, the WebSocket protocol of Slack's older SDKs. Frames are JSON text in both directions. Pure.
 //!
-//! Events that need rows from the store are rendered in `actors_services::user_events`.
+//! Events that need rows from the store are rendered in `actors_conversations::user_events`.
 
 mod conversation;
 mod incoming;

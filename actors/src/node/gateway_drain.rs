@@ -7,7 +7,7 @@
 use super::gauges::is_healthy;
 use super::gray::store_order;
 use super::inspect::ClusterAccess;
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_session::gateway::Gateway;
 use bytes::Bytes;
 use cluster::node::NodeId;

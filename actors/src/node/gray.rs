@@ -4,7 +4,7 @@
 
 use super::inspect::{ClusterAccess, NODE_STATS_SERVICE};
 use actors_admin::audit::{self, AuditLog, Caller, Outcome};
-use actors_services::context::Context;
+use actors_context::Context;
 use cluster::gray::auto_drain::{Action, AutoDrain, StoredOrders, Verdict};
 use cluster::gray::evidence::Evidence;
 use cluster::gray::judge::{GrayCell, judge};

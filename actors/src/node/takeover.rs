@@ -6,7 +6,7 @@ use actors_channel::peer_client::Peers;
 use actors_channel::relay_message::RelayMessage;
 use actors_channel::router::Router;
 use actors_channel::router::activation::{ACTIVATION_TASK, LATE_APPEND_CHECKS, backoffs};
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_store::{ACTIVE_ROWS_MAX, LogId, StoreError};
 use cluster::host::Host;
 use cluster::node::Node as Me;

@@ -1,14 +1,14 @@
 //! Fires the timers of the logs that this node owns, and loads them from the store after a takeover.
 
+use actors_access::deactivation;
 use actors_apps::AppDispatchers;
 use actors_channel::router::{Router, back_off};
 use actors_channel::timers::timer_queue::{FireTime, TimerAction};
 use actors_channel::timers::{KEEP_ACTIVE_INTERVAL, RETRY_DELAY, fire_times};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::schedule;
-use actors_services::context::Context;
-use actors_services::deactivation;
-use actors_services::notifications::Notifier;
+use actors_notifications::Notifier;
 use actors_session::gateway::Gateway;
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, StoreError};
 use std::sync::Arc;

@@ -35,7 +35,7 @@ pub mod write_timeout;
 pub use web::console::{Console, ConsoleRequest, ConsoleResponse};
 
 use actors::node::Node;
-use actors_services::files::blobs::BlobError;
+use actors_files::blobs::BlobError;
 use actors_session::admission::turns::{HandshakeTurns, yield_now};
 use admission::Admission;
 use bytes::Bytes;

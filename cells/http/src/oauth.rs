@@ -2,13 +2,13 @@
 
 use crate::web::cookie::Site;
 use crate::{Gateway, HttpResponse, api, page};
+use actors_access::session_key::{SessionKey, TOKEN_PREFIX};
 use actors_accounts::sessions;
 use actors_api::{account, args};
 use actors_apps::oauth::AuthorizationRequest;
+use actors_context::Context;
+use actors_context::changes;
 use actors_model::idempotency::Args;
-use actors_services::changes;
-use actors_services::context::Context;
-use actors_services::session_key::{SessionKey, TOKEN_PREFIX};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use hyper::{

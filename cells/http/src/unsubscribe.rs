@@ -2,7 +2,7 @@
 //! only shows a button, because mail scanners follow links.
 
 use crate::{Gateway, HttpResponse, api, page};
-use actors_services::notifications::unsubscribe;
+use actors_notifications::unsubscribe;
 use hyper::{Method, Request, StatusCode, body::Incoming};
 
 const QUESTION: &str = "<p>You will get no more emails about messages in this workspace.</p>\

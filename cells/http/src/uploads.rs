@@ -4,9 +4,9 @@
 use crate::api::RequestRefusal;
 use crate::{Closing, Gateway, HttpResponse, count_refusal, multipart, page};
 use actors_api::args;
-use actors_services::context::Context as Actors;
-use actors_services::files::blobs::BlobError;
-use actors_services::files::upload::{FileUpload, FileUploadError, TOO_LONG, TOO_SHORT, UploadMetadata};
+use actors_context::Context as Actors;
+use actors_files::blobs::BlobError;
+use actors_files::upload::{FileUpload, FileUploadError, TOO_LONG, TOO_SHORT, UploadMetadata};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use hyper::{

@@ -5,6 +5,9 @@
 //! [`cluster::host::Host`].
 #![allow(clippy::disallowed_methods)] // this crate implements the `Host` that all other code must use
 
+pub mod data_directory;
+pub mod text_file;
+
 use cluster::host::{Blocking, BusyTime, Entropy, Host, Machine as Seam};
 use futures::{FutureExt, future::BoxFuture};
 use proto::ts::Micros;

@@ -4,9 +4,8 @@ use super::credential_reloader::{CredentialReloader, CredentialSource};
 use super::name_check::{NameCheck, NameStatus};
 use super::peer_tracker;
 use super::remote_region::{self, NoDatagrams, RemoteDialler};
-use crate::config;
-use crate::operator::certificates::CertificateChecker;
 use actors_store::identity::StoreIdentity;
+use cells_operator::certificates::CertificateChecker;
 use cells_transport::credentials::CertificateError;
 use cells_transport::credentials::folder::CredentialFileError;
 use cells_transport::links::StreamLinks;
@@ -131,7 +130,7 @@ pub(super) struct ClusterMembership {
 pub(super) async fn join_if_clustered(
     host: &Host,
     me: &Node,
-    config: &config::Config,
+    config: &cells_config::Config,
     own_url: &str,
     store: Option<StoreIdentity>,
 ) -> Result<Option<ClusterMembership>, JoinError> {
@@ -148,7 +147,7 @@ async fn join(
     host: &Host,
     me: &Node,
     roles: Roles,
-    config: &config::Cluster,
+    config: &cells_config::Cluster,
     regions: RegionSettings,
     shares_url: bool,
     store: Option<StoreIdentity>,

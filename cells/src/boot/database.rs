@@ -1,10 +1,10 @@
 //! Chooses between Cassandra and the embedded store, and finds out which store it is.
 
 use super::{BootError, STORE_FILE, StartupRetry};
-use crate::config::Config;
-use crate::store_identity;
 use actors_store::identity::StoreIdentity;
 use actors_store::{Store, StoreError};
+use cells_config::Config;
+use cells_data::store_identity;
 use cells_store_cassandra::CassandraStore;
 use cells_store_redb::{OpenError, RedbStore, SharedClaims};
 use cluster::host::Host;

@@ -1,8 +1,9 @@
 //! The reasons for which a node fails to start.
 
-use super::{DirectoryError, JoinError};
+use super::JoinError;
 use actors::node::StartError;
 use actors_admin::AdminError;
+use cells_machine::data_directory::DirectoryError;
 use cluster::node::NameError;
 use std::{io, path::PathBuf};
 
@@ -41,7 +42,7 @@ pub enum BootError {
     Files(PathBuf, io::Error),
     /// The bucket for files cannot be used.
     #[error(transparent)]
-    Bucket(#[from] crate::blobs::s3::BucketError),
+    Bucket(#[from] cells_files::blobs::s3::BucketError),
     /// A Kafka setting is invalid.
     #[error("cannot use Kafka: {0}")]
     Events(String),

@@ -1,12 +1,12 @@
 //! Opens a node's file storage, and starts the background work on stored data: backups and retention.
 
 use super::BootError;
-use crate::backup;
-use crate::blobs::FolderBlobs;
-use crate::blobs::s3::{Cause, S3Blobs};
-use crate::config::Config;
-use actors_services::context::Context;
-use actors_services::files::blobs::BlobStore;
+use actors_context::Context;
+use actors_files::blobs::BlobStore;
+use cells_config::Config;
+use cells_data::backup;
+use cells_files::blobs::FolderBlobs;
+use cells_files::blobs::s3::{Cause, S3Blobs};
 use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use std::{path::Path, sync::Arc};
@@ -48,7 +48,7 @@ pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn B
     if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
     }
-    context.host.spawn("retention", actors_services::retention::run_periodically(context.clone()));
+    context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
 }
 
 /// Serves backups, if this node has the embedded store.
@@ -60,8 +60,8 @@ pub(super) fn serve_backups(
 ) -> Result<(), BootError> {
     let Some(store) = store else { return Ok(()) };
     let path = data.join(backup::SOCKET_FILE);
-    let listener = crate::operator::bind(&path).map_err(|error| BootError::Operator(path, error))?;
-    let source = backup::Source { host: host.clone(), store: store.clone(), blobs: blobs.cloned() };
+    let listener = cells_operator::bind(&path).map_err(|error| BootError::Operator(path, error))?;
+    let source = backup::Source::new(host.clone(), store.clone(), blobs.cloned());
     host.spawn("backups", source.serve(listener));
     Ok(())
 }

@@ -3,10 +3,10 @@
 //! A scrape never waits for another node, and a node that is not scraped does no work here.
 
 use super::BootError;
-use crate::config::Config;
-use crate::telemetry::{Telemetry, render_once};
 use actors::node::Node;
+use cells_config::Config;
 use cells_http::{Metrics, listener, metrics_listener};
+use cells_telemetry::{Telemetry, render_once};
 use cluster::host::Host;
 use cluster::node::CellId;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -50,7 +50,8 @@ impl Scrape {
         if !address.is_empty() {
             let failed = |error| BootError::Listen(format!("{address} (gateway.metrics_listen)"), error);
             let listener = listener::bind(address).await.map_err(failed)?;
-            let url = format!("{}metrics", super::url(listener.local_addr().map_err(failed)?));
+            let url =
+                format!("{}metrics", cells_telemetry::ready::url(listener.local_addr().map_err(failed)?));
             tracing::info!(node = %config.node.name, url, "serving metrics");
             host.spawn(
                 "metrics listener",

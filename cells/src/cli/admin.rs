@@ -13,9 +13,9 @@ mod store;
 mod store_copy;
 
 use super::table;
-use crate::operator::Request;
 use app::App;
 use archive::{Export, Import};
+use cells_operator::Request;
 use clap::{Args, Subcommand, ValueEnum};
 use cluster::Cluster;
 use search::Search;

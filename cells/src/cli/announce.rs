@@ -1,8 +1,8 @@
 //! Announces that the nodes started by a command are ready.
 
-use crate::boot::ReadyInfo;
-use crate::telemetry::Telemetry;
-use crate::up::RegionReady;
+use cells_telemetry::Telemetry;
+use cells_telemetry::ready::ReadyInfo;
+use cells_up::RegionReady;
 use serde::Serialize;
 use std::io::{IsTerminal, Write};
 

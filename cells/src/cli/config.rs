@@ -1,7 +1,7 @@
 //! `waggle config`.
 
 use super::output;
-use crate::config::EXPLAINED;
+use cells_config::EXPLAINED;
 use clap::Args;
 use std::process::ExitCode;
 

@@ -2,9 +2,9 @@
 
 use super::exit;
 use super::terminal::escape_lines;
-use crate::config::spelling::{expand_home, with_lower_case_scheme};
-use crate::operator::SOCKET_FILE;
-use crate::operator::address::{RemoteAddress, is_remote};
+use cells_config::spelling::{expand_home, with_lower_case_scheme};
+use cells_operator::SOCKET_FILE;
+use cells_operator::address::{RemoteAddress, is_remote};
 use clap::Args;
 use std::{path::PathBuf, process::ExitCode};
 

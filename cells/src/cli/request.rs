@@ -2,10 +2,9 @@
 
 use super::exit;
 use super::terminal::escape_lines;
-use crate::config::{DATA_VARIABLE, spelling};
-use crate::operator;
-use crate::operator::client::{OperatorClientError, send_request};
-use crate::operator::{OperatorErrorKind, Request};
+use cells_config::{DATA_VARIABLE, spelling};
+use cells_operator::client::{OperatorClientError, send_request};
+use cells_operator::{OperatorErrorKind, Request};
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
 
@@ -42,5 +41,5 @@ pub(super) fn request_or_exit_code(
 #[allow(clippy::disallowed_methods)] // a CLI process has no node configuration to read this from
 pub(super) fn default_operator() -> PathBuf {
     let data = std::env::var(DATA_VARIABLE).ok().and_then(|text| spelling::data_directory(&text));
-    data.unwrap_or_else(|| "waggle-data".into()).join(operator::SOCKET_FILE)
+    data.unwrap_or_else(|| "waggle-data".into()).join(cells_operator::SOCKET_FILE)
 }

@@ -5,11 +5,10 @@ use super::exit;
 use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
 use crate::boot::RunningNode;
-use crate::config;
-use crate::config::Sources;
-use crate::telemetry::Telemetry;
 use anyhow::{Context, bail, ensure};
+use cells_config::Sources;
 use cells_machine::{Machine, Threads};
+use cells_telemetry::Telemetry;
 use clap::Args;
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 use tokio::signal::unix::{SignalKind, signal};
@@ -39,7 +38,7 @@ pub(super) struct Serve {
 impl Serve {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
         let with_stdin = self.stop_with_stdin;
-        let config = config::load(self.sources())?;
+        let config = cells_config::load(self.sources())?;
         let telemetry = Telemetry::start_for(&config.node, &config.log)?;
         let code = serve(config, &telemetry, with_stdin);
         telemetry.flush();
@@ -57,7 +56,7 @@ impl Serve {
 }
 
 /// Starts the node, runs it until a stop is requested, and drains it.
-fn serve(config: config::Config, telemetry: &Telemetry, with_stdin: bool) -> anyhow::Result<ExitCode> {
+fn serve(config: cells_config::Config, telemetry: &Telemetry, with_stdin: bool) -> anyhow::Result<ExitCode> {
     cells_machine::raise_open_files();
     let threads = Threads {
         shards: config.node.shards,

@@ -1,6 +1,6 @@
 //! Flags shared by all commands that run nodes.
 
-use crate::config::{Bootstrap, Format, Sources};
+use cells_config::{Bootstrap, Format, Sources};
 use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 

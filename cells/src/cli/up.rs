@@ -5,13 +5,12 @@ use super::exit;
 use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
 use crate::boot::sign_in;
-use crate::config;
-use crate::config::Format;
-use crate::telemetry::Telemetry;
-use crate::up::metrics_address::{METRICS_SETTING, metrics_address};
-use crate::up::{LocalCluster as Cluster, NODES_MAX, Topology, UpOptions};
 use anyhow::Context;
+use cells_config::Format;
 use cells_machine::{Machine, Threads};
+use cells_telemetry::Telemetry;
+use cells_up::metrics_address::{METRICS_SETTING, metrics_address};
+use cells_up::{LocalCluster as Cluster, NODES_MAX, Topology, UpOptions};
 use clap::Args;
 use std::{io::IsTerminal, process::ExitCode, time::Duration};
 
@@ -43,12 +42,9 @@ pub(super) struct Up {
 
 impl Up {
     pub(super) fn run(self) -> anyhow::Result<ExitCode> {
-        let mut topology = Topology {
-            cells: self.cells.map(usize::from),
-            database: None,
-            regions: self.regions.map(usize::from),
-            region_round_trip: Duration::from_millis(self.region_rtt_ms.unwrap_or_default()),
-        };
+        let mut topology = Topology::default();
+        (topology.cells, topology.regions) = (self.cells.map(usize::from), self.regions.map(usize::from));
+        topology.region_round_trip = Duration::from_millis(self.region_rtt_ms.unwrap_or_default());
         let count = topology.node_count(self.nodes.into());
         if count > NODES_MAX {
             let remote = if self.regions.is_some() {
@@ -63,7 +59,7 @@ impl Up {
         }
         let own = [("--data", "node", "data", self.data), ("--listen", "gateway", "listen", self.listen)];
         let mut sets = self.settings.set.clone();
-        let config = config::load(self.settings.sources(None, own))?;
+        let config = cells_config::load(self.settings.sources(None, own))?;
         anyhow::ensure!(
             config.gateway.tls_cert.is_empty() && config.gateway.tls_key.is_empty(),
             "`waggle up` serves plain http; remove gateway.tls_cert and gateway.tls_key, or use `waggle serve`"

@@ -5,11 +5,12 @@
 use crate::invariants::no_phantom::PRELOADED_MARKER;
 use crate::invariants::tenant_isolation;
 use crate::plan;
+use actors_access::auth;
+use actors_context::Context;
+use actors_conversations::create_conversation;
+use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
 use actors_model::scopes::Scopes;
-use actors_services::context::Context;
-use actors_services::create_conversation::NewConversation;
-use actors_services::{auth, create_conversation};
 use actors_store::LogId;
 use futures::future::try_join_all;
 use proto::{

@@ -45,8 +45,8 @@ use crate::{
     world::{World, machine::Hardware, report::Violation},
 };
 use actors_channel::router::Router;
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
-use actors_services::context::Context;
 use actors_store::LogId;
 use cluster::host::Entropy;
 use fixture::{FailoverCluster, NODES_MIN};

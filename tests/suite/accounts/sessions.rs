@@ -2,7 +2,7 @@
 
 use super::browser::{Browser, member, text};
 use crate::slack::photos::png;
-use actors_services::session_key::{SessionKey, TOKEN_TTL};
+use actors_access::session_key::{SessionKey, TOKEN_TTL};
 use anyhow::{Context, Result};
 use proto::close::CloseCode;
 use serde_json::json;

@@ -4,9 +4,9 @@
 use super::rig::{Rig, me, post_op, user_id};
 use actors::node::Node;
 use actors_admin::bootstrap;
+use actors_context::Context;
+use actors_conversations::create_conversation;
 use actors_model::command::{Command, Operation};
-use actors_services::context::Context;
-use actors_services::create_conversation;
 use actors_store::Store;
 use actors_store::memory::MemoryStore;
 use cells_machine::{Machine, Threads};

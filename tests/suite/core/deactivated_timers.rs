@@ -1,10 +1,10 @@
 //! A deactivated user's timer must not post, even if it fires before its item is stored.
 
 use super::rig::{Rig, user_id};
+use actors_access::deactivation;
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
-use actors_services::deactivation;
 use proto::id::ChannelId;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemRow, Scheduled};

@@ -1,8 +1,8 @@
 //! Follow-ups (commands that an event triggers in other logs) run exactly once, despite failures.
 
 use super::rig::{Rig, user_id};
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
-use actors_services::context::Context;
 use proto::id::{ChannelId, ConversationId};
 use proto::refusal::Refusal;
 use proto::v1::ConversationKind;

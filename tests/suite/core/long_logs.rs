@@ -3,8 +3,8 @@
 use super::rig::{Rig, post_op, user_id};
 use super::{follow, unfollow};
 use actors_channel::config::Config;
+use actors_conversations::read_marks;
 use actors_model::command::Operation;
-use actors_services::read_marks;
 use actors_store::BUCKET_ROWS;
 use actors_store::memory::MemoryStore;
 use futures::future::try_join_all;

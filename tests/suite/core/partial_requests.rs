@@ -3,8 +3,8 @@
 use super::rig::Rig;
 use crate::serve::{text, waggle};
 use actors_store::{LogId, audit_log};
-use cells::operator::{self, OperatorService};
 use cells_http::{Gateway, config::Config};
+use cells_operator::OperatorService;
 use proto::id::ChannelId;
 use serde_json::{Value, json};
 use simulations::world::hooked_store::{AppendBlocker, AppendMode};
@@ -59,9 +59,9 @@ fn a_command_that_stops_halfway_says_so() {
     let blocker = AppendBlocker::new(is_conversation);
     Rig::run_with_hook(Rig::config(), &blocker, async |rig| {
         let (scratch, host) = (ScratchDir::new().unwrap(), rig.context.host.clone());
-        let listener = operator::bind(&scratch.root().join(operator::SOCKET_FILE)).unwrap();
+        let listener = cells_operator::bind(&scratch.root().join(cells_operator::SOCKET_FILE)).unwrap();
         let service = OperatorService { node: rig.node.clone(), certificates: None };
-        host.spawn("operator", Box::pin(operator::serve(listener, host.clone(), service)));
+        host.spawn("operator", Box::pin(cells_operator::serve(listener, host.clone(), service)));
         blocker.set_mode(AppendMode::Fail);
         let (node, workspace) = (scratch.root().display().to_string(), rig.workspace.as_str());
         let words = ["admin", "--node", &node, "channel", "create", "tea", "--workspace", workspace];
@@ -85,7 +85,7 @@ async fn refuse_conversations(listener: &UnixListener, refusal: Value) -> anyhow
 #[tokio::test]
 async fn an_import_leaves_a_conversation_out_only_after_a_final_refusal() -> anyhow::Result<()> {
     let scratch = ScratchDir::new()?;
-    let listener = UnixListener::bind(scratch.root().join(operator::SOCKET_FILE))?;
+    let listener = UnixListener::bind(scratch.root().join(cells_operator::SOCKET_FILE))?;
     std::fs::write(scratch.path().join("users.json"), r#"[{"id": "U1234567890", "name": "cy"}]"#)?;
     std::fs::write(scratch.path().join("channels.json"), r#"[{"id": "C1234567890", "name": "news"}]"#)?;
     let (node, archive) = (scratch.root().display().to_string(), scratch.path().display().to_string());

@@ -2,8 +2,8 @@
 
 use super::rig::{Rig, user_id};
 use actors_channel::channel::load;
+use actors_context::Context;
 use actors_model::command::Operation;
-use actors_services::context::Context;
 use actors_store::LogId;
 use actors_store::memory::MemoryStore;
 use proto::id::ChannelId;

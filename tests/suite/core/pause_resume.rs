@@ -1,11 +1,11 @@
 //! The store reads that sessions cause when their node resumes from a process pause.
 
 use super::rig::{Rig, user_id};
+use actors_access::auth::check_token_and_user;
 use actors_channel::config::Config;
+use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
-use actors_services::auth::check_token_and_user;
-use actors_services::context::Context;
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
 use simulations::world::hooked_store::ReadCounter;

@@ -3,10 +3,10 @@
 use super::rig::{Rig, user_id};
 use super::{follow, unfollow};
 use actors_channel::config::Config;
+use actors_context::Context;
+use actors_conversations::create_conversation;
+use actors_conversations::create_conversation::NewConversation;
 use actors_model::command::{Command, Operation};
-use actors_services::context::Context;
-use actors_services::create_conversation;
-use actors_services::create_conversation::NewConversation;
 use actors_store::StoreError;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join};

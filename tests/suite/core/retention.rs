@@ -3,7 +3,7 @@
 use super::rig::{Rig, post_op};
 use actors_channel::config::Config;
 use actors_model::command::{Command, Operation};
-use actors_services::retention::Retention;
+use actors_retention::Retention;
 use actors_store::MessageRange;
 use proto::v1::{self, Content, event::Body};
 use serde_json::json;

@@ -2,10 +2,10 @@
 //! refused; the accepted ones form the log.
 
 use crate::core::rig::{Rig, user_id};
+use actors_conversations::create_conversation;
 use actors_model::command::{Command, Operation};
 use actors_model::conversation::files::share_id;
 use actors_model::item_table::PutCondition;
-use actors_services::create_conversation;
 use actors_store::LogId;
 use cluster::host::Entropy;
 use proto::id::UserId;
@@ -234,5 +234,5 @@ impl<'a> RandomHistory<'a> {
 }
 
 fn workspace_log(rig: &Rig) -> LogId {
-    actors_services::context::Context::workspace(&rig.workspace)
+    actors_context::Context::workspace(&rig.workspace)
 }

@@ -59,7 +59,7 @@ pub fn check(input: &[u8]) -> bool {
     let zip = if input.starts_with(b"PK") { input.to_vec() } else { pack(input) };
     file.write_all(&zip).expect("the temporary file is writable");
     let mut has_message = false;
-    let read = cells::archive::scan(file.path(), &mut |message| has_message |= check_message(message));
+    let read = cells_data::archive::scan(file.path(), &mut |message| has_message |= check_message(message));
     read.is_ok() && has_message
 }
 

@@ -32,6 +32,8 @@ macro_rules! trait_methods {
 }
 
 include!("../../golden/released/rust-paths.txt");
+// The items of the crates that were divided after the second release.
+include!("../../golden/released/rust-paths-427d8617.txt");
 
 /// `Rates::call` is generic over the method, so it is checked with its released argument types.
 const _: fn(&actors::api::rates::Rates, &actors::api::method::Method, &actors::tickets::Login) =

@@ -1,8 +1,8 @@
 //! `waggle admin user list`, `channel list` and `token list`.
 
 use anyhow::{Context, Result};
-use cells::operator::Request;
-use cells::operator::client::send_request;
+use cells_operator::Request;
+use cells_operator::client::send_request;
 use serde_json::{Value, json};
 use tests::harness::Node;
 
@@ -49,7 +49,7 @@ async fn lists_show_one_workspace_and_no_secret() -> Result<()> {
 async fn a_long_list_is_complete() -> Result<()> {
     let node = Node::start().await?;
     node.admin(&["workspace", "create", "acme"]).await?;
-    let socket = node.data.path().join(cells::operator::SOCKET_FILE);
+    let socket = node.data.path().join(cells_operator::SOCKET_FILE);
     for number in 0..MANY_USERS {
         let args = json!({ "workspace": "acme", "name": format!("user-{number}") });
         assert!(send_request(&socket, &Request { verb: "user.create".to_owned(), args })?.ok);

@@ -113,7 +113,7 @@ fn a_cached_login_does_not_outlive_its_user() {
         for (name, is_reactivated) in [("ann", false), ("bob", true)] {
             let user = fixture.person(name).await;
             // This leaves the login in the resume cache, as a lost connection does.
-            actors_services::auth::login_by_token(&fixture.context, &user.token).await.unwrap();
+            actors_access::auth::login_by_token(&fixture.context, &user.token).await.unwrap();
             set_active(fixture, &user, false).await;
             set_active(fixture, &user, is_reactivated).await;
             let reply = native_reply(fixture, &user, json!({ "ping": {} })).await;

@@ -3,10 +3,10 @@
 use super::apps::app;
 use super::fixture::SlackFixture;
 use super::http_apps::capture_requests;
+use actors_access::auth;
 use actors_channel::config::Config;
-use actors_services::auth;
-use actors_services::dormancy::Dormancy;
-use actors_services::edge_cache::EdgeCache;
+use actors_context::dormancy::Dormancy;
+use actors_edge::edge_cache::EdgeCache;
 use serde_json::json;
 use tests::harness::{step, until};
 

@@ -3,13 +3,13 @@
 mod large_workspace;
 
 use super::fixture::{SlackFixture, SlackUser};
+use actors_access::auth;
 use actors_channel::config::Config;
+use actors_context::Context;
+use actors_edge::edge_cache::EdgeCache;
+use actors_edge::edge_cache::query::{RESULTS_MAX, TEXT_BYTES_MAX};
 use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
-use actors_services::auth;
-use actors_services::context::Context;
-use actors_services::edge_cache::EdgeCache;
-use actors_services::edge_cache::query::{RESULTS_MAX, TEXT_BYTES_MAX};
 use actors_store::StoreError;
 use actors_store::memory::MemoryStore;
 use futures::FutureExt;

@@ -1,9 +1,9 @@
 //! In-process tests of files: upload, sharing, search, listing, deletion and access control.
 
 use super::fixture::{SlackFixture, SlackUser, body};
-use actors_services::files::download::Download;
-use actors_services::files::sweep::sweep;
-use actors_services::files::upload::{FileUpload, FileUploadError};
+use actors_files::download::Download;
+use actors_files::sweep::sweep;
+use actors_files::upload::{FileUpload, FileUploadError};
 use actors_slack::failure::Failure;
 use serde_json::{Value, json};
 

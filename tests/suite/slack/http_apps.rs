@@ -4,7 +4,7 @@
 use super::apps::app;
 use super::fixture::{SlackFixture, SlackUser};
 use actors_apps::outbox::PENDING_MAX;
-use actors_services::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
+use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 
 use actors::methods::METHODS;
 use actors_api::method::Method;
-use actors_services::rate_limits::Tier;
+use actors_context::rate_limits::Tier;
 use std::path::Path;
 use std::{env, fs};
 

@@ -2,8 +2,8 @@
 
 use super::files::PNG;
 use super::fixture::{SlackFixture, SlackUser};
-use actors_services::files::download::Download;
-use actors_services::files::upload::{FileUpload, UploadMetadata};
+use actors_files::download::Download;
+use actors_files::upload::{FileUpload, UploadMetadata};
 use serde_json::{Value, json};
 
 /// Uploads an image as the HTTP layer does, and returns the arguments that the method then receives.

@@ -2,8 +2,8 @@
 
 use super::fixture::{SlackFixture, SlackUser, body};
 use actors::methods::METHODS;
+use actors_access::auth;
 use actors_api::method::MethodHandler;
-use actors_services::auth;
 use proto::refusal::Refusal;
 use serde_json::{Value, json};
 

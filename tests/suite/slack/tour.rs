@@ -8,8 +8,8 @@ use super::fixture::{SlackFixture, SlackUser, body};
 use actors::dispatch;
 use actors::methods::METHODS;
 use actors_api::{Request, args};
+use actors_files::upload::FileUpload;
 use actors_model::idempotency::Args;
-use actors_services::files::upload::FileUpload;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -10,12 +10,12 @@ use super::{
 };
 use crate::{AdminError, AdminRequest, find};
 use actors_channel::channel::load;
+use actors_context::Context;
+use actors_conversations::create_conversation;
 use actors_model::archive::ConversationList;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
 use actors_model::{follow_ups, names};
-use actors_services::context::Context;
-use actors_services::create_conversation;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use proto::id::{self, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;

@@ -3,8 +3,8 @@
 use super::{message, target};
 use crate::{AdminError, AdminRequest};
 use actors_channel::channel::load;
+use actors_context::Context;
 use actors_model::archive::ConversationList;
-use actors_services::context::Context;
 use actors_slack::json;
 use actors_slack::json::conversation::ViewerMembership;
 use actors_slack::json::stored::{self, StoredJson};

@@ -2,9 +2,10 @@
 
 use super::{ImportCounts, items, target, text, time};
 use crate::{AdminError, AdminRequest};
-use actors_services::files::FileStore;
-use actors_services::files::import::{self, Link, Progress};
-use actors_services::files::upload::FileUploadError;
+use actors_files::FileStore;
+use actors_files::import;
+use actors_files::import::{Link, Progress};
+use actors_files::upload::FileUploadError;
 use proto::id::{ConversationId, WorkspaceId};
 use serde_json::{Value, json};
 use std::time::Duration;

@@ -3,10 +3,10 @@
 use super::{ImportCounts, Mode, RETRIES_MAX, UserLookup, import_command, items, message, target, time};
 use crate::{AdminError, AdminRequest};
 use actors_channel::router::back_off;
+use actors_context::Context;
 use actors_model::command::Command;
 use actors_model::conversation::is_reaction_name;
 use actors_model::names;
-use actors_services::context::Context;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, message_pages};
 use futures::{StreamExt, stream};
 use proto::id::UserId;

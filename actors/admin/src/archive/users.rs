@@ -5,10 +5,10 @@
 
 use super::{ImportCounts, Mode, execute_with_retry, import_command, items, number, text};
 use crate::{AdminError, AdminRequest};
+use actors_context::Context;
+use actors_edge::edge_cache;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
-use actors_services::context::Context;
-use actors_services::edge_cache;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;

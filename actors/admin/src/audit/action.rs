@@ -2,7 +2,7 @@
 
 use super::policy;
 use crate::list::token_id;
-use actors_services::auth;
+use actors_access::auth;
 use proto::ts::Micros;
 use serde_json::{Map, Value, json};
 

@@ -7,8 +7,8 @@
 use super::appender::Write;
 use super::{Action, AuditLog, Caller, Outcome, log_id};
 use crate::{AdminError, AdminRequest};
-use actors_services::auth;
-use actors_services::context::Context;
+use actors_access::auth;
+use actors_context::Context;
 use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
 use proto::ts::Micros;
 use proto::v1::event::Body;

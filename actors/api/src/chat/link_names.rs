@@ -1,8 +1,8 @@
 //! Implements `link_names` and `parse=full`, which turn names in a text into references.
 
 use crate::{Call, args, usergroups};
+use actors_edge::edge_cache;
 use actors_model::names;
-use actors_services::edge_cache;
 use actors_slack::failure::Failure;
 use proto::v1::Usergroup;
 use proto::v1::item_row::What;

@@ -4,9 +4,9 @@
 use super::draft::Draft;
 use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items, page};
+use actors_context::Context;
+use actors_conversations::create_conversation;
 use actors_model::item_table::PutCondition;
-use actors_services::context::Context;
-use actors_services::create_conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;

@@ -2,11 +2,11 @@
 
 use super::{draft, target_message};
 use crate::{ApiResult, Call, args};
+use actors_context::Context;
+use actors_context::app_registry::{app_settings, domain_of};
 use actors_model::access::InConversation;
 use actors_model::command::Operation;
 use actors_model::idempotency::Args;
-use actors_services::app_registry::{app_settings, domain_of};
-use actors_services::context::Context;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use serde_json::{Value, json};

@@ -2,12 +2,12 @@
 
 use super::{ITEM_ERRORS, file_json, store, upload_metadata};
 use crate::{ApiResult, Call, access, args};
+use actors_context::Context;
+use actors_files::upload::{FileUpload, FileUploadError, sanitize_name};
+use actors_files::{BlobNames, access as files, pipeline, thumbs};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::markup;
-use actors_services::context::Context;
-use actors_services::files::upload::{FileUpload, FileUploadError, sanitize_name};
-use actors_services::files::{BlobNames, access as files, pipeline, thumbs};
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;

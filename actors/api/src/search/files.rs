@@ -6,13 +6,14 @@
 use super::{READS_MAX, is_ascending};
 use crate::Call;
 use crate::page::NumberedPage;
+use actors_files::access;
+use actors_files::access::AccessibleFile;
+use actors_files::{scan, text};
 use actors_search::condition::Condition;
 use actors_search::document::{Document, tag};
 use actors_search::index::{Hit, Order};
 use actors_search::query::resolve::Resolved;
 use actors_search::service::{Search, Searchable};
-use actors_services::files::access::{self, AccessibleFile};
-use actors_services::files::{scan, text};
 use actors_slack::failure::Failure;
 use actors_slack::json::stored::JsonList;
 use futures::{StreamExt, TryStreamExt, stream};

@@ -1,9 +1,9 @@
 //! Decides to which conversations a client may subscribe, and from which position.
 
+use actors_access::visibility;
+use actors_context::Context;
 use actors_model::access::InConversation;
 use actors_model::login::Login;
-use actors_services::context::Context;
-use actors_services::visibility;
 use actors_store::StoreError;
 use proto::id::ConversationId;
 use proto::v1::JoinedRow;

@@ -1,10 +1,10 @@
 //! Converts client frames into channel commands. Pure.
 
+use actors_context::Context;
 use actors_model::access::InWorkspace;
 use actors_model::command::{Command, Operation};
 use actors_model::login::Login;
 use actors_model::{markup, nesting};
-use actors_services::context::Context;
 use actors_store::LogId;
 use proto::id::ConversationId;
 use proto::refusal::Refusal;

@@ -5,7 +5,7 @@
 //! log is behind, live events only advance its known tail. Replay and live delivery therefore meet without gaps or
 //! duplicates. A read that returns nothing is not repeated until a new event arrives or the session ticks.
 
-use actors_services::resume_cache::ResumePosition;
+use actors_context::resume_cache::ResumePosition;
 use proto::id::ChannelId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

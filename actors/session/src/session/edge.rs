@@ -1,10 +1,10 @@
 //! A native session's use of the edge cache: lazy start, queries, and profiles that precede messages.
 
 use super::Session;
+use actors_edge::edge_cache::directory::Directory;
+use actors_edge::edge_cache::{EdgeCache, query};
+use actors_edge::first_screen;
 use actors_model::login::refusal;
-use actors_services::edge_cache::directory::Directory;
-use actors_services::edge_cache::{EdgeCache, query};
-use actors_services::first_screen;
 use actors_slack::native;
 use proto::id::{ChannelId, ID_BYTES_MAX};
 use proto::v1::event::Body;

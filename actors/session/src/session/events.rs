@@ -339,7 +339,8 @@ impl Session {
     pub(super) async fn run_deferred(&mut self) {
         for delivery in std::mem::take(&mut self.own_log_events) {
             let texts =
-                actors_services::user_events::own_events(self.permit.context(), &self.login, &delivery).await;
+                actors_conversations::user_events::own_events(self.permit.context(), &self.login, &delivery)
+                    .await;
             self.out.extend(texts.iter().map(|text| frame::text(text.as_bytes())));
         }
         self.push_profiles().await;

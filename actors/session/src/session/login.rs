@@ -2,10 +2,10 @@
 //! revocation. Delivery to the session waits during the check.
 
 use super::Session;
+use actors_access::auth;
+use actors_access::auth::REVOKED;
+use actors_context::Context;
 use actors_model::login::Login;
-use actors_services::auth;
-use actors_services::auth::REVOKED;
-use actors_services::context::Context;
 use proto::close::CloseCode;
 use std::mem::take;
 use std::time::Duration;

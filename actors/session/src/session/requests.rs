@@ -7,9 +7,9 @@ use super::write_behind::BEHIND_JOURNAL;
 use super::{ECHOES_MAX, Incoming, PendingCommand, Session, TYPING_INTERVAL, ToSession, degraded_read};
 use actors_channel::channel::replay::Replay;
 use actors_channel::overload::Shed;
+use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation, Reply};
 use actors_model::markup;
-use actors_services::context::Context;
 use actors_slack::delivery::Delivery;
 use actors_slack::rtm::{RtmError, RtmRequest};
 use actors_slack::{native, rtm};
@@ -259,7 +259,7 @@ impl Session {
         };
         let (context, login, form) = (self.context().clone(), self.login.clone(), self.form);
         self.spawn_request(re, "session mark", async move {
-            let result = actors_services::read_marks::mark(&context, &login, &channel, key, us).await;
+            let result = actors_conversations::read_marks::mark(&context, &login, &channel, key, us).await;
             native::reply(re, channel.as_str(), &result, form)
         });
     }
@@ -269,7 +269,7 @@ impl Session {
         let users: Result<Vec<_>, _> = users.iter().map(|user| user.parse()).collect();
         let Ok(users) = users else { return self.refuse(re, &Refusal::Named("user_not_found")) };
         self.spawn_request(re, "session open", async move {
-            match actors_services::create_conversation::open_direct(&context, &login, &users).await {
+            match actors_conversations::create_conversation::open_direct(&context, &login, &users).await {
                 Err(refusal) => native::refuse(re, &refusal, form),
                 Ok(opened) => {
                     let done =

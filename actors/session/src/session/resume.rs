@@ -3,9 +3,9 @@
 
 use super::candidates::StartPosition;
 use super::{EndReason, Session};
-use actors_services::auth::LoginSource;
-use actors_services::context::Context;
-use actors_services::resume_cache::ResumeState;
+use actors_access::auth::LoginSource;
+use actors_context::Context;
+use actors_context::resume_cache::ResumeState;
 use proto::close::CloseCode;
 use proto::frame::WireForm;
 use proto::id::ChannelId;

@@ -2,11 +2,11 @@
 
 use super::{QueueId, WriteBehind};
 use actors_channel::router::back_off;
+use actors_context::Context;
+use actors_conversations::create_conversation::open_direct;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::login::Login;
 use actors_model::markup;
-use actors_services::context::Context;
-use actors_services::create_conversation::open_direct;
 use proto::key::KeyError;
 use proto::refusal::Refusal;
 use proto::v1::{Content, UserRow};

@@ -1,7 +1,7 @@
 //! Whether a workspace has write-behind turned on. A gateway must know this before the store fails, so it caches the
 //! setting for as long as the workspace has a native session there.
 
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
 use proto::id::{ChannelId, WorkspaceId};

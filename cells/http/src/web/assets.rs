@@ -2,7 +2,7 @@
 
 use super::cookie::Site;
 use crate::{Gateway, HttpResponse, page};
-use actors_services::auth;
+use actors_access::auth;
 use bytes::Bytes;
 use cluster::host::Host;
 use flate2::{Compression, write::GzEncoder};

@@ -1,8 +1,8 @@
 //! The session cookie, and the origin checks for the requests that use it.
 
 use crate::Gateway;
+use actors_access::session_key::SessionKey;
 use actors_accounts::sessions::SESSION_TTL;
-use actors_services::session_key::SessionKey;
 use cookie::{Cookie, SameSite, time::Duration};
 use hyper::header::{self, HeaderMap, HeaderValue};
 use url::Url;

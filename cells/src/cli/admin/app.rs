@@ -1,7 +1,8 @@
 //! `waggle admin app`: manages Slack apps and their bots.
 
 use crate::cli::table;
-use crate::text_file::{self, NO_BREAK_SPACE};
+use cells_machine::text_file;
+use cells_machine::text_file::NO_BREAK_SPACE;
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use std::path::Path;

@@ -2,9 +2,9 @@
 
 use super::super::terminal::{escape, escape_lines};
 use super::super::{exit, request};
-use crate::archive;
-use crate::archive::{AdminClient, ArchiveError, ArchiveSummary};
-use crate::operator::client::OperatorClientError;
+use cells_data::archive;
+use cells_data::archive::{AdminClient, ArchiveError, ArchiveSummary};
+use cells_operator::client::OperatorClientError;
 use clap::Args;
 use std::{path::PathBuf, process::ExitCode};
 

@@ -2,9 +2,10 @@
 
 use super::super::terminal::escape_lines;
 use super::super::{exit, request};
-use crate::backup::{self, Destination, SOCKET_FILE, Summary, UP_STORE_FOLDER};
-use crate::config::{self, Sources};
 use anyhow::{Context, Result, anyhow};
+use cells_config::Sources;
+use cells_data::backup;
+use cells_data::backup::{Destination, SOCKET_FILE, Summary, UP_STORE_FOLDER};
 use cells_machine::{Machine, Threads};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
@@ -41,7 +42,7 @@ pub(super) struct Restore {
 impl Backup {
     pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
         let operator = node.unwrap_or_else(request::default_operator);
-        if crate::operator::address::is_remote(&operator) {
+        if cells_operator::address::is_remote(&operator) {
             eprintln!("waggle: a backup cannot be taken remotely; run it on the machine that has the store");
             return ExitCode::from(exit::USAGE);
         }
@@ -81,7 +82,7 @@ impl Restore {
     fn restore(self) -> Result<Summary> {
         let flags = self.data.map(|data| ("--data", "node", "data", data)).into_iter().collect();
         let environment = std::env::vars().collect();
-        let config = config::load(Sources { file: self.config, environment, flags, sets: self.set })?;
+        let config = cells_config::load(Sources { file: self.config, environment, flags, sets: self.set })?;
         let mut verified = backup::verify(&self.file, &progress("verifying"))?;
         let destination = Destination::lock(&config.node.data, self.up)?;
         let machine = Machine::start(Threads { shards: 1, ..Threads::default() })?;

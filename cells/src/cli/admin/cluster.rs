@@ -1,9 +1,9 @@
 //! `waggle admin cluster`: creates a cluster's certificate authority (CA) and node certificates. It works on files only
 //! and contacts no node.
 
-use crate::config::ROLES;
-use crate::config::spelling::expand_home;
 use anyhow::{Context, Result, anyhow};
+use cells_config::ROLES;
+use cells_config::spelling::expand_home;
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError, GOSSIP_KEYS_FILE};
 use cells_transport::credentials::{self, OPERATOR_ROLE, folder};
 use clap::{Args, Subcommand};

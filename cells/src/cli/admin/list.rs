@@ -2,7 +2,7 @@
 
 use crate::cli::exit;
 use crate::cli::request::request_or_exit_code;
-use crate::operator::Request;
+use cells_operator::Request;
 use clap::Args;
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};

@@ -2,11 +2,11 @@
 
 use crate::cli::stop::THREAD_STOP_TIMEOUT;
 use crate::cli::{output, table, terminal};
-use crate::config::{self, Sources};
-use crate::operator::caller::this_process;
 use actors_admin::audit::{Action, AuditLog, Outcome};
 use anyhow::{Context, Result, ensure};
+use cells_config::Sources;
 use cells_machine::{Machine, Threads};
+use cells_operator::caller::this_process;
 use cells_store_cassandra::schema::{Report, Step, VERSION};
 use cells_store_cassandra::{CassandraStore, Database};
 use clap::{Args, Subcommand};
@@ -61,7 +61,7 @@ impl DatabaseArgs {
         let flags = self.store.map(|url| ("--store", "cassandra", "url", url)).into_iter().collect();
         let sources =
             Sources { file: self.config, environment: std::env::vars().collect(), flags, sets: self.set };
-        let config = config::load_without_files(sources)?.cassandra;
+        let config = cells_config::load_without_files(sources)?.cassandra;
         ensure!(
             config.is_enabled(),
             "no database is configured; pass --store cassandra://HOST:PORT/KEYSPACE or --config FILE. The embedded \

@@ -5,7 +5,7 @@ use super::progress::{Outcome, Wait};
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, table};
 use crate::cli::{exit, output};
-use crate::operator::Request;
+use cells_operator::Request;
 use clap::{Args, Subcommand, value_parser};
 use serde_json::{Value, json};
 use std::{path::PathBuf, process::ExitCode, time::Duration};

@@ -1,64 +1,20 @@
 //! `waggle cluster plan`: prints the nodes that a load needs. It asks no node.
 
-use crate::capacity::{self, Plan, Request, StoreKind, Tier, UnitCost};
 use crate::cli::output;
 use crate::cli::table::table;
-use clap::builder::RangedU64ValueParser;
-use clap::{Args, value_parser};
+use cells_capacity::{Plan, Request, Tier, UnitCost};
+use clap::Args;
 use std::process::ExitCode;
-
-/// The upper limit of each count, far beyond any real load. It keeps all sums within 64 bits.
-const COUNT_MAX: u64 = 1_000_000_000;
-
-fn from(least: u64) -> RangedU64ValueParser {
-    value_parser!(u64).range(least..=COUNT_MAX)
-}
 
 #[derive(Debug, Args)]
 pub(super) struct PlanCommand {
-    /// Number of open client connections.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = from(1))]
-    connections: u64,
-    /// Number of messages that are posted per second.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = from(0))]
-    messages_per_second: u64,
-    /// Average number of connections that receive each message.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = from(1))]
-    members: u64,
-    /// Number of busy channels, each with a full cache [default: memory for the last minute's messages].
-    #[arg(long, value_name = "N", value_parser = from(1))]
-    active_channels: Option<u64>,
-    /// Number of cells.
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u64).range(1..=256))]
-    cells: u64,
-    /// Cores of the largest machine.
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = from(1))]
-    node_cores: u64,
-    /// Memory of the largest machine.
-    #[arg(long, value_name = "GIB", default_value_t = 32, value_parser = from(1))]
-    node_memory_gib: u64,
-    /// The store. Only Cassandra survives the loss of any cell.
-    #[arg(long, value_enum, default_value_t = StoreKind::Cassandra)]
-    store: StoreKind,
-    /// The embedded store's storage.cache_bytes.
-    #[arg(long, value_name = "MIB", default_value_t = 256, value_parser = from(0))]
-    store_cache_mib: u64,
+    #[command(flatten)]
+    request: Request,
 }
 
 impl PlanCommand {
     pub(super) fn run(self, is_json: bool) -> anyhow::Result<ExitCode> {
-        let request = Request {
-            connections: self.connections,
-            messages_per_second: self.messages_per_second,
-            members: self.members,
-            active_channels: self.active_channels,
-            cells: self.cells,
-            node_cores: self.node_cores,
-            node_memory_gib: self.node_memory_gib,
-            store: self.store,
-            store_cache_mib: self.store_cache_mib,
-        };
-        let plan = match capacity::plan(request) {
+        let plan = match cells_capacity::plan(self.request) {
             Ok(plan) => plan,
             Err(impossible) => {
                 eprintln!("waggle: cannot plan this load: {impossible}");

@@ -3,7 +3,7 @@
 use super::list;
 use crate::cli::exit;
 use crate::cli::request::request_or_exit_code;
-use crate::operator::Request;
+use cells_operator::Request;
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::{Value, json};
 use std::{

@@ -5,7 +5,7 @@ use super::{hot_spots, list, state};
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, uptime};
 use crate::cli::{exit, output};
-use crate::operator::Request;
+use cells_operator::Request;
 use clap::Args;
 use serde_json::{Value, json};
 use std::{

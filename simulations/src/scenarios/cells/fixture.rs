@@ -8,7 +8,7 @@ use crate::world::World;
 use crate::world::machine::{Crash, MachineId};
 use crate::world::report::Violation;
 use actors_channel::router::Router;
-use actors_services::context::Context;
+use actors_context::Context;
 use cluster::host::Entropy;
 use cluster::node::CellId;
 use cluster::ownership::claimant::read_rows;

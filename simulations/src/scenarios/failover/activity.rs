@@ -13,7 +13,7 @@ use crate::scenarios::Settings;
 use crate::world::machine::{Crash, Hardware};
 use crate::world::{World, report::Violation};
 use actors_channel::router::Router;
-use actors_services::context::Context;
+use actors_context::Context;
 use cluster::host::{Entropy, Host};
 use std::sync::Arc;
 use std::time::Duration;

@@ -10,7 +10,7 @@ use crate::world::{World, machine::Hardware, report::Violation};
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
-use actors_services::context::Context;
+use actors_context::Context;
 use actors_store::LogId;
 use cluster::host::{Entropy, Host};
 use cluster::node::CellId;

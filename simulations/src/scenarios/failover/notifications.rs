@@ -15,8 +15,8 @@ use crate::world::World;
 use crate::world::machine::{Crash, Hardware, MachineIncarnation};
 use crate::world::report::Violation;
 use actors_model::command::{Command, Operation};
-use actors_services::notifications::transport::{Mail, Mailer, SendError};
-use actors_services::notifications::{self, Notifier};
+use actors_notifications::Notifier;
+use actors_notifications::transport::{Mail, Mailer, SendError};
 use actors_store::{LogId, READ_ROWS_MAX, Store};
 use cluster::host::{Entropy, Host};
 use futures::FutureExt;
@@ -155,7 +155,7 @@ async fn keep_notifier_running(fixture: &FailoverCluster, number: usize, history
         {
             let (world, host, history) = (fixture.world.clone(), node.context.host.clone(), history.clone());
             let mailer: Arc<dyn Mailer> = Arc::new(SimulatedMailer { world, host, incarnation, history });
-            let settings = notifications::Settings {
+            let settings = actors_notifications::Settings {
                 mailer: Some(mailer),
                 mail_delay: MAIL_DELAY,
                 pusher: None,

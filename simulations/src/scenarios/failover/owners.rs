@@ -4,7 +4,7 @@ use super::POLL_INTERVAL;
 use super::fixture::{FailoverCluster, user};
 use crate::world::report::Violation;
 use actors_channel::router::Router;
-use actors_services::placement::Placement;
+use actors_context::placement::Placement;
 use actors_store::LogId;
 use cluster::ownership::claimant::read_rows;
 use proto::id::{UserId, WorkspaceId};

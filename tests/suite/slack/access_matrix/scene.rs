@@ -4,7 +4,7 @@ use super::probes::Probes;
 use super::table::Row;
 use crate::slack::apps::manifest_named;
 use crate::slack::fixture::{SlackFixture, SlackUser, body};
-use actors_services::context::Context;
+use actors_context::Context;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;

@@ -2,13 +2,13 @@
 
 use super::{found, login, prefix};
 use crate::slack::fixture::{SlackFixture, SlackUser};
+use actors_access::session_key::SessionKey;
 use actors_accounts::{Accounts, CookieChange, Request, links};
+use actors_context::Context;
+use actors_edge::first_screen;
 use actors_model::command::{Command, Operation};
 use actors_model::idempotency::Args;
 use actors_model::login::Login;
-use actors_services::context::Context;
-use actors_services::first_screen;
-use actors_services::session_key::SessionKey;
 use actors_slack::native;
 use actors_store::memory::MemoryStore;
 use futures::stream::{self, StreamExt};

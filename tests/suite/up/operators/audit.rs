@@ -4,8 +4,8 @@ use super::{audit_log, field_of, run, summary};
 use crate::native::fixture::{NodeFixture, WORKSPACE, serve_options};
 use crate::up::{up, wait_until_healthy};
 use anyhow::{Context, Result, ensure};
-use cells::operator::Request;
-use cells::operator::client::send_request;
+use cells_operator::Request;
+use cells_operator::client::send_request;
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 use tests::harness::{LaunchMode, ServeOptions, send_signal, step, wait_for_exit};
@@ -40,7 +40,7 @@ async fn changes_are_listed_with_their_outcome_and_without_secrets() -> Result<(
     let token_id = &tokens["tokens"][0]["id"];
     assert_eq!((&entries[2]["id"], &entries[4]["args"]["token"]), (token_id, token_id));
     assert_eq!(entries[5]["error"], "refused: name_taken");
-    let own = cells::operator::caller::this_process();
+    let own = cells_operator::caller::this_process();
     assert_eq!(
         json!([entries[6]["who"], entries[6]["via"], entries[6]["from"]]),
         json!([own.who, "socket", own.from])

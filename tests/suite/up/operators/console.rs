@@ -91,7 +91,7 @@ async fn only_an_operator_on_the_consoles_own_page_is_served() -> Result<()> {
     assert_eq!(status(url, &cookie).await?, 200);
     let log = Value::from(audit_log(&node.operator).await?).to_string();
     for secret in [key.as_str(), session].map(|key| key.rsplit('-').next().unwrap_or(key)) {
-        assert!(!log.contains(secret) && !log.contains(&actors_services::auth::hash(secret)), "{log}");
+        assert!(!log.contains(secret) && !log.contains(&actors_access::auth::hash(secret)), "{log}");
     }
     assert_eq!(console_entries(node).await?, ["ada console.sign_in done"]);
     Ok(())

@@ -1,0 +1,247 @@
+//! Token creation, hashing and lookup. A token's text is shown once and never stored; the store holds only its SHA-256.
+
+use crate::session_key;
+use actors_context::Context;
+use actors_context::dormancy::Dormancy;
+use actors_context::resume_cache::{ResumePosition, ResumeState};
+use actors_model::access;
+use actors_model::login::{Login, app_id, refusal};
+use actors_model::scopes::Scopes;
+use actors_store::{LoginSnapshot, MembershipSnapshot};
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::{TokenKind, TokenRow, UserRow};
+use sha2::{Digest, Sha256};
+
+/// Maximum length of a token, in bytes. A longer one is rejected without hashing.
+pub const TOKEN_BYTES_MAX: usize = 256;
+/// Number of random bytes in a token.
+const TOKEN_RANDOM_BYTES: usize = 24;
+/// Length of a webhook's token (Slack's value). That many letters and digits hold 142 random bits.
+const WEBHOOK_TOKEN_CHARS: usize = 24;
+
+/// The refusal for an unknown token.
+pub(crate) const INVALID_AUTH: Refusal = Refusal::Named("invalid_auth");
+/// The refusal for a revoked token.
+pub const REVOKED: Refusal = Refusal::Named("token_revoked");
+
+/// An authenticated caller.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Identity {
+    /// The tenant, user and scopes.
+    pub login: Login,
+    /// The kind of token: user, bot or app.
+    pub kind: TokenKind,
+    /// The user's current row in the workspace.
+    pub user: UserRow,
+}
+
+impl Identity {
+    /// Returns the caller as the access policy sees them.
+    pub fn actor(&self) -> access::Actor {
+        access::Actor::of(&self.user)
+    }
+}
+
+/// Returns a new token and its hash. Show the token only to its owner; commands carry only the hash.
+pub fn new_token(context: &Context, kind: TokenKind) -> (String, String) {
+    let token = format!("{}{}", prefix(kind), secret::<TOKEN_RANDOM_BYTES>(context));
+    let hash = hash(&token);
+    (token, hash)
+}
+
+/// Like [`new_token`], for a webhook's URL. The token has only letters and digits, because senders check that shape.
+pub fn new_webhook_token(context: &Context) -> (String, String) {
+    const ALPHABET: &[u8] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
+    let draw = |_| char::from(ALPHABET[context.host.entropy().below(ALPHABET.len() as u64) as usize]);
+    let token: String = (0..WEBHOOK_TOKEN_CHARS).map(draw).collect();
+    let hash = hash(&token);
+    (token, hash)
+}
+
+fn is_webhook_token(token: &str) -> bool {
+    token.len() == WEBHOOK_TOKEN_CHARS && token.bytes().all(|byte| byte.is_ascii_alphanumeric())
+}
+
+/// Returns the hex SHA-256 of a token, which is its key in the store. Lookups compare hashes and never secrets, so
+/// their timing reveals nothing about a token.
+pub fn hash(token: &str) -> String {
+    hex(&Sha256::digest(token.as_bytes()))
+}
+
+/// The scope that a token needs to open a socket.
+const SOCKET_SCOPE: &str = "rtm:stream";
+
+/// Authenticates a token. Refusals: `not_authed` (no token), `invalid_auth` (unknown token), `token_revoked`,
+/// `token_expired`, `account_inactive`.
+pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusal> {
+    let hash = hash_of(context, token)?;
+    let row = context.store.token(&hash).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
+    let (workspace, user) = bearer(&row)?;
+    Dormancy::of(context).record_use(&workspace);
+    let found = context.store.user(&workspace, &user).await.map_err(refusal)?;
+    identity(hash, row, found)
+}
+
+/// Checks a token's format and returns the hash under which its row is stored.
+fn hash_of(context: &Context, token: &str) -> Result<String, Refusal> {
+    if token.is_empty() {
+        return Err(Refusal::Named("not_authed"));
+    }
+    if token.starts_with(session_key::TOKEN_PREFIX) && token.len() <= TOKEN_BYTES_MAX {
+        return session_key::verify(token, context.host.now_us());
+    }
+    let has_prefix = ["xoxb-", "xoxp-", "xapp-"].iter().any(|prefix| token.starts_with(prefix));
+    let is_well_formed = (has_prefix && token.len() <= TOKEN_BYTES_MAX) || is_webhook_token(token);
+    if is_well_formed { Ok(hash(token)) } else { Err(INVALID_AUTH) }
+}
+
+/// Returns the workspace and user of a token, unless it is revoked.
+fn bearer(row: &TokenRow) -> Result<(WorkspaceId, UserId), Refusal> {
+    if is_revoked(row) {
+        return Err(REVOKED);
+    }
+    let ids = (WorkspaceId::parse(&row.workspace), UserId::parse(&row.user));
+    if let (Ok(workspace), Ok(user)) = ids { Ok((workspace, user)) } else { Err(INVALID_AUTH) }
+}
+
+/// Builds an identity from the rows of a token and its user.
+fn identity(hash: String, row: TokenRow, found: Option<UserRow>) -> Result<Identity, Refusal> {
+    let ((workspace, user), found) = (bearer(&row)?, found.ok_or(INVALID_AUTH)?);
+    access::may_use_credential(&found, row.created_us)?;
+    let kind = row.kind();
+    let (bot_id, app_id) = (found.bot_id.clone(), app_id(&found));
+    let (scopes, batches_presence, is_guest) = (Scopes::of(kind, row.scopes), false, found.guest);
+    let login =
+        Login { workspace, user, token_hash: hash, scopes, bot_id, app_id, batches_presence, is_guest };
+    Ok(Identity { login, kind, user: found })
+}
+
+/// Authenticates a token for a socket, which may do everything that its user may. Refusals: those of [`identify`], and
+/// `missing_scope`.
+///
+/// A recent login is served from the resume cache, and a new one is added to it. A cached login may be stale, so the
+/// session revalidates it after subscribing to the user's log and before admitting the client.
+pub async fn login_by_token(context: &Context, token: &str) -> Result<Login, Refusal> {
+    Ok(login_with_source(context, token).await?.0)
+}
+
+/// Where a login was found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LoginSource {
+    /// In the store, just now. The state in the resume cache is therefore recent.
+    Store,
+    /// Anywhere else.
+    Earlier,
+}
+
+/// Like [`login_by_token`], and also returns where the login was found.
+pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login, LoginSource), Refusal> {
+    let hash = hash_of(context, token)?;
+    if let Some(cached) = context.returns.find(&hash) {
+        return Ok((cached.login.clone(), LoginSource::Earlier));
+    }
+    let LoginSnapshot { token, user, own, stays } =
+        context.arrivals.look_up(hash.clone()).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
+    let login = identity(hash, token, user)?.login;
+    Dormancy::of(context).record_use(&login.workspace);
+    if !login.scopes.has(SOCKET_SCOPE) {
+        return Err(Refusal::Named("missing_scope"));
+    }
+    if !stays.more {
+        let position =
+            |(channel, MembershipSnapshot { since, tail }): (ConversationId, MembershipSnapshot)| {
+                ResumePosition { channel: channel.into(), since: since.saturating_sub(1), cursor: tail }
+            };
+        let positions = stays.rows.into_iter().map(position).collect();
+        context.returns.insert(ResumeState { login: login.clone(), own, places: positions });
+    }
+    Ok((login, LoginSource::Store))
+}
+
+/// Checks that a login's token is still valid and its user not deactivated. A session that only now subscribes to the
+/// user's log would miss an earlier revocation. Refusals: `token_revoked`, and store errors.
+pub async fn check_token(context: &Context, login: &Login) -> Result<(), Refusal> {
+    if login.token_hash.is_empty() {
+        return Ok(());
+    }
+    let (token, user) =
+        (context.store.token(&login.token_hash), context.store.user(&login.workspace, &login.user));
+    let (token, user) = futures::future::try_join(token, user).await.map_err(refusal)?;
+    check_rows(token, user)
+}
+
+/// Like [`check_token`], and also for a login without a token. The read is batched with other login lookups, because
+/// all of a node's sessions may need it at once.
+pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<(), Refusal> {
+    let arrival = match login.token_hash.as_str() {
+        "" => None,
+        hash => context.arrivals.look_up(hash.to_owned()).await.map_err(refusal)?,
+    };
+    match arrival {
+        Some(LoginSnapshot { token, user, .. }) => check_rows(Some(token), user),
+        None => check_rows(None, context.store.user(&login.workspace, &login.user).await.map_err(refusal)?),
+    }
+}
+
+fn check_rows(token: Option<TokenRow>, user: Option<UserRow>) -> Result<(), Refusal> {
+    let issued_us = token.as_ref().map_or(u64::MAX, |token| token.created_us);
+    let is_withdrawn = user.is_some_and(|user| access::may_use_credential(&user, issued_us).is_err());
+    if is_withdrawn || token.as_ref().is_some_and(is_revoked) { Err(REVOKED) } else { Ok(()) }
+}
+
+/// Returns a user as the access policy sees them now, or `None` if there is no such user.
+pub async fn actor(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<Option<access::Actor>, actors_store::StoreError> {
+    Ok(context.store.user(workspace, user).await?.as_ref().map(access::Actor::of))
+}
+
+fn is_revoked(row: &TokenRow) -> bool {
+    row.revoked && !cluster::planted!(RevokedLogsIn)
+}
+
+fn prefix(kind: TokenKind) -> &'static str {
+    match kind {
+        TokenKind::Bot => "xoxb-",
+        TokenKind::App => "xapp-",
+        _ => "xoxp-",
+    }
+}
+
+/// Returns a secret of `BYTES` random bytes, in hexadecimal.
+pub fn secret<const BYTES: usize>(context: &Context) -> String {
+    let mut random = [0; BYTES];
+    context.host.entropy().fill(&mut random);
+    hex(&random)
+}
+
+/// Encodes bytes as lower-case hexadecimal.
+pub fn hex(bytes: &[u8]) -> String {
+    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
+    let mut text = String::with_capacity(2 * bytes.len());
+    text.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors_model::login::app_id;
+
+    #[test]
+    fn a_hash_is_the_published_sha256_of_the_token() {
+        // NIST's test vector for "abc".
+        assert_eq!(hash("abc"), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
+    }
+
+    #[test]
+    fn an_app_without_an_id_takes_its_bots() {
+        let bot = UserRow { bot_id: "B01".into(), ..UserRow::default() };
+        assert_eq!(app_id(&bot), "A01");
+        assert_eq!(app_id(&UserRow { app_id: "A77".into(), ..bot }), "A77");
+        assert_eq!(app_id(&UserRow::default()), "");
+    }
+}

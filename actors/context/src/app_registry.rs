@@ -1,0 +1,113 @@
+//! Reads the registration of an app, and matches links against the domains that it unfurls.
+
+use crate::Context;
+use actors_model::scopes::upgrade_app_scopes;
+use actors_store::{LogId, StoreError};
+use proto::v1::item_row::What;
+use proto::v1::{App, ItemKind};
+use std::cell::Cell;
+use url::{Host, SyntaxViolation, Url};
+
+/// The id of the item in a bot's log that holds its app's settings.
+pub const APP: &str = "app";
+
+/// The id of the item in a bot's log that exists while its app is uninstalled from the workspace.
+pub const UNINSTALLED: &str = "uninstalled";
+
+/// Returns whether the app of the bot with this log is uninstalled.
+pub async fn is_uninstalled(context: &Context, log: &LogId) -> Result<bool, StoreError> {
+    Ok(context.store.item(log, ItemKind::App, UNINSTALLED).await?.is_some())
+}
+
+/// Reads the app settings from a bot's log, if it has any.
+pub async fn app_settings(context: &Context, log: &LogId) -> Result<Option<App>, StoreError> {
+    let row = context.store.item(log, ItemKind::App, APP).await?;
+    let Some(What::App(mut app)) = row.and_then(|row| row.what) else { return Ok(None) };
+    upgrade_app_scopes(&mut app.scopes);
+    Ok(Some(app))
+}
+
+/// Returns the domain in this list that matches a URL's host, including subdomains. A URL whose host is ambiguous or
+/// follows user information matches none.
+pub fn domain_of<'a>(url: &str, domains: &'a [String]) -> Option<&'a String> {
+    let host = unambiguous_host(url)?;
+    domains.iter().find(|domain| match (&host, Host::parse(domain)) {
+        (Host::Domain(host), Ok(Host::Domain(domain))) => {
+            host.strip_suffix(&domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+        }
+        (host, domain) => domain.is_ok_and(|domain| domain == *host),
+    })
+}
+
+/// Returns a URL's host in canonical form, unless URL parsers could disagree about it.
+fn unambiguous_host(url: &str) -> Option<Host> {
+    use SyntaxViolation::{C0SpaceIgnored, EmbeddedCredentials, ExpectedDoubleSlash, TabOrNewlineIgnored};
+    let is_ambiguous = Cell::new(false);
+    let on_violation = |violation| {
+        if matches!(
+            violation,
+            C0SpaceIgnored | EmbeddedCredentials | ExpectedDoubleSlash | TabOrNewlineIgnored
+        ) {
+            is_ambiguous.set(true);
+        }
+    };
+    // Only some parsers read a backslash as a slash. Once escaped, it is invalid in a host and harmless in a path.
+    let escaped = url.replace('\\', "%5C");
+    let url = Url::options().syntax_violation_callback(Some(&on_violation)).parse(&escaped).ok()?;
+    Host::parse(url.host_str()?).ok().filter(|_| !is_ambiguous.get())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn is_in(url: &str, domain: &str) -> bool {
+        domain_of(url, &[domain.to_owned()]).is_some()
+    }
+
+    #[test]
+    fn matches_a_domain_and_its_subdomains() {
+        for url in [
+            "https://example.com",
+            "HTTPS://Wiki.EXAMPLE.com:8443/a",
+            "https://example.com?a=@b",
+            "https://example.com#@evil.org",
+            "https://example.com/../a\\b",
+        ] {
+            assert!(is_in(url, "example.com"), "{url}");
+        }
+        assert!(is_in("https://wiki.bücher.example/", "bücher.example"));
+    }
+
+    #[test]
+    fn rejects_other_and_ambiguous_hosts() {
+        for url in [
+            "https://notexample.com/",
+            "https://example.com.evil.org/",
+            "https://evil.org/../example.com",
+            "https://evil.org#.example.com",
+            "https://evil.org?.example.com",
+            "https://example.com@evil.org/",
+            "https://example.com:80@evil.org/",
+            "https://user@example.com/",
+            "https://evil.org\\.example.com/",
+            "https://evil.org\\@example.com/",
+            "https://example.com\\@evil.org/",
+            "https:\\\\example.com/",
+            "https:example.com",
+            "https:///example.com",
+            "https://exam\tple.com/",
+            "https://example.com:99999/",
+        ] {
+            assert!(!is_in(url, "example.com"), "{url}");
+        }
+        assert!(!is_in("https://example.com./", ""));
+    }
+
+    #[test]
+    fn an_ip_address_matches_only_itself() {
+        assert!(is_in("http://192.0.2.1:81/", "192.0.2.1") && !is_in("http://192.0.2.1/", "2.1"));
+        assert!(is_in("http://[2001:db8::1]:81/", "[2001:db8::1]"));
+        assert!(!is_in("http://[2001:db8::2]/", "[2001:db8::1]") && !is_in("http://[2001:db8::1]/", "[2001"));
+    }
+}

@@ -1,0 +1,84 @@
+//! Read marks. A mark names a message; this module looks up the message's seq and the log's running counts at that
+//! point.
+
+use actors_channel::overload::{OVERLOADED, Shed};
+use actors_context::Context;
+use actors_model::command::{Command, CommandResult, Operation};
+use actors_model::conversation::mentions_everyone;
+use actors_model::login::Login;
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
+use proto::id::ConversationId;
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::{MessageKind, MessageRow};
+
+/// Maximum number of messages to count when the log no longer has the running counts. Earlier messages are not counted
+/// as unread.
+const COUNTED_MAX: u64 = 10_000;
+
+/// Moves a user's read mark in a conversation to a message, forwards or backwards. This takes three bounded reads and
+/// one command to the user's log. Refusals: `not_in_channel`, `message_not_found`.
+///
+/// If retention has removed the message's event, the counts are those of the oldest retained event, minus the channel's
+/// messages between the two. At most `COUNTED_MAX` messages are counted, with one read per thousand. Deleted messages
+/// in that range are no longer unread, and mentions of everyone are taken from the current texts.
+pub async fn mark(
+    context: &Context,
+    login: &Login,
+    channel: &ConversationId,
+    key: String,
+    us: Micros,
+) -> Result<CommandResult, Refusal> {
+    if context.router.overload().sheds(Shed::Unread) {
+        return Err(OVERLOADED);
+    }
+    let unavailable = |error: StoreError| Refusal::Unavailable(error.to_string());
+    let log = Context::conversation(&login.workspace, channel);
+    if context.store.member(&log, &login.user).await.map_err(unavailable)?.is_none() {
+        return Err(Refusal::Named("not_in_channel"));
+    }
+    let row = context.store.message(&log, us).await.map_err(unavailable)?;
+    let row = row.ok_or(Refusal::Named("message_not_found"))?;
+    let (countable, broadcast) = counts_at(&*context.store, &log, &row).await.map_err(unavailable)?;
+    let verb =
+        Operation::Mark { channel: channel.clone(), target_us: us, seq: row.seq, countable, broadcast };
+    let user = Context::user(&login.workspace, &login.user);
+    context.execute(user, Command::by(&login.user, verb).keyed(key)).await
+}
+
+/// Returns the running counts at a message: countable messages, and mentions of everyone.
+async fn counts_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<(u64, u64), StoreError> {
+    let page = store.log(log, row.seq.saturating_sub(1), 1).await?;
+    let (oldest_us, mut countable, mut broadcast) = match page.events.first() {
+        Some(event) if event.seq == row.seq => return Ok((event.countable, event.broadcast)),
+        Some(event) => (event.us, event.countable, event.broadcast),
+        None => {
+            let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
+            (head.last_us, head.countable, head.broadcast)
+        }
+    };
+    let mut range = MessageRange {
+        from_us: row.us.saturating_add(1),
+        to_us: oldest_us,
+        newest_first: true,
+        limit: READ_ROWS_MAX,
+    };
+    let mut left = COUNTED_MAX;
+    while left > 0 {
+        let shown = store.message_page(log, 0, range).await?;
+        let Some(last) = shown.last() else { break };
+        range.to_us = last.us.saturating_sub(1);
+        left = left.saturating_sub(shown.len() as u64);
+        for message in shown.iter().filter(|message| is_countable(message)) {
+            let text = message.content.as_ref().map_or("", |content| content.text.as_str());
+            countable = countable.saturating_sub(1);
+            broadcast = broadcast.saturating_sub(u64::from(mentions_everyone(text)));
+        }
+    }
+    Ok((countable, broadcast))
+}
+
+/// Returns whether a message in the channel was posted. System messages never count as unread.
+fn is_countable(message: &MessageRow) -> bool {
+    matches!(message.kind(), MessageKind::Plain | MessageKind::Tombstone)
+}

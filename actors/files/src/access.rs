@@ -1,0 +1,113 @@
+//! Reads the facts about a file that the access policy needs, and asks it.
+
+use actors_access::visibility;
+use actors_context::Context;
+use actors_model::access::{InConversation, OnFile};
+use actors_model::conversation::files::parse_share_id;
+use actors_model::login::Login;
+use actors_slack::json::file::{FileShare, MessagePosition};
+use actors_store::StoreError;
+use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
+use proto::v1::item_row::What;
+use proto::v1::{File, ItemKind, ItemRow, KeptFile};
+
+/// Maximum number of a file's shares read per conversation.
+const SHARES_MAX: usize = 20;
+
+/// A file that the caller may access.
+#[derive(Debug, Clone, PartialEq)]
+pub struct AccessibleFile {
+    /// The file's owner.
+    pub owner: UserId,
+    /// The file's metadata.
+    pub file: File,
+    /// All conversations in which it was shared, whether or not the caller can see them.
+    pub channels: Vec<ConversationId>,
+    /// The shares that the caller can see.
+    pub shares: Vec<FileShare>,
+    /// The secret in its public URL; empty if it has none.
+    pub public: String,
+}
+
+/// Returns the file if this login may access it. An inaccessible file is indistinguishable from a missing one.
+pub async fn find(
+    context: &Context,
+    login: &Login,
+    id: &FileId,
+) -> Result<Option<AccessibleFile>, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(None) };
+    let metadata = stored_metadata(context, &login.workspace, id).await?;
+    let Some(KeptFile { file: Some(file), channels, public }) = metadata else { return Ok(None) };
+    let channels: Vec<_> = channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
+    let mut shares = Vec::new();
+    for channel in &channels {
+        if let Some(conversation) =
+            visibility::allowing(context, login, channel.clone(), InConversation::Read).await?
+        {
+            let messages = sharing_messages(context, &login.workspace, channel, id).await?;
+            shares.extend(
+                messages
+                    .into_iter()
+                    .map(|position| FileShare { seen: conversation.clone(), place: position }),
+            );
+        }
+    }
+    let may =
+        login.actor().may_with_file(owner == login.user, OnFile::Read { is_shared: !shares.is_empty() });
+    Ok(may.is_ok().then_some(AccessibleFile { owner, file, channels, shares, public }))
+}
+
+/// Returns whether a file's public link, if it has one, may be served.
+pub(super) async fn may_be_public(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+) -> Result<bool, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(false) };
+    let owner = actors_access::auth::actor(context, workspace, &owner).await?;
+    Ok(owner.is_some_and(|owner| owner.may_with_file(true, OnFile::Publish).is_ok()))
+}
+
+/// Returns whether the upload URL of a file still acts for the user who asked for it.
+pub(super) async fn may_be_uploaded(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+) -> Result<bool, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(false) };
+    let issued_us = id.created_us();
+    let owner = context.store.user(workspace, &owner).await?;
+    Ok(owner.is_some_and(|owner| actors_model::access::may_use_credential(&owner, issued_us).is_ok()))
+}
+
+/// Reads a file's metadata from its owner's log, without an access check.
+pub async fn stored_metadata(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+) -> Result<Option<KeptFile>, StoreError> {
+    let Some(owner) = id.owner() else { return Ok(None) };
+    let row = context.store.item(&Context::user(workspace, &owner), ItemKind::File, id.as_str()).await?;
+    Ok(row.and_then(|row| match row.what {
+        Some(What::KeptFile(metadata)) => Some(metadata),
+        _ => None,
+    }))
+}
+
+/// Returns the messages in one conversation that contain a file, oldest first.
+pub async fn sharing_messages(
+    context: &Context,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+    id: &FileId,
+) -> Result<Vec<MessagePosition>, StoreError> {
+    let log = Context::conversation(workspace, channel);
+    let before = Some(format!("{id}:"));
+    let listed = context.store.items(&log, ItemKind::SharedFile, before, SHARES_MAX).await?;
+    let position = |(key, row): (String, ItemRow)| {
+        let (file, us) = parse_share_id(&key)?;
+        let Some(What::SharedFile(shared)) = row.what else { return None };
+        (file == id.as_str()).then_some(MessagePosition { us, thread_us: shared.thread_us })
+    };
+    Ok(listed.rows.into_iter().map_while(position).collect())
+}

@@ -1,0 +1,38 @@
+//! Uploaded files: their content, ownership and access control.
+//!
+//! A file's metadata is stored in its owner's user log. The file id ends with the owner's id ([`proto::id::FileId`]),
+//! so the metadata is found without an index. Any user who can see a message with the file may download it. The content
+//! is stored in a [`blobs::BlobStore`]: under `new/` during the upload, and under `kept/` once the owner has completed
+//! it. An abandoned or interrupted upload leaves data only under `new/`, and [`sweep`] removes it. Files with
+//! identical bytes share one blob ([`content`]), and the [`pipeline`] scans and indexes completed files.
+
+pub mod access;
+mod compat;
+pub mod content;
+pub mod download;
+pub mod import;
+pub mod inventory;
+pub mod memory;
+pub mod photos;
+pub mod pipeline;
+mod pool;
+mod records;
+pub mod scan;
+mod shares;
+pub mod sweep;
+pub mod text;
+pub mod thumbs;
+pub mod upload;
+
+pub use actors_context::SharedFileStore;
+pub use actors_files_contract::{BlobNames, FileLimits, FileStore, blobs, cdn};
+
+use actors_context::Context;
+use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
+
+/// Starts the sweep for abandoned uploads, and resumes the unfinished scans of any node.
+pub fn start_jobs(context: &Context, store: &FileStore) {
+    let (host, context, store) = (&context.host, context.clone(), store.clone());
+    host.spawn("file recovery", pipeline::recover_periodically(context.clone(), store.clone()));
+    host.spawn("file sweep", sweep::run_periodically(context, store));
+}

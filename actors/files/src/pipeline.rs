@@ -1,0 +1,251 @@
+//! The work that follows an upload: the virus scan, thumbnails and the searchable text.
+//!
+//! A job is recorded in the store before its file exists, and removed after its last step. The gateway that completes
+//! the upload runs the job. Every gateway also looks for jobs that another has left behind. All steps can be repeated,
+//! so a job that runs twice does no harm.
+
+mod job;
+
+pub use actors_files_contract::PipelineOptions;
+
+use super::pool::Pool;
+use super::records::{Rows, key};
+use super::text::TextFormat;
+use super::{BlobNames, FileStore, content, import, thumbs, upload};
+use actors_context::Context;
+use actors_model::item_table::PutCondition;
+use actors_slack::failure::Failure;
+use actors_store::{READ_ROWS_MAX, StoreError};
+use job::Job;
+use proto::id::{FileId, WorkspaceId};
+use proto::v1::{File, FileRecord, FileScan, Upload};
+use std::collections::BTreeMap;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Maximum number of jobs in a node's memory. Further ones wait in the store.
+const JOBS_MAX: usize = 1000;
+/// The first and the longest delay before a failed job is retried.
+const BACKOFF_MIN: Duration = Duration::from_millis(200);
+const BACKOFF_MAX: Duration = Duration::from_secs(15);
+/// Number of concurrent scans in the slow queue, and of concurrent text extractions.
+const SLOW_SCAN_WORKERS: usize = 1;
+const TEXT_WORKERS: usize = 2;
+
+/// A node's workers and jobs.
+pub(super) struct Pipeline {
+    pub(super) scans: Pool,
+    slow_scans: Pool,
+    pub(super) thumbnails: Pool,
+    pub(super) texts: Pool,
+    pub(super) transfers: import::Transfers,
+    jobs: Mutex<Jobs>,
+}
+
+#[derive(Default)]
+struct Jobs {
+    /// The running jobs, each with whether its file has been shared since the job last read it.
+    running: BTreeMap<(WorkspaceId, FileId), bool>,
+    /// Whether a job was left in the store because of [`JOBS_MAX`].
+    has_overflowed: bool,
+}
+
+impl Pipeline {
+    /// Returns the pipeline of a file store.
+    pub(super) fn of(store: &FileStore) -> &Self {
+        store.workers(Self::new)
+    }
+
+    fn new(options: &PipelineOptions) -> Self {
+        let depth = |queue: &'static str| metrics::gauge!("waggle_file_queue_depth", "queue" => queue);
+        Self {
+            scans: Pool::new(options.scan_workers, depth("scan")),
+            slow_scans: Pool::new(SLOW_SCAN_WORKERS, depth("slow_scan")),
+            thumbnails: Pool::new(options.thumbnail_workers, metrics::gauge!("waggle_thumbnail_queue_depth")),
+            texts: Pool::new(TEXT_WORKERS, depth("text")),
+            transfers: import::Transfers::default(),
+            jobs: Mutex::default(),
+        }
+    }
+
+    fn jobs(&self) -> MutexGuard<'_, Jobs> {
+        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn has_work(options: &PipelineOptions, file: &File) -> bool {
+    let has_text = options.extractor.is_some() && TextFormat::of(file).is_some();
+    file.scan() != FileScan::Unknown || has_text || (thumbs::is_image(file) && file.thumbs.is_empty())
+}
+
+/// Returns the copy of a file's metadata that messages carry.
+pub fn for_message(file: &File) -> File {
+    File { sha256: String::new(), stored_under: String::new(), ..file.clone() }
+}
+
+/// Moves a received upload to its place, and returns the metadata to store. With a scanner, nothing decodes the content
+/// yet. The caller stores the file, shares it, and then calls [`start`].
+pub async fn prepare(
+    context: &Context,
+    store: &FileStore,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    arrived: Upload,
+) -> Result<File, Failure> {
+    let (names, options) = (BlobNames::new(workspace, id), store.options());
+    store.blobs.rename(&arrived.bytes, &names.original()).await?;
+    let mut file = arrived.file.unwrap_or_default();
+    file.url = upload::private_url(context, &names, &file.name);
+    if options.deduplicate && !file.sha256.is_empty() {
+        match Box::pin(content::find_holder(context, store, workspace, id, &file)).await {
+            Ok(Some(holder)) => {
+                metrics::counter!("waggle_file_deduplicated_bytes_total").increment(file.size);
+                file.stored_under = holder.to_string();
+            }
+            Ok(None) => {}
+            Err(error) => tracing::warn!(%id, %error, "cannot look for identical content; storing a copy"),
+        }
+    }
+    match options.scanner {
+        Some(_) => file.set_scan(FileScan::Pending),
+        None => thumbs::add(context, store, &names, &mut file).await?,
+    }
+    record(context, store, workspace, &file).await?;
+    Ok(file)
+}
+
+/// Records a file's job in the store, if it needs one. Only a file that waits for its scan depends on that.
+pub async fn record(
+    context: &Context,
+    store: &FileStore,
+    workspace: &WorkspaceId,
+    file: &File,
+) -> Result<(), Failure> {
+    if !has_work(store.options(), file) {
+        return Ok(());
+    }
+    let job = FileRecord { file: file.id.clone(), workspace: workspace.to_string(), ..FileRecord::default() };
+    match Rows::jobs().put(context, &job_key(workspace, &file.id), job, PutCondition::Either).await {
+        Err(refusal) if file.scan() == FileScan::Pending => return Err(refusal.into()),
+        Err(error) => {
+            tracing::warn!(file = file.id, %error, "cannot record a file's job; a crash would lose it")
+        }
+        Ok(_) => {}
+    }
+    Ok(())
+}
+
+fn job_key(workspace: &WorkspaceId, id: &str) -> String {
+    key(&format!("{workspace}-{id}"))
+}
+
+/// Starts the job of a file that is stored and shared, and removes the remains of its upload.
+pub async fn start(
+    context: &Context,
+    store: &FileStore,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    file: &File,
+) -> Result<(), Failure> {
+    if has_work(store.options(), file) {
+        submit(context, store, (workspace.clone(), id.clone()), true);
+    }
+    Box::pin(content::discard_duplicate(context, store, workspace, id, file)).await?;
+    let names = BlobNames::new(workspace, id);
+    for record in [names.request_record(), names.arrival_record()] {
+        store.blobs.remove(&record).await?;
+    }
+    Ok(())
+}
+
+/// Runs a job in the background, unless it is running. `is_shared` says that all of the file's messages are posted.
+fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), is_shared: bool) {
+    {
+        let mut jobs = Pipeline::of(store).jobs();
+        if let Some(is_newly_shared) = jobs.running.get_mut(&file) {
+            *is_newly_shared |= is_shared;
+            return;
+        }
+        if jobs.running.len() >= JOBS_MAX {
+            jobs.has_overflowed = true;
+            return;
+        }
+        jobs.running.insert(file.clone(), false);
+    }
+    metrics::gauge!("waggle_file_jobs").increment(1.0);
+    let (host, context, (workspace, id)) = (&context.host, Context { once: None, ..context.clone() }, file);
+    let job = Job { context, store: store.clone(), workspace, id, is_shared, is_slow: false };
+    host.spawn("file job", run(job));
+}
+
+/// Repeats a job until it succeeds.
+async fn run(mut job: Job) {
+    let file = (job.workspace.clone(), job.id.clone());
+    let mut backoff = BACKOFF_MIN;
+    let is_refill_due = loop {
+        let result = Box::pin(job.run()).await;
+        if let Err(error) = &result {
+            metrics::counter!("waggle_file_job_failures_total").increment(1);
+            if backoff < BACKOFF_MAX {
+                tracing::warn!(file = %job.id, %error, "cannot process a file; will retry");
+            }
+            job.context.host.sleep(backoff).await;
+            backoff = BACKOFF_MAX.min(backoff * 2);
+            continue;
+        }
+        let mut jobs = Pipeline::of(&job.store).jobs();
+        if jobs.running.insert(file.clone(), false) == Some(true) {
+            job.is_shared = true;
+            continue;
+        }
+        jobs.running.remove(&file);
+        break result == Ok(true)
+            && jobs.running.len() < JOBS_MAX / 2
+            && std::mem::take(&mut jobs.has_overflowed);
+    };
+    metrics::gauge!("waggle_file_jobs").decrement(1.0);
+    if is_refill_due && let Err(error) = recover(&job.context, &job.store, Duration::ZERO).await {
+        tracing::warn!(%error, "cannot read the waiting file jobs; will retry");
+    }
+}
+
+/// Resumes all recorded jobs at startup, and later those that are older than the interval. Without a scanner no
+/// download waits for a job, so the interval is that of the sweep.
+pub(super) async fn recover_periodically(context: Context, store: FileStore) {
+    let interval = match store.options().scanner {
+        Some(_) => store.options().scan_timeout,
+        None => Duration::from_millis(store.limits.upload_ms),
+    };
+    let (interval, mut age_min) = (interval.max(Duration::from_secs(1)), Duration::ZERO);
+    loop {
+        match recover(&context, &store, age_min).await {
+            Ok(()) => {
+                age_min = interval;
+                context.host.sleep(interval).await;
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot read the waiting file jobs; will retry");
+                context.host.sleep(interval.min(BACKOFF_MAX)).await;
+            }
+        }
+    }
+}
+
+async fn recover(context: &Context, store: &FileStore, age_min: Duration) -> Result<(), StoreError> {
+    let (rows, mut after) = (Rows::jobs(), String::new());
+    loop {
+        let page = rows.list(&*context.store, &after, READ_ROWS_MAX).await?;
+        if page.is_empty() {
+            return Ok(());
+        }
+        for (suffix, created_us, job) in page {
+            after = suffix;
+            if Duration::from_micros(context.host.now_us().saturating_sub(created_us)) >= age_min
+                && let (Ok(workspace), Ok(id)) =
+                    (WorkspaceId::parse(&job.workspace), FileId::parse(&job.file))
+            {
+                submit(context, store, (workspace, id), false);
+            }
+        }
+    }
+}

@@ -1,0 +1,168 @@
+//! The steps of one file's job.
+
+use crate::pipeline::Pipeline;
+use crate::records;
+use crate::records::Rows;
+use crate::scan;
+use crate::scan::{ScanError, Verdict};
+use crate::shares::Share;
+use crate::{BlobNames, FileStore, access, content, sweep, text, thumbs};
+use actors_context::Context;
+use actors_conversations::create_conversation;
+use actors_conversations::create_conversation::NewConversation;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_slack::failure::Failure;
+use actors_store::LogId;
+use proto::id::{self, ConversationId, FileId, UserId, WorkspaceId};
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{Content, ConversationKind, File, FileScan, ItemRow, KeptFile};
+
+pub(super) struct Job {
+    pub(super) context: Context,
+    pub(super) store: FileStore,
+    pub(super) workspace: WorkspaceId,
+    pub(super) id: FileId,
+    /// Whether the file is known to have been stored and shared. A recovered job may be ahead of its upload.
+    pub(super) is_shared: bool,
+    /// Whether a scan has timed out.
+    pub(super) is_slow: bool,
+}
+
+impl Job {
+    /// Runs the steps that are left. Returns false if the job's record stays: this node has no scanner, or the upload
+    /// may yet create the file or a message.
+    pub(super) async fn run(&mut self) -> Result<bool, Failure> {
+        let upload_us = self.store.limits.upload_ms.saturating_mul(1000 * sweep::AGE_FACTOR);
+        self.is_shared |= self.id.created_us().saturating_add(upload_us) <= self.context.host.now_us();
+        if let Some((file, _)) = self.read().await? {
+            if file.scan() == FileScan::Pending && self.store.options().scanner.is_none() {
+                return Ok(false);
+            }
+            Box::pin(self.examine(file)).await?;
+        }
+        match self.read().await? {
+            Some((file, _)) if file.scan() == FileScan::Pending => return Ok(false),
+            Some((file, channels)) => self.is_shared |= Box::pin(self.publish(&file, &channels)).await?,
+            None => {}
+        }
+        if !self.is_shared {
+            return Ok(false);
+        }
+        // A deletion may have overtaken the thumbnails or the text.
+        if self.read().await?.is_none() {
+            content::release(&self.context, &self.store, &self.workspace, &self.id).await?;
+        }
+        Rows::jobs().remove(&self.context, &super::job_key(&self.workspace, self.id.as_str())).await?;
+        Ok(true)
+    }
+
+    async fn read(&self) -> Result<Option<(File, Vec<String>)>, Failure> {
+        let kept = access::stored_metadata(&self.context, &self.workspace, &self.id).await?;
+        Ok(kept.and_then(|kept| Some((kept.file?, kept.channels))))
+    }
+
+    /// Scans the file and generates its thumbnails, and stores both results at once.
+    async fn examine(&mut self, stored: File) -> Result<(), Failure> {
+        let (mut file, names) = (stored.clone(), BlobNames::new(&self.workspace, &self.id));
+        if file.scan() == FileScan::Pending {
+            let Some(result) = Box::pin(self.scan(&names.content(&file))).await? else { return Ok(()) };
+            file.set_scan(result);
+        }
+        if scan::check(&file).is_ok() && thumbs::is_image(&file) && file.thumbs.is_empty() {
+            let worker = Pipeline::of(&self.store).thumbnails.worker().await;
+            Box::pin(thumbs::add_on(worker, &self.context, &self.store, &names, &mut file)).await?;
+        }
+        if let Some(owner) = self.id.owner().filter(|_| file != stored) {
+            // The log takes only the metadata from the system, and keeps the file's conversations and public URL.
+            let what = Some(What::KeptFile(KeptFile { file: Some(file), ..KeptFile::default() }));
+            let item = ItemRow { what, ..ItemRow::default() };
+            let verb = Operation::Keep { id: self.id.to_string(), item, when: PutCondition::Present };
+            records::execute(&self.context, &Context::user(&self.workspace, &owner), verb).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the scan's result, or `None` if the file was scanned elsewhere or deleted while it waited.
+    async fn scan(&mut self, blob: &str) -> Result<Option<FileScan>, Failure> {
+        let store = self.store.clone();
+        let (pipeline, options) = (Pipeline::of(&store), store.options());
+        loop {
+            let (pool, limit) = match self.is_slow {
+                false => (&pipeline.scans, options.scan_timeout),
+                true => (&pipeline.slow_scans, options.slow_scan_timeout),
+            };
+            let _worker = pool.worker().await;
+            if self.read().await?.is_none_or(|(file, _)| file.scan() != FileScan::Pending) {
+                return Ok(None);
+            }
+            let (result, why) = match scan::scan_blob(&self.context, &self.store, blob, limit).await {
+                Ok(Verdict::Clean) => return Ok(Some(FileScan::Clean)),
+                Ok(Verdict::Infected(signature)) => (FileScan::Infected, signature),
+                Ok(Verdict::Unscannable(why)) => (FileScan::Unscannable, why),
+                Err(ScanError::TimedOut) if !self.is_slow => {
+                    self.is_slow = true;
+                    continue;
+                }
+                Err(error) => return Err(Failure::named(error.to_string())),
+            };
+            tracing::warn!(workspace = %self.workspace, file = %self.id, blob, why, "quarantined a file");
+            return Ok(Some(result));
+        }
+    }
+
+    /// Brings the result to the file's messages, its uploader and the search index. Returns whether all messages exist.
+    async fn publish(&self, file: &File, channels: &[String]) -> Result<bool, Failure> {
+        let (mut messages, mut is_complete) = (Vec::<(LogId, Micros)>::new(), true);
+        for channel in channels {
+            let Ok(channel) = ConversationId::parse(channel) else { continue };
+            let found = access::sharing_messages(&self.context, &self.workspace, &channel, &self.id).await?;
+            let log = Context::conversation(&self.workspace, &channel);
+            is_complete &= !found.is_empty();
+            messages.extend(found.iter().map(|position| (log.clone(), position.us)));
+        }
+        let shares: Vec<Share> =
+            messages.into_iter().map(|(log, us)| Share { context: &self.context, log, us, file }).collect();
+        if file.scan() != FileScan::Unknown || !file.thumbs.is_empty() {
+            for share in &shares {
+                share.replace(&file.id).await?;
+            }
+        }
+        if scan::check(file).is_err() {
+            Box::pin(self.notify_uploader(file)).await?;
+        } else if (is_complete || self.is_shared)
+            && Box::pin(text::add(&self.context, &self.store, &self.workspace, &self.id, file)).await?
+        {
+            for share in &shares {
+                share.list(true).await?;
+            }
+        }
+        Ok(is_complete)
+    }
+
+    /// Posts a notice about a quarantined file in the uploader's conversation with themselves, once.
+    async fn notify_uploader(&self, file: &File) -> Result<(), Failure> {
+        let (context, members) = (&self.context, Vec::<UserId>::from_iter(self.id.owner()));
+        let channel = id::direct(&self.workspace, &members);
+        let log = Context::conversation(&self.workspace, &channel);
+        if context.store.head(&log).await?.is_none() {
+            let owner = members.first().cloned();
+            let plan = NewConversation { channel, name: String::new(), kind: ConversationKind::Im, members };
+            Box::pin(create_conversation::open(context, &self.workspace, owner.as_ref(), plan)).await?;
+        }
+        let why = match file.scan() {
+            FileScan::Infected => "the virus scanner found malware in it",
+            _ => "it is encrypted, or too large or too deeply nested for the virus scanner",
+        };
+        // A name that looks like a mention or a link must stay text.
+        let name =
+            file.name.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('`', "'");
+        let text = format!("Your file `{name}` was quarantined, because {why}. Nobody can download it.");
+        let content = Content { text, ..Content::default() };
+        let post =
+            Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
+        Box::pin(context.execute(log, Command::system(format!("quarantine:{}", self.id), post))).await?;
+        Ok(())
+    }
+}

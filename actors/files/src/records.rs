@@ -1,0 +1,139 @@
+//! The durable tables of the file pipeline.
+//!
+//! Rows are items in user logs that belong to no user. Every store engine, backup and copy therefore covers them, and
+//! no client subscribes to their changes.
+
+use actors_access::auth;
+use actors_context::Context;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, Store, StoreError};
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::item_row::What;
+use proto::v1::{FileRecord, ItemKind, ItemRow};
+
+/// Length of a row's key, in hex digits.
+const KEY_DIGITS: usize = 32;
+
+/// A workspace's table. It is spread over 16 logs by the first digit of the key.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Table {
+    /// For each SHA-256, the file under whose name that content is stored.
+    Contents,
+    /// For each stored content, the files that refer to it.
+    References,
+    /// For each file, the contents that it may refer to.
+    Holders,
+    /// For each file, the parts of its text.
+    Texts,
+    /// For each file id of an archive, the local file.
+    Imports,
+}
+
+/// The rows of a table that share a key. A row is named by a suffix.
+pub(super) struct Rows {
+    log: LogId,
+    prefix: String,
+}
+
+/// Returns a key of fixed length for an id.
+pub(super) fn key(id: &str) -> String {
+    auth::hash(id)[..KEY_DIGITS].to_owned()
+}
+
+fn log(workspace: &WorkspaceId, name: &str) -> LogId {
+    Context::user(workspace, &UserId::parse(&format!("WFILE{name}")).expect("the name is upper-case"))
+}
+
+impl Table {
+    /// Returns the rows for an id or a hash.
+    pub(super) fn rows(self, workspace: &WorkspaceId, id: &str) -> Rows {
+        let table = match self {
+            Self::Contents => "CONTENTS",
+            Self::References => "REFERENCES",
+            Self::Holders => "HOLDERS",
+            Self::Texts => "TEXTS",
+            Self::Imports => "IMPORTS",
+        };
+        let hash = auth::hash(id);
+        Rows { log: log(workspace, &format!("{table}{}", hash[..1].to_uppercase())), prefix: hash + ":" }
+    }
+}
+
+impl Rows {
+    /// Returns the unfinished jobs of all workspaces. They share one log, so that one read finds them.
+    pub(super) fn jobs() -> Self {
+        // No workspace has this id, because generated ids are longer.
+        let workspace = WorkspaceId::parse("TFILES").expect("the constant is a valid id");
+        Self { log: log(&workspace, "JOBS"), prefix: "job:".to_owned() }
+    }
+
+    fn id(&self, suffix: &str) -> String {
+        format!("{}{suffix}", self.prefix)
+    }
+
+    pub(super) async fn get(
+        &self,
+        store: &dyn Store,
+        suffix: &str,
+    ) -> Result<Option<FileRecord>, StoreError> {
+        Ok(store.item(&self.log, ItemKind::FileRecord, &self.id(suffix)).await?.and_then(record_of))
+    }
+
+    /// Returns up to `limit` rows after a suffix, each with its suffix and the time of its creation.
+    pub(super) async fn list(
+        &self,
+        store: &dyn Store,
+        after: &str,
+        limit: usize,
+    ) -> Result<Vec<(String, u64, FileRecord)>, StoreError> {
+        let page = store.items(&self.log, ItemKind::FileRecord, Some(self.id(after)), limit).await?;
+        let own = |(id, row): (String, ItemRow)| {
+            Some((id.strip_prefix(self.prefix.as_str())?.to_owned(), row.created_us, record_of(row)?))
+        };
+        Ok(page.rows.into_iter().map_while(own).collect())
+    }
+
+    /// Stores a row. Returns false if the condition does not hold.
+    pub(super) async fn put(
+        &self,
+        context: &Context,
+        suffix: &str,
+        record: FileRecord,
+        when: PutCondition,
+    ) -> Result<bool, Refusal> {
+        let item = ItemRow { what: Some(What::FileRecord(record)), ..ItemRow::default() };
+        execute(context, &self.log, Operation::Keep { id: self.id(suffix), item, when }).await
+    }
+
+    /// Removes a row if it exists.
+    pub(super) async fn remove(&self, context: &Context, suffix: &str) -> Result<(), Refusal> {
+        let verb = Operation::Drop { kind: ItemKind::FileRecord, id: self.id(suffix) };
+        execute(context, &self.log, verb).await.map(drop)
+    }
+}
+
+fn record_of(row: ItemRow) -> Option<FileRecord> {
+    match row.what {
+        Some(What::FileRecord(record)) => Some(record),
+        _ => None,
+    }
+}
+
+/// Runs an item operation as the system, outside the idempotency scope of any call. Returns false if the item's
+/// presence or absence prevented it.
+pub(super) fn execute<'a>(
+    context: &'a Context,
+    log: &LogId,
+    verb: Operation,
+) -> futures::future::BoxFuture<'a, Result<bool, Refusal>> {
+    let (log, command) = (log.clone(), Command::system("", verb));
+    Box::pin(async move {
+        match context.router.execute(log, command).await {
+            Ok(_) => Ok(true),
+            Err(Refusal::Named("item_exists" | "item_not_found")) => Ok(false),
+            Err(refusal) => Err(refusal),
+        }
+    })
+}

@@ -1,0 +1,237 @@
+//! Generates thumbnails. An uploaded image can be a decompression bomb, so only a few are decoded at a time, and one
+//! whose header exceeds the limits is not decoded. Such a file is stored normally, without thumbnails.
+
+use super::blobs::BlobError;
+use super::pool::Worker;
+use super::{BlobNames, FileStore};
+use crate::pipeline::Pipeline;
+use actors_context::Context;
+use actors_slack::json::file::{UNCROPPED_SIDES, fit};
+use image::metadata::Orientation;
+use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, Limits};
+use proto::v1::File;
+use std::io::Cursor;
+use std::time::Duration;
+
+/// Maximum size of an image that gets thumbnails, in bytes.
+const IMAGE_BYTES_MAX: u64 = 50 * 1024 * 1024;
+/// Maximum side length in pixels, and maximum memory for the decoded image in bytes. The memory holds a photo of
+/// 50 megapixels.
+const SIDE_MAX: u32 = 20_000;
+const MEMORY_MAX: u64 = 160 * 1024 * 1024;
+/// A larger image is first reduced until its shorter side has this length, so that it is neither copied nor read again.
+const WORKING_SIDE: u32 = 960;
+/// How long an upload waits for a worker. After that, the thumbnails are generated in the background.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+/// Side lengths of square thumbnails, and longest sides of uncropped ones, in pixels. These are Slack's sizes, without
+/// the largest.
+const SQUARE_SIDES: [u32; 3] = [64, 80, 160];
+
+/// An image's upright dimensions and thumbnails.
+#[derive(Debug, PartialEq)]
+struct Thumbnails {
+    width: u32,
+    height: u32,
+    copies: Vec<(u32, Vec<u8>)>,
+}
+
+/// Returns the format of a file that can have thumbnails.
+fn format_of(file: &File) -> Option<ImageFormat> {
+    let format = match file.filetype.as_str() {
+        "png" => ImageFormat::Png,
+        "jpg" => ImageFormat::Jpeg,
+        "gif" => ImageFormat::Gif,
+        _ => return None,
+    };
+    (file.size <= IMAGE_BYTES_MAX).then_some(format)
+}
+
+/// Returns whether a file is an image within the size limit.
+pub fn is_image(file: &File) -> bool {
+    format_of(file).is_some()
+}
+
+/// Returns every side length that a thumbnail can have.
+pub(super) fn sides() -> impl Iterator<Item = u32> {
+    UNCROPPED_SIDES.into_iter().chain(SQUARE_SIDES)
+}
+
+/// Generates and stores the thumbnails of a stored image, and records them in its metadata. Does nothing if no worker
+/// becomes free soon.
+pub async fn add(
+    context: &Context,
+    store: &FileStore,
+    names: &BlobNames,
+    file: &mut File,
+) -> Result<(), BlobError> {
+    if !is_image(file) {
+        return Ok(());
+    }
+    match context.host.timeout(WAIT_MAX, Pipeline::of(store).thumbnails.worker()).await {
+        Ok(worker) => Box::pin(add_on(worker, context, store, names, file)).await,
+        Err(_) => Ok(()),
+    }
+}
+
+/// Like [`add`], on a worker that the caller has waited for.
+pub(super) async fn add_on(
+    worker: Worker,
+    context: &Context,
+    store: &FileStore,
+    names: &BlobNames,
+    file: &mut File,
+) -> Result<(), BlobError> {
+    let Some(format) = format_of(file) else { return Ok(()) };
+    let Some(reading) = store.blobs.read(&names.content(file), None).await? else { return Ok(()) };
+    let bytes = reading.read_to_end().await?;
+    // The worker stays taken until the decoder returns, even if the caller is cancelled.
+    let work = move || {
+        let _worker = worker;
+        generate(&bytes, format)
+    };
+    let thumbnails = context.host.blocking(work).await;
+    let thumbnails = match thumbnails {
+        Some(Ok(thumbnails)) => thumbnails,
+        Some(Err(why)) => {
+            tracing::info!(file = file.id, %why, "failed to generate thumbnails; storing the image without them");
+            return Ok(());
+        }
+        None => return Ok(()), // the decoder panicked: store it without thumbnails
+    };
+    for (side, copy) in thumbnails.copies {
+        store.blobs.keep(&names.thumb(side), copy.into()).await?;
+        file.thumbs.push(side);
+    }
+    (file.width, file.height) = (thumbnails.width, thumbnails.height);
+    Ok(())
+}
+
+/// Decodes an image within the limits. Also returns the EXIF orientation in which it is meant to be shown.
+fn decode(bytes: &[u8], format: ImageFormat) -> image::ImageResult<(DynamicImage, Orientation)> {
+    let mut reader = ImageReader::with_format(Cursor::new(bytes), format);
+    let mut limits = Limits::default();
+    limits.max_image_width = Some(SIDE_MAX);
+    limits.max_image_height = Some(SIDE_MAX);
+    limits.max_alloc = Some(MEMORY_MAX);
+    reader.limits(limits.clone());
+    let mut decoder = reader.into_decoder()?;
+    limits.reserve(decoder.total_bytes())?;
+    decoder.set_limits(limits)?;
+    let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
+    Ok((DynamicImage::from_decoder(decoder)?, orientation))
+}
+
+fn generate(bytes: &[u8], format: ImageFormat) -> image::ImageResult<Thumbnails> {
+    use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
+    let (mut image, orientation) = decode(bytes, format)?;
+    let (width, height) = (image.width(), image.height());
+    let shorter = width.min(height);
+    if shorter > WORKING_SIDE {
+        image = image.thumbnail_exact(width * WORKING_SIDE / shorter, height * WORKING_SIDE / shorter);
+    }
+    image.apply_orientation(orientation);
+    let is_sideways = matches!(orientation, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
+    let (width, height) = if is_sideways { (height, width) } else { (width, height) };
+    let mut copies = Vec::with_capacity(SQUARE_SIDES.len() + UNCROPPED_SIDES.len());
+    for side in UNCROPPED_SIDES {
+        let (width, height) = fit(width, height, side);
+        copies.push((side, encode(&image.thumbnail_exact(width, height), format)?));
+    }
+    let side = image.width().min(image.height());
+    let middle = image.crop_imm((image.width() - side) / 2, (image.height() - side) / 2, side, side);
+    drop(image);
+    for side in SQUARE_SIDES {
+        copies.push((side, encode(&middle.thumbnail_exact(side, side), format)?));
+    }
+    Ok(Thumbnails { width, height, copies })
+}
+
+/// Encodes a thumbnail in the image's format. For an animation, only the first frame is used.
+fn encode(image: &DynamicImage, format: ImageFormat) -> image::ImageResult<Vec<u8>> {
+    let mut bytes = Cursor::new(Vec::new());
+    match format {
+        ImageFormat::Jpeg => image.to_rgb8().write_to(&mut bytes, format)?,
+        _ => image.to_rgba8().write_to(&mut bytes, format)?,
+    }
+    Ok(bytes.into_inner())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors_slack::json::file::fit;
+
+    fn picture(width: u32, height: u32, format: ImageFormat) -> Vec<u8> {
+        encode(&DynamicImage::new_rgb8(width, height), format).unwrap()
+    }
+
+    #[test]
+    fn thumbnails_keep_the_image_format() {
+        for format in [ImageFormat::Png, ImageFormat::Jpeg, ImageFormat::Gif] {
+            let thumbnails = generate(&picture(900, 300, format), format).unwrap();
+            assert_eq!((thumbnails.width, thumbnails.height), (900, 300));
+            let size = |(side, copy): &(u32, Vec<u8>)| {
+                let copy = image::load_from_memory_with_format(copy, format).unwrap();
+                (*side, copy.width(), copy.height())
+            };
+            let sizes: Vec<_> = thumbnails.copies.iter().map(size).collect();
+            assert_eq!(
+                sizes,
+                [(360, 360, 120), (480, 480, 160), (64, 64, 64), (80, 80, 80), (160, 160, 160)]
+            );
+        }
+    }
+
+    /// Returns a JPEG that is black with a white top left quarter, as stored, and has this EXIF orientation.
+    fn photo(width: u32, height: u32, orientation: u8) -> Vec<u8> {
+        let pixel = |x, y| image::Rgb([if x < width / 2 && y < height / 2 { 255u8 } else { 0 }; 3]);
+        let jpeg = encode(&image::RgbImage::from_fn(width, height, pixel).into(), ImageFormat::Jpeg).unwrap();
+        let exif = b"\xff\xe1\0\x22Exif\0\0MM\0\x2a\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0";
+        [&jpeg[..2], &exif[..], &[orientation, 0, 0, 0, 0, 0, 0][..], &jpeg[2..]].concat()
+    }
+
+    #[test]
+    fn thumbnails_are_upright_in_every_exif_orientation() {
+        // The column and row of the white quarter, for the orientations 1 to 8.
+        let quarters = [(0, 0), (1, 0), (1, 1), (0, 1), (0, 0), (1, 0), (1, 1), (0, 1)];
+        for (orientation, (column, row)) in (1..).zip(quarters) {
+            let thumbnails = generate(&photo(96, 64, orientation), ImageFormat::Jpeg).unwrap();
+            let upright = if orientation < 5 { (96, 64) } else { (64, 96) };
+            assert_eq!((thumbnails.width, thumbnails.height), upright, "{orientation}");
+            for (side, copy) in thumbnails.copies {
+                let copy = image::load_from_memory_with_format(&copy, ImageFormat::Jpeg).unwrap().to_luma8();
+                let (x, y) = (copy.width() * (1 + 2 * column) / 4, copy.height() * (1 + 2 * row) / 4);
+                assert!(copy.get_pixel(x, y).0[0] > 200, "orientation {orientation}, side {side}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_photo_of_24_megapixels_gets_thumbnails() {
+        let thumbnails = generate(&photo(6000, 4000, 6), ImageFormat::Jpeg).unwrap();
+        assert_eq!((thumbnails.width, thumbnails.height, thumbnails.copies.len()), (4000, 6000, 5));
+        let copy = image::load_from_memory_with_format(&thumbnails.copies[0].1, ImageFormat::Jpeg).unwrap();
+        assert_eq!((copy.width(), copy.height()), (240, 360));
+    }
+
+    #[test]
+    fn a_bomb_is_not_decoded_and_damage_is_an_error() {
+        // First 169 MB of pixels in a file under a hundredth that size, then a header that claims 4 billion pixels.
+        let mut bomb = picture(6500, 6500, ImageFormat::Png);
+        assert!(bomb.len() < 1_690_000, "{}", bomb.len());
+        assert!(matches!(generate(&bomb, ImageFormat::Png), Err(image::ImageError::Limits(_))));
+        bomb[16..24].copy_from_slice(&[0, 0, 0xff, 0xff, 0, 0, 0xff, 0xff]);
+        assert!(generate(&bomb, ImageFormat::Png).is_err());
+        let intact = picture(100, 100, ImageFormat::Jpeg);
+        for end in [0, 1, 20] {
+            assert!(generate(&intact[..end], ImageFormat::Jpeg).is_err(), "{end}");
+        }
+        assert!(generate(&intact, ImageFormat::Gif).is_err(), "another format");
+    }
+
+    #[test]
+    fn thumbnails_are_never_upscaled_or_empty() {
+        assert_eq!((fit(100, 50, 360), fit(720, 360, 360)), ((100, 50), (360, 180)));
+        assert_eq!((fit(20_000, 1, 360), fit(0, 0, 360)), ((360, 1), (0, 0)));
+    }
+}

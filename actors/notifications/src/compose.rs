@@ -1,0 +1,152 @@
+//! Writes the text of emails and push messages. Names and messages are plain text in both.
+
+use super::facts::{mentioned_users, plain_text};
+use super::transport::Mail;
+use super::unread::Unread;
+use super::{Notifier, logs, unsubscribe};
+use actors_context::Context;
+use actors_slack::json::real_name;
+use actors_store::StoreError;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts;
+use proto::v1::UserRow;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// Maximum number of messages that an email quotes. It counts the earlier ones.
+const QUOTED_MAX: usize = 20;
+/// Maximum length of a quoted message, in characters.
+const MAIL_CHARS_MAX: usize = 2000;
+/// Maximum length of a pushed message, in characters. The payload must fit into 4 KiB.
+const PUSH_CHARS_MAX: usize = 300;
+/// Maximum length of a name, in characters.
+const NAME_CHARS_MAX: usize = 80;
+
+/// A message as a notification shows it.
+struct Shown {
+    /// The sender and, unless it is direct, the conversation.
+    heading: String,
+    text: String,
+    /// The path of the message's permalink, without a leading slash.
+    path: String,
+}
+
+/// Cuts a text to a length, and replaces control characters other than the newline with spaces.
+fn printable(text: &str, chars_max: usize) -> String {
+    let is_control =
+        |char: char| (char.is_control() && char != '\n') || matches!(char, '\u{2028}' | '\u{2029}');
+    let kept = text.chars().take(chars_max).map(|char| if is_control(char) { ' ' } else { char });
+    kept.chain(text.chars().nth(chars_max).map(|_| '…')).collect()
+}
+
+/// Returns a name as one line that a mail client does not decode as an encoded word (RFC 2047).
+fn one_line(name: &str) -> String {
+    printable(name, NAME_CHARS_MAX).replace('\n', " ").replace("=?", "= ?").trim().to_owned()
+}
+
+fn name_of(row: &UserRow) -> String {
+    one_line(if row.display_name.is_empty() { real_name(row) } else { &row.display_name })
+}
+
+/// Renders a message. `names` caches the names of users by id.
+async fn show(
+    context: &Context,
+    workspace: &WorkspaceId,
+    unread: &Unread,
+    chars_max: usize,
+    names: &mut BTreeMap<String, String>,
+) -> Result<Shown, StoreError> {
+    let Unread { channel, channel_name, row } = unread;
+    let content = row.content.clone().unwrap_or_default();
+    let mut users = mentioned_users(&content.text);
+    users.extend(UserId::parse(&row.sender).ok());
+    for user in users {
+        if !names.contains_key(user.as_str()) {
+            let found = context.store.user(workspace, &user).await?;
+            names.insert(user.to_string(), found.as_ref().map(name_of).unwrap_or_default());
+        }
+    }
+    let mut heading = match names.get(&row.sender) {
+        _ if !content.username.is_empty() => one_line(&content.username),
+        Some(name) => name.clone(),
+        None => "Waggle".to_owned(),
+    };
+    if let Some(name) = channel_name {
+        heading = format!("{heading} in #{}", one_line(name));
+    }
+    let text = match content.files.iter().find(|file| !file.deleted) {
+        _ if !content.text.is_empty() => plain_text(&content.text, names),
+        Some(file) => format!("Shared the file {}", file.name),
+        None => "Sent an attachment".to_owned(),
+    };
+    let mut path = format!("archives/{channel}/p{}", ts::format(row.us).replace('.', ""));
+    if row.thread_us != 0 {
+        path = format!("{path}?thread_ts={}&cid={channel}", ts::format(row.thread_us));
+    }
+    Ok(Shown { heading, text: printable(&text, chars_max), path })
+}
+
+/// Returns the payload for the service worker: the newest message, and the number of earlier ones.
+pub(super) async fn push(
+    context: &Context,
+    workspace: &WorkspaceId,
+    unread: &[Unread],
+) -> Result<String, Refusal> {
+    let newest = unread.last().expect("an empty queue is not sent");
+    let shown = show(context, workspace, newest, PUSH_CHARS_MAX, &mut BTreeMap::new()).await?;
+    let payload = json!({
+        "title": shown.heading,
+        "body": shown.text,
+        "path": format!("/{}", shown.path),
+        "tag": format!("{}/{}", newest.channel, newest.row.us),
+        "more": unread.len() - 1,
+    });
+    Ok(payload.to_string())
+}
+
+/// Returns the email for a user's unread messages, which are in order of time.
+pub(super) async fn mail(
+    notifier: &Notifier,
+    workspace: &WorkspaceId,
+    (user, row): (&UserId, &UserRow),
+    unread: &[Unread],
+) -> Result<Mail, Refusal> {
+    let context = &notifier.0.context;
+    let base = context.config.public_url.trim_end_matches('/');
+    let omitted = unread.len().saturating_sub(QUOTED_MAX);
+    let (mut names, mut parts, mut heading) = (BTreeMap::new(), Vec::new(), String::new());
+    if omitted > 0 {
+        parts.push(format!("{omitted} earlier messages are not shown here: {base}/"));
+    }
+    for message in &unread[omitted..] {
+        let shown = show(context, workspace, message, MAIL_CHARS_MAX, &mut names).await?;
+        parts.push(format!(
+            "{}:\n> {}\n{base}/{}",
+            shown.heading,
+            shown.text.replace('\n', "\n> "),
+            shown.path
+        ));
+        heading = shown.heading;
+    }
+    let team = one_line(&actors_context::workspaces::row(context, workspace).await?.unwrap_or_default().name);
+    let subject = match unread.len() {
+        1 => format!("[{team}] New message from {heading}"),
+        count => format!("[{team}] {count} new messages, the latest from {heading}"),
+    };
+    let unsubscribe_url =
+        format!("{base}/unsubscribe/{}", unsubscribe::link(notifier, workspace, user).await?);
+    parts.push(format!(
+        "-- \nYou get this email because you were away from {team}.\nUnsubscribe: {unsubscribe_url}\n"
+    ));
+    let keys: Vec<String> =
+        unread.iter().map(|message| format!("{}/{}", message.channel, message.row.us)).collect();
+    Ok(Mail {
+        name: one_line(real_name(row)),
+        address: row.email.clone(),
+        subject,
+        text: parts.join("\n\n"),
+        unsubscribe_url,
+        id: logs::short_hash(&format!("{workspace}/{user}/{}", keys.join(","))),
+    })
+}

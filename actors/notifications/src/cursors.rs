@@ -1,0 +1,164 @@
+//! The consumer's cursors and cached directories.
+//!
+//! Cursors move in memory, and are stored at intervals. After a failover, the next owner repeats the events since then,
+//! which the queues recognise by their idempotency keys. Entries that are unused for an interval are freed.
+
+use super::directory::Directory;
+use super::{logs, run_all};
+use actors_channel::consumer::Batch;
+use actors_context::Context;
+use actors_store::{BUCKET_ROWS, LogId, StoreError};
+use futures::FutureExt;
+use proto::id::WorkspaceId;
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Minimum interval between writes of a log's cursor.
+const SAVE_INTERVAL: Duration = Duration::from_secs(30);
+/// Maximum number of cursors in memory, and of directories. An evicted one is read from the store again.
+const ENTRIES_MAX: usize = 100_000;
+/// Number of a log's newest buckets in which its first recent event is looked for.
+const BUCKETS_MAX: usize = 1000;
+
+#[derive(Clone, Copy, Default)]
+struct Cursor {
+    seq: u64,
+    /// The seq that this node has stored last.
+    saved: u64,
+    /// Whether the conversation is a direct one, once that is known.
+    is_direct: Option<bool>,
+}
+
+#[derive(Default)]
+struct State {
+    cursors: BTreeMap<LogId, Cursor>,
+    /// Each directory, and whether it was used in this interval.
+    directories: BTreeMap<WorkspaceId, (Arc<Directory>, bool)>,
+    is_saver_running: bool,
+}
+
+/// The consumer's state in memory. Cheap to clone.
+#[derive(Clone)]
+pub(super) struct Cursors {
+    context: Context,
+    state: Arc<Mutex<State>>,
+}
+
+impl Cursors {
+    pub(super) fn new(context: &Context) -> Self {
+        Self { context: context.clone(), state: Arc::default() }
+    }
+
+    /// Returns a log's cursor if it is in memory.
+    pub(super) fn cached(&self, log: &LogId) -> Option<u64> {
+        self.lock().cursors.get(log).map(|cursor| cursor.seq)
+    }
+
+    /// Returns whether a conversation is a direct one, if an earlier batch has shown that.
+    pub(super) fn is_direct(&self, log: &LogId) -> Option<bool> {
+        self.lock().cursors.get(log)?.is_direct
+    }
+
+    /// Reads a log's cursor. In a long log, it skips the buckets that ended before `floor_us`.
+    pub(super) async fn read(&self, log: &LogId, tail: u64, floor_us: Micros) -> Result<u64, StoreError> {
+        let stored =
+            logs::number(&self.context, &logs::cursors(&log.workspace), &log.channel.to_string()).await?;
+        if tail.saturating_sub(stored) <= BUCKET_ROWS {
+            return Ok(stored);
+        }
+        let buckets = self.context.store.directory(log, BUCKETS_MAX).await?;
+        let old = buckets.iter().filter(|(_, bucket)| bucket.first_us <= floor_us);
+        Ok(old.map(|(_, bucket)| bucket.first_seq.saturating_sub(1)).fold(stored, u64::max))
+    }
+
+    /// Moves a cursor past a batch. It moves backwards only if the log does not reach it.
+    pub(super) fn advance(&self, batch: &Batch, is_direct: Option<bool>) {
+        let mut state = self.lock();
+        if state.cursors.len() >= ENTRIES_MAX {
+            state.cursors.pop_first();
+        }
+        let cursor = state.cursors.entry(batch.log.clone()).or_default();
+        cursor.seq = if batch.has_gap { batch.end() } else { cursor.seq.max(batch.end()) };
+        cursor.is_direct = is_direct.or(cursor.is_direct);
+        self.start_saver(&mut state);
+    }
+
+    /// Returns the current directories of these workspaces. That takes one read if none has changed.
+    pub(super) async fn directories(
+        &self,
+        workspaces: BTreeSet<WorkspaceId>,
+    ) -> Result<BTreeMap<WorkspaceId, Arc<Directory>>, StoreError> {
+        let listener_logs: Vec<LogId> = workspaces.iter().map(logs::listeners).collect();
+        let heads = self.context.store.heads(listener_logs).await?;
+        let mut directories = BTreeMap::new();
+        for (workspace, head) in workspaces.into_iter().zip(heads) {
+            let tail = head.map_or(0, |head| head.tail);
+            let cached = self.lock().directories.get(&workspace).map(|(directory, _)| directory.clone());
+            let directory = match cached {
+                _ if tail == 0 => Arc::default(),
+                Some(directory) if directory.tail == tail => directory,
+                _ => Arc::new(Directory::read(&self.context, &workspace, tail).await?),
+            };
+            if tail != 0 {
+                self.cache(&workspace, &directory);
+            }
+            directories.insert(workspace, directory);
+        }
+        Ok(directories)
+    }
+
+    fn cache(&self, workspace: &WorkspaceId, directory: &Arc<Directory>) {
+        let mut state = self.lock();
+        if state.directories.len() >= ENTRIES_MAX {
+            state.directories.pop_first();
+        }
+        state.directories.insert(workspace.clone(), (directory.clone(), true));
+        self.start_saver(&mut state);
+    }
+
+    fn start_saver(&self, state: &mut State) {
+        if !std::mem::replace(&mut state.is_saver_running, true) {
+            self.context.host.spawn("notification cursors", self.clone().save_until_idle());
+        }
+    }
+
+    async fn save_until_idle(self) {
+        loop {
+            self.context.host.sleep(SAVE_INTERVAL).await;
+            let Some(moved) = self.end_interval() else { return };
+            let mut saves = Vec::new();
+            for (log, seq) in moved {
+                saves.push(self.save(log, seq).boxed());
+            }
+            if let Err(refusal) = run_all(saves).await {
+                tracing::debug!(%refusal, "failed to store a notification cursor; retrying");
+            }
+        }
+    }
+
+    /// Frees the unused entries, and returns the cursors to store. Returns `None` if nothing is left.
+    fn end_interval(&self) -> Option<Vec<(LogId, u64)>> {
+        let mut state = self.lock();
+        state.cursors.retain(|_, cursor| cursor.seq != cursor.saved);
+        state.directories.retain(|_, (_, is_used)| std::mem::take(is_used));
+        state.is_saver_running = !state.cursors.is_empty() || !state.directories.is_empty();
+        let moved = state.cursors.iter().map(|(log, cursor)| (log.clone(), cursor.seq)).collect();
+        state.is_saver_running.then_some(moved)
+    }
+
+    async fn save(&self, log: LogId, seq: u64) -> Result<(), Refusal> {
+        let (to, id) = (logs::cursors(&log.workspace), log.channel.to_string());
+        logs::set(&self.context, &to, &id, seq.to_string()).await?;
+        if let Some(cursor) = self.lock().cursors.get_mut(&log) {
+            cursor.saved = seq;
+        }
+        Ok(())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

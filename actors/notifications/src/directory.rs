@@ -1,0 +1,134 @@
+//! A workspace's directory of listeners: the users who have keywords or devices, or want every message.
+//!
+//! With it, a message that concerns nobody needs no read per member. The directory has a log of its own, whose tail
+//! shows whether a cached copy is current.
+
+use super::facts::{Facts, tokens};
+use super::prefs::Prefs;
+use super::{devices, logs, run_all};
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_model::item_table::PutCondition;
+use actors_store::{READ_ROWS_MAX, StoreError};
+use futures::{FutureExt, TryFutureExt};
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, Listener, ListenerDevice};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The value that exists once the settings of all users have been entered, including those that predate the directory.
+const COMPLETE: &str = "complete";
+/// Maximum number of times that an entry is written while its user's settings keep changing.
+const WRITES_MAX: usize = 4;
+
+/// A copy of a directory, indexed for finding recipients.
+#[derive(Default)]
+pub(super) struct Directory {
+    /// The tail of its log, read before its entries.
+    pub(super) tail: u64,
+    pub(super) is_complete: bool,
+    /// The time of the oldest subscription of any device.
+    pub(super) push_since_us: Option<Micros>,
+    pub(super) devices: BTreeMap<UserId, Vec<ListenerDevice>>,
+    /// The users' keywords by their first token.
+    keywords: BTreeMap<String, Vec<(UserId, Vec<String>)>>,
+    everywhere: Vec<UserId>,
+    by_channel: BTreeMap<String, Vec<UserId>>,
+}
+
+impl Directory {
+    pub(super) async fn read(
+        context: &Context,
+        workspace: &WorkspaceId,
+        tail: u64,
+    ) -> Result<Self, StoreError> {
+        let log = logs::listeners(workspace);
+        let is_complete = logs::get(context, &log, COMPLETE).await?.is_some();
+        let mut directory = Self { tail, is_complete, ..Self::default() };
+        let rows =
+            load::all_pages(|after| context.store.items(&log, ItemKind::Listener, after, READ_ROWS_MAX));
+        for (user, item) in rows.await? {
+            if let (Ok(user), Some(What::Listener(listener))) = (UserId::parse(&user), item.what) {
+                directory.add(user, listener);
+            }
+        }
+        directory.push_since_us = directory.devices.values().flatten().map(|device| device.since_us).min();
+        Ok(directory)
+    }
+
+    fn add(&mut self, user: UserId, listener: Listener) {
+        for keyword in listener.keywords.iter().map(|keyword| tokens(keyword)) {
+            let first = keyword.first().cloned().unwrap_or_default();
+            self.keywords.entry(first).or_default().push((user.clone(), keyword));
+        }
+        for channel in listener.channels {
+            self.by_channel.entry(channel).or_default().push(user.clone());
+        }
+        if listener.everything {
+            self.everywhere.push(user.clone());
+        }
+        if !listener.devices.is_empty() {
+            self.devices.insert(user, listener.devices);
+        }
+    }
+
+    /// Returns the listeners whom any of these messages of one conversation may notify.
+    pub(super) fn candidates(&self, messages: &[Facts]) -> BTreeSet<UserId> {
+        let mut users = BTreeSet::new();
+        if let Some(shown) = messages.iter().find(|facts| facts.is_in_channel) {
+            users.extend(self.everywhere.iter().cloned());
+            users.extend(self.by_channel.get(shown.channel.as_str()).into_iter().flatten().cloned());
+        }
+        for facts in messages.iter().filter(|_| !self.keywords.is_empty()) {
+            let distinct: BTreeSet<&String> = facts.tokens().iter().collect();
+            let keywords = distinct.into_iter().filter_map(|token| self.keywords.get(token)).flatten();
+            users.extend(
+                keywords.filter(|(_, keyword)| facts.contains(keyword)).map(|(user, _)| user.clone()),
+            );
+        }
+        users
+    }
+}
+
+/// Makes a user's entry match their settings and devices, and returns the settings. It reads again after each write,
+/// because a concurrent call may have read earlier and written later.
+pub(super) async fn refresh(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<Prefs, Refusal> {
+    let log = logs::listeners(workspace);
+    for _ in 0..WRITES_MAX {
+        let prefs = Prefs::read(context, workspace, user).await?;
+        let mut listener = prefs.listener();
+        for (id, item) in devices::list(context, workspace, user).await? {
+            listener.devices.push(ListenerDevice { id, since_us: item.created_us });
+        }
+        let wanted = (listener != Listener::default()).then_some(What::Listener(listener));
+        let stored =
+            context.store.item(&log, ItemKind::Listener, user.as_str()).await?.and_then(|item| item.what);
+        if stored == wanted {
+            return Ok(prefs);
+        }
+        match wanted {
+            Some(what) => logs::put(context, &log, user.as_str(), what, PutCondition::Either).await?,
+            None => logs::remove(context, &log, ItemKind::Listener, user.as_str()).await?,
+        }
+    }
+    Err(Refusal::Unknown)
+}
+
+/// Enters the settings of all users of a workspace.
+pub(super) async fn complete(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
+    let users = load::all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await?;
+    for page in users.chunks(READ_ROWS_MAX) {
+        let mut work = Vec::new();
+        for (user, _) in page {
+            work.push(refresh(context, workspace, user).map_ok(drop).boxed());
+        }
+        run_all(work).await?;
+    }
+    logs::set(context, &logs::listeners(workspace), COMPLETE, "true".to_owned()).await
+}

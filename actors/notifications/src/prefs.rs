@@ -1,0 +1,261 @@
+//! A user's notification settings, which are values of `users.prefs.set` under Slack's names, and the rule that decides
+//! whether a message notifies the user. An invalid setting has its default.
+
+use super::facts::{Facts, tokens};
+use super::logs;
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_store::{READ_ROWS_MAX, StoreError};
+use proto::id::{UserId, WorkspaceId};
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, Listener, Snooze};
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+/// The item id of a user's snooze.
+pub const SNOOZE: &str = "snooze";
+/// The setting that holds the end, in seconds, of the scheduled period that the user has ended early.
+pub const DND_ENDED: &str = "dnd_ended_ts";
+/// The setting that is `none` if the user wants no email.
+pub(super) const EMAIL: &str = "email_alerts";
+const ALL: &str = "all_notifications_prefs";
+const MUTED: &str = "muted_channels";
+const KEYWORDS: &str = "highlight_words";
+const DND_ENABLED: &str = "dnd_enabled";
+const DND_START: &str = "dnd_start_hour";
+const DND_END: &str = "dnd_end_hour";
+const DND_OFFSET: &str = "dnd_tz_offset";
+/// The names of all settings that affect notifications.
+pub const NAMES: [&str; 9] =
+    [ALL, MUTED, KEYWORDS, EMAIL, DND_ENABLED, DND_START, DND_END, DND_OFFSET, DND_ENDED];
+
+/// Maximum number of keywords per user.
+const KEYWORDS_MAX: usize = 50;
+/// Maximum length of a keyword, in characters.
+const KEYWORD_CHARS_MAX: usize = 80;
+const DAY_S: i64 = 86_400;
+
+/// The messages that notify a user.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+enum Level {
+    Everything,
+    #[default]
+    Mentions,
+    Nothing,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+struct ChannelPrefs {
+    /// `None` stands for the user's default.
+    level: Option<Level>,
+    is_muted: bool,
+    ignores_broadcasts: bool,
+}
+
+/// A daily period of Do Not Disturb.
+#[derive(Debug, Clone, Copy)]
+struct QuietHours {
+    /// The start, in seconds after midnight UTC. It may be negative or more than a day.
+    start_s: i64,
+    length_s: i64,
+    /// No period that ends by this time applies.
+    ended_s: i64,
+}
+
+/// A user's settings.
+#[derive(Debug, Clone, Default)]
+pub struct Prefs {
+    level: Level,
+    channels: BTreeMap<String, ChannelPrefs>,
+    /// Each keyword, and its tokens.
+    keywords: Vec<(String, Vec<String>)>,
+    ignores_threads: bool,
+    quiet_hours: Option<QuietHours>,
+    /// Whether the user has turned email off.
+    pub refuses_mail: bool,
+    /// A sentence about each setting that is ignored because it is invalid.
+    pub problems: Vec<String>,
+}
+
+impl Prefs {
+    /// Reads a user's settings.
+    pub async fn read(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
+        let log = Context::user(workspace, user);
+        let rows =
+            load::all_pages(|after| context.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX));
+        let mut values = Map::new();
+        for (name, item) in rows.await? {
+            if NAMES.contains(&name.as_str()) {
+                let value = logs::value_of(item).and_then(|value| serde_json::from_str(&value).ok());
+                values.insert(name, value.unwrap_or_default());
+            }
+        }
+        Ok(Self::parse(&Value::Object(values)))
+    }
+
+    /// Parses an object of settings by name.
+    fn parse(values: &Value) -> Self {
+        let mut prefs = Self { refuses_mail: values[EMAIL] == "none", ..Self::default() };
+        let all = unquoted(&values[ALL]);
+        if !all.is_object() && !all.is_null() {
+            prefs.problems.push(format!("{ALL} is not a JSON object, and is ignored"));
+        }
+        let global = &all["global"];
+        prefs.level = prefs.level_of(&global["global_mobile"], &global["global_desktop"]).unwrap_or_default();
+        prefs.ignores_threads = unquoted(&global["threads_everything"]) == false;
+        for (channel, set) in all["channels"].as_object().into_iter().flatten() {
+            let level = prefs.level_of(&set["mobile"], &set["desktop"]);
+            let is_muted = unquoted(&set["muted"]) == true;
+            let ignores_broadcasts = unquoted(&set["suppress_at_channel"]) == true;
+            prefs.channels.insert(channel.clone(), ChannelPrefs { level, is_muted, ignores_broadcasts });
+        }
+        for channel in list(&values[MUTED]) {
+            prefs.channels.entry(channel.to_owned()).or_default().is_muted = true;
+        }
+        for keyword in list(&values[KEYWORDS]).chain(list(&global["global_keywords"])) {
+            prefs.add_keyword(keyword);
+        }
+        if unquoted(&values[DND_ENABLED]) == true {
+            prefs.quiet_hours = QuietHours::parse(values);
+            if prefs.quiet_hours.is_none() {
+                prefs.problems.push(format!(
+                    "the schedule is ignored: {DND_START} and {DND_END} must be different times such as 22:00, and \
+                     {DND_OFFSET} less than a day in seconds"
+                ));
+            }
+        }
+        prefs.problems.dedup();
+        prefs
+    }
+
+    /// Parses the level for notifications while away, which defaults to the level for open clients.
+    fn level_of(&mut self, mobile: &Value, desktop: &Value) -> Option<Level> {
+        let level = if mobile.is_null() { desktop } else { mobile };
+        match level.as_str() {
+            Some("everything") => Some(Level::Everything),
+            Some("mentions_dms") => Some(Level::Mentions),
+            Some("nothing") => Some(Level::Nothing),
+            _ if level.is_null() => None,
+            _ => {
+                self.problems.push(format!("a level in {ALL} is not everything, mentions_dms or nothing"));
+                None
+            }
+        }
+    }
+
+    fn add_keyword(&mut self, keyword: &str) {
+        if self.keywords.iter().any(|(known, _)| known == keyword) {
+            return;
+        }
+        if self.keywords.len() < KEYWORDS_MAX && keyword.chars().count() <= KEYWORD_CHARS_MAX {
+            self.keywords.push((keyword.to_owned(), tokens(keyword)));
+        } else {
+            self.problems
+                .push(format!("only {KEYWORDS_MAX} keywords of up to {KEYWORD_CHARS_MAX} characters notify"));
+        }
+    }
+
+    /// Returns whether a message notifies the user, who is a member of its conversation.
+    pub(super) fn wants(&self, user: &UserId, facts: &Facts) -> bool {
+        let channel = self.channels.get(facts.channel.as_str()).copied().unwrap_or_default();
+        let level = channel.level.unwrap_or(self.level);
+        if facts.sender == user.as_str() || channel.is_muted || level == Level::Nothing {
+            return false;
+        }
+        facts.is_direct
+            || facts.mentioned.contains(user)
+            || (facts.is_broadcast && !channel.ignores_broadcasts)
+            || (facts.followers.contains(user) && !self.ignores_threads)
+            || (facts.is_in_channel && level == Level::Everything)
+            || self.keywords.iter().any(|(_, keyword)| facts.contains(keyword))
+    }
+
+    /// Returns the summary for the workspace's directory, without devices.
+    pub(super) fn listener(&self) -> Listener {
+        let chosen = self.channels.iter().filter(|(_, channel)| channel.level == Some(Level::Everything));
+        Listener {
+            keywords: self.keywords.iter().map(|(keyword, _)| keyword.clone()).collect(),
+            everything: self.level == Level::Everything,
+            channels: chosen.map(|(id, _)| id.clone()).collect(),
+            devices: Vec::new(),
+        }
+    }
+
+    /// Returns the start and end of the current or next scheduled period of Do Not Disturb.
+    pub fn quiet_period(&self, now_us: Micros) -> Option<(Micros, Micros)> {
+        let QuietHours { start_s, length_s, ended_s } = self.quiet_hours?;
+        let now_s = (now_us / 1_000_000) as i64;
+        let latest = now_s - (now_s - start_s).rem_euclid(DAY_S);
+        let start =
+            if latest + length_s > now_s && latest + length_s != ended_s { latest } else { latest + DAY_S };
+        Some((u64::try_from(start).ok()? * 1_000_000, u64::try_from(start + length_s).ok()? * 1_000_000))
+    }
+}
+
+impl QuietHours {
+    fn parse(values: &Value) -> Option<Self> {
+        let time = |name: &str, default: &str| {
+            let text = if values[name].is_null() { default } else { values[name].as_str()? };
+            let (hours, minutes) = text.split_once(':')?;
+            let (hours, minutes): (u8, u8) = (hours.parse().ok()?, minutes.parse().ok()?);
+            (hours < 24 && minutes < 60).then(|| i64::from(hours) * 3600 + i64::from(minutes) * 60)
+        };
+        let (start_s, end_s) = (time(DND_START, "22:00")?, time(DND_END, "08:00")?);
+        let offset = unquoted(&values[DND_OFFSET]);
+        let offset_s = if offset.is_null() { 0 } else { offset.as_i64()? };
+        let ended_s = unquoted(&values[DND_ENDED]).as_i64().unwrap_or(0);
+        let is_valid = start_s != end_s && (1 - DAY_S..DAY_S).contains(&offset_s);
+        is_valid.then(|| Self {
+            start_s: start_s - offset_s,
+            length_s: (end_s - start_s).rem_euclid(DAY_S),
+            ended_s,
+        })
+    }
+}
+
+/// Parses a string as JSON. A client that posts a form sends every value as a string.
+fn unquoted(value: &Value) -> Value {
+    value.as_str().and_then(|text| serde_json::from_str(text).ok()).unwrap_or_else(|| value.clone())
+}
+
+fn list(value: &Value) -> impl Iterator<Item = &str> {
+    value.as_str().unwrap_or_default().split(',').map(str::trim).filter(|item| !item.is_empty())
+}
+
+/// Returns the end time of a user's snooze, or 0 if none is active.
+pub async fn snoozed_until(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<Micros, StoreError> {
+    let row = context.store.item(&Context::user(workspace, user), ItemKind::Snooze, SNOOZE).await?;
+    match row.and_then(|row| row.what) {
+        Some(What::Snooze(Snooze { until_us })) if until_us > context.host.now_us() => Ok(until_us),
+        _ => Ok(0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    const HOUR_US: Micros = 3600 * 1_000_000;
+    const MIDNIGHT_US: Micros = 20_000 * 24 * HOUR_US;
+
+    #[test]
+    fn the_schedule_spans_midnight_in_the_users_zone() {
+        let mut values = json!({ "dnd_enabled": "true", "dnd_tz_offset": 7200 });
+        let period = |values: &Value, hour: u64| {
+            let (start, end) = Prefs::parse(values).quiet_period(MIDNIGHT_US + hour * HOUR_US).unwrap();
+            ((start - MIDNIGHT_US) / HOUR_US, (end - MIDNIGHT_US) / HOUR_US)
+        };
+        assert_eq!(
+            [6, 20, 29, 30].map(|hour| period(&values, hour)),
+            [(20, 30), (20, 30), (20, 30), (44, 54)]
+        );
+        values[DND_ENDED] = ((MIDNIGHT_US + 30 * HOUR_US) / 1_000_000).into();
+        assert_eq!(period(&values, 21), (44, 54));
+    }
+}

@@ -1,0 +1,296 @@
+//! The consumer's sink, which finds the recipients of new messages and adds the messages to their queues.
+
+use super::cursors::Cursors;
+use super::directory::{self, Directory};
+use super::facts::{self, FactReader, Facts};
+use super::prefs::Prefs;
+use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
+use actors_channel::channel::load;
+use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
+use actors_context::Context;
+use actors_model::access::{Actor, InWorkspace};
+use actors_model::command::Command;
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use futures::FutureExt;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::event::Body;
+use proto::v1::item_row::What;
+use proto::v1::{Event, MessageRow, NotificationQueue, QueuedMessage};
+use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::sync::OnceCell;
+
+/// An older message notifies nobody, however far the consumer is behind.
+const AGE_MAX_US: Micros = 24 * 3600 * 1_000_000;
+/// For more candidates than this, the conversation's members are listed instead of looked up.
+const LOOKUPS_MAX: usize = 8;
+
+pub(super) struct NotificationSink {
+    notifier: Notifier,
+    cursors: Cursors,
+    started_us: Micros,
+    /// The time at which the first node with a mail server started.
+    mail_since_us: OnceCell<Micros>,
+}
+
+/// New messages of one conversation.
+struct Round<'a> {
+    log: &'a LogId,
+    directory: &'a Directory,
+    mail_since_us: Option<Micros>,
+    messages: Vec<Facts>,
+}
+
+impl Sink for NotificationSink {
+    /// Without a mail server, a workspace in which no device is subscribed has no recipients.
+    fn ignored(&self, workspaces: BTreeSet<WorkspaceId>) -> SinkFuture<'_, BTreeSet<WorkspaceId>> {
+        Box::pin(async move {
+            if self.notifier.has_mail() || workspaces.is_empty() {
+                return Ok(BTreeSet::new());
+            }
+            let mut directories = self.cursors.directories(workspaces).await?;
+            directories.retain(|_, directory| directory.push_since_us.is_none());
+            Ok(directories.into_keys().collect())
+        })
+    }
+
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        async move { self.read_cursors(logs).await.map_err(consumer_error) }.boxed()
+    }
+
+    fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {
+        async move { self.deliver_all(batches).await.map_err(consumer_error) }.boxed()
+    }
+}
+
+fn consumer_error(refusal: Refusal) -> ConsumerError {
+    ConsumerError(refusal.to_string())
+}
+
+impl NotificationSink {
+    pub(super) fn new(notifier: Notifier) -> Self {
+        let (cursors, started_us) = (Cursors::new(&notifier.0.context), notifier.0.context.host.now_us());
+        Self { notifier, cursors, started_us, mail_since_us: OnceCell::new() }
+    }
+
+    fn context(&self) -> &Context {
+        &self.notifier.0.context
+    }
+
+    /// Returns the time of the oldest message that may be mailed, or `None` without a mail server.
+    async fn mail_since_us(&self) -> Result<Option<Micros>, Refusal> {
+        if !self.notifier.has_mail() {
+            return Ok(None);
+        }
+        let load = || async move {
+            let stored =
+                Box::pin(logs::cluster_value(self.context(), "mail_since", self.started_us.to_string()));
+            Ok::<Micros, Refusal>(stored.await?.parse().unwrap_or(self.started_us))
+        };
+        Ok(Some(*self.mail_since_us.get_or_try_init(load).await?))
+    }
+
+    /// Returns the time of the oldest message that may notify anybody in a workspace.
+    fn floor_us(&self, directory: &Directory, mail_since_us: Option<Micros>) -> Micros {
+        let since_us = mail_since_us.into_iter().chain(directory.push_since_us).min().unwrap_or(Micros::MAX);
+        since_us.max(self.context().host.now_us().saturating_sub(AGE_MAX_US))
+    }
+
+    /// A log without a message that may notify counts as processed, so old history is never read. The heads are read
+    /// before the directories, so that no message after a new subscription is skipped.
+    async fn read_cursors(&self, logs: Vec<LogId>) -> Result<Vec<u64>, Refusal> {
+        let mail_since_us = self.mail_since_us().await?;
+        let mut cursors: Vec<Option<u64>> = logs.iter().map(|log| self.cursors.cached(log)).collect();
+        let unknown: Vec<usize> = (0..logs.len()).filter(|at| cursors[*at].is_none()).collect();
+        if !unknown.is_empty() {
+            let unknown_logs: Vec<LogId> = unknown.iter().map(|at| logs[*at].clone()).collect();
+            let workspaces: BTreeSet<WorkspaceId> =
+                unknown_logs.iter().map(|log| log.workspace.clone()).collect();
+            let heads = match self.context().store.heads(unknown_logs).await {
+                // The consumer then reads each log, and skips the damaged one.
+                Err(StoreError::Damaged(_)) => vec![None; unknown.len()],
+                heads => heads?,
+            };
+            let directories = self.cursors.directories(workspaces).await?;
+            for (at, head) in unknown.into_iter().zip(heads) {
+                let floor_us = self.floor_us(&directories[&logs[at].workspace], mail_since_us);
+                cursors[at] = Some(match head {
+                    Some(head) if head.last_us < floor_us => head.tail,
+                    head => self.cursors.read(&logs[at], head.map_or(0, |head| head.tail), floor_us).await?,
+                });
+            }
+        }
+        Ok(cursors.into_iter().flatten().collect())
+    }
+
+    async fn deliver_all(&self, batches: Vec<Batch>) -> Result<(), Refusal> {
+        let mail_since_us = self.mail_since_us().await?;
+        let workspaces: BTreeSet<WorkspaceId> =
+            batches.iter().map(|batch| batch.log.workspace.clone()).collect();
+        let directories = self.cursors.directories(workspaces).await?;
+        let mut work = Vec::new();
+        for (workspace, directory) in directories {
+            let own = batches.iter().filter(|batch| batch.log.workspace == workspace).collect();
+            work.push(self.deliver_in(workspace, directory, own, mail_since_us).boxed());
+        }
+        run_all(work).await
+    }
+
+    /// Processes the batches of one workspace.
+    async fn deliver_in(
+        &self,
+        workspace: WorkspaceId,
+        mut directory: Arc<Directory>,
+        batches: Vec<&Batch>,
+        mail_since_us: Option<Micros>,
+    ) -> Result<(), Refusal> {
+        // Only email reaches users whose settings predate the directory. Subscribing a device enters them.
+        if mail_since_us.is_some() && !directory.is_complete {
+            Box::pin(directory::complete(self.context(), &workspace)).await?;
+            directory = Arc::new(Directory::read(self.context(), &workspace, 0).await?);
+        }
+        let mut work = Vec::new();
+        for batch in batches {
+            work.push(self.deliver_batch(batch, &directory, mail_since_us).boxed());
+        }
+        run_all(work).await
+    }
+
+    async fn deliver_batch(
+        &self,
+        batch: &Batch,
+        directory: &Directory,
+        mail_since_us: Option<Micros>,
+    ) -> Result<(), Refusal> {
+        let (context, log, floor_us) = (self.context(), &batch.log, self.floor_us(directory, mail_since_us));
+        let posts: Vec<MessageRow> =
+            batch.events.iter().filter_map(|event| new_post(event, floor_us)).collect();
+        let mut is_direct = self.cursors.is_direct(log);
+        if let Some(channel) = log.channel.conversation()
+            && !posts.is_empty()
+        {
+            if is_direct.is_none() {
+                is_direct =
+                    context.store.conversation(&log.workspace, channel).await?.as_ref().map(facts::is_direct);
+            }
+            let mut reader = FactReader::new(log, channel, is_direct == Some(true));
+            let mut round = Round { log, directory, mail_since_us, messages: Vec::new() };
+            for post in posts {
+                round.messages.push(reader.read(context, &post).await?);
+            }
+            let mut work = Vec::new();
+            for user in self.candidates(&round).await? {
+                work.push(self.notify(&round, user).boxed());
+            }
+            run_all(work).await?;
+        }
+        self.cursors.advance(batch, is_direct);
+        Ok(())
+    }
+
+    /// Returns the members whom any of the messages may notify.
+    async fn candidates(&self, round: &Round<'_>) -> Result<BTreeSet<UserId>, StoreError> {
+        let (store, log) = (&self.context().store, round.log);
+        let mut users = round.directory.candidates(&round.messages);
+        for facts in &round.messages {
+            users.extend(facts.mentioned.iter().chain(facts.followers.iter()).cloned());
+        }
+        let is_for_all = round.messages.iter().any(|facts| facts.is_direct || facts.is_broadcast);
+        let is_reachable = |user: &UserId| {
+            (round.mail_since_us.is_some() || round.directory.devices.contains_key(user))
+                && round.messages.iter().any(|facts| facts.sender != user.as_str())
+        };
+        users.retain(is_reachable);
+        let mut members = BTreeSet::new();
+        if is_for_all || users.len() > LOOKUPS_MAX {
+            for (user, _) in load::all_pages(|after| store.members(log, after, READ_ROWS_MAX)).await? {
+                if is_reachable(&user) && (is_for_all || users.contains(&user)) {
+                    members.insert(user);
+                }
+            }
+            return Ok(members);
+        }
+        for user in users {
+            if store.member(log, &user).await?.is_some() {
+                members.insert(user);
+            }
+        }
+        Ok(members)
+    }
+
+    /// Adds the messages that a member wants to each of their queues.
+    async fn notify(&self, round: &Round<'_>, user: UserId) -> Result<(), Refusal> {
+        let (context, workspace) = (self.context(), &round.log.workspace);
+        let row = context.store.user(workspace, &user).await?;
+        let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
+            return Ok(());
+        };
+        let mut queues: Vec<(String, Micros)> = Vec::new();
+        for device in round.directory.devices.get(&user).into_iter().flatten() {
+            queues.push((format!("{PUSH_QUEUE}{}", device.id), device.since_us));
+        }
+        let mail_since_us = round.mail_since_us.filter(|_| !row.email.is_empty());
+        if queues.is_empty() && mail_since_us.is_none() {
+            return Ok(());
+        }
+        let prefs = Prefs::read(context, workspace, &user).await?;
+        queues.extend(mail_since_us.filter(|_| !prefs.refuses_mail).map(|us| (MAIL_QUEUE.to_owned(), us)));
+        let mut work = Vec::new();
+        for facts in &round.messages {
+            for (queue, since_us) in &queues {
+                if facts.us >= *since_us && prefs.wants(&user, facts) {
+                    work.push(self.enqueue(workspace, &user, queue, facts).boxed());
+                }
+            }
+        }
+        run_all(work).await
+    }
+
+    /// Adds a message to a queue, under a key that makes a repetition a no-op even after the message was sent.
+    async fn enqueue(
+        &self,
+        workspace: &WorkspaceId,
+        user: &UserId,
+        queue: &str,
+        facts: &Facts,
+    ) -> Result<(), Refusal> {
+        let hash = Sha256::digest(format!("{queue}/{}/{}", facts.channel, facts.us).as_bytes());
+        let key = proto::key::mint(facts.us, u128::from_be_bytes(std::array::from_fn(|at| hash[at])));
+        let change = NotificationQueue {
+            user: user.to_string(),
+            messages: vec![QueuedMessage { channel: facts.channel.to_string(), us: facts.us }],
+            at_us: facts.us + self.notifier.delay_us(queue),
+            ..NotificationQueue::default()
+        };
+        let command =
+            Command::system(key, logs::keep(queue, What::NotificationQueue(change), PutCondition::Either));
+        match self.context().execute(logs::of_user(workspace, user), command).await {
+            Ok(done) if !done.retried => {
+                metrics::counter!("waggle_notifications_queued_total", "medium" => medium(queue))
+                    .increment(1);
+                Ok(())
+            }
+            // A node with another delay has added the message, or the log cannot tell any more whether one has.
+            Ok(_) | Err(Refusal::KeyReused | Refusal::BadKey(_)) => Ok(()),
+            Err(refusal) => Err(refusal),
+        }
+    }
+}
+
+/// Returns the message that an event posts, unless it is old, imported or deleted.
+fn new_post(event: &Event, floor_us: Micros) -> Option<MessageRow> {
+    let Some(Body::Posted(posted)) = &event.body else { return None };
+    let content = posted.content.as_ref().filter(|content| !content.redacted)?;
+    (!event.past && event.us >= floor_us).then(|| MessageRow {
+        us: event.us,
+        sender: event.sender.clone(),
+        content: Some(proto::v1::Content { text: content.text.clone(), ..Default::default() }),
+        thread_us: posted.thread_us,
+        reply_broadcast: posted.reply_broadcast,
+        ..MessageRow::default()
+    })
+}

@@ -1,0 +1,91 @@
+//! Checks a queued message against the present: it must exist, be unread, and still concern a user who may read it.
+
+use super::facts::{self, FactReader};
+use super::prefs::Prefs;
+use super::threads;
+use actors_context::Context;
+use actors_model::access::{Actor, InConversation, Place};
+use actors_store::{LogId, StoreError};
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::ts::Micros;
+use proto::v1::{ConversationRow, MessageKind, MessageRow, QueuedMessage};
+use std::collections::BTreeMap;
+
+/// A message that is to be sent, with its current text.
+pub(super) struct Unread {
+    pub(super) channel: ConversationId,
+    /// The conversation's name, or `None` for a direct one.
+    pub(super) channel_name: Option<String>,
+    pub(super) row: MessageRow,
+}
+
+/// The result of a check. The error is the metric label of the reason why the message is not sent.
+pub(super) type Verdict = Result<Unread, &'static str>;
+
+/// Checks the messages of one user.
+pub(super) struct Checker<'a> {
+    context: &'a Context,
+    workspace: &'a WorkspaceId,
+    user: &'a UserId,
+    prefs: &'a Prefs,
+    /// The time of the last message read in each conversation.
+    marks: BTreeMap<ConversationId, Micros>,
+    /// The conversations that were checked. `None` means that the user is not a member.
+    conversations: BTreeMap<ConversationId, Option<(ConversationRow, FactReader)>>,
+}
+
+impl<'a> Checker<'a> {
+    pub(super) async fn new(
+        context: &'a Context,
+        workspace: &'a WorkspaceId,
+        user: &'a UserId,
+        prefs: &'a Prefs,
+    ) -> Result<Self, StoreError> {
+        let marks = context.store.marks(workspace, user).await?;
+        let marks = marks.into_iter().map(|(channel, mark)| (channel, mark.us)).collect();
+        Ok(Self { context, workspace, user, prefs, marks, conversations: BTreeMap::new() })
+    }
+
+    pub(super) async fn check(&mut self, queued: &QueuedMessage) -> Result<Verdict, StoreError> {
+        let Ok(channel) = ConversationId::parse(&queued.channel) else { return Ok(Err("deleted")) };
+        let (context, log) = (self.context, Context::conversation(self.workspace, &channel));
+        let row = context.store.message(&log, queued.us).await?;
+        let Some(row) = row.filter(|row| row.kind() != MessageKind::Tombstone) else {
+            return Ok(Err("deleted"));
+        };
+        if self.is_read(&log, self.marks.get(&channel).copied().unwrap_or(0), &row).await? {
+            return Ok(Err("read"));
+        }
+        if !self.conversations.contains_key(&channel) {
+            let is_member = context.store.member(&log, self.user).await?.is_some();
+            let may =
+                |row: &_| Actor::MEMBER.may_in(Place::new(row, is_member), InConversation::Attend).is_ok();
+            let found = context.store.conversation(self.workspace, &channel).await?.filter(may);
+            let reader = FactReader::new(&log, &channel, found.as_ref().is_some_and(facts::is_direct));
+            self.conversations.insert(channel.clone(), found.map(|found| (found, reader)));
+        }
+        let Some(Some((conversation, reader))) = self.conversations.get_mut(&channel) else {
+            return Ok(Err("no_access"));
+        };
+        let facts = reader.read(context, &row).await?;
+        if !self.prefs.wants(self.user, &facts) {
+            return Ok(Err("unwanted"));
+        }
+        let channel_name = (!facts.is_direct).then(|| conversation.name.clone());
+        Ok(Ok(Unread { channel, channel_name, row }))
+    }
+
+    /// A conversation's mark covers a reply only if the reply is shown there, or the mark is in the same thread.
+    async fn is_read(&self, log: &LogId, mark_us: Micros, row: &MessageRow) -> Result<bool, StoreError> {
+        if row.thread_us == 0 || (row.reply_broadcast && mark_us >= row.us) {
+            return Ok(mark_us >= row.us);
+        }
+        if mark_us >= row.us {
+            let marked = self.context.store.message(log, mark_us).await?;
+            if marked.is_some_and(|marked| marked.thread_us == row.thread_us) {
+                return Ok(true);
+            }
+        }
+        threads::has_read(self.context, log, row, self.user).await
+    }
+}

@@ -1,0 +1,120 @@
+//! A workspace's retention setting, and its text form.
+
+use actors_context::Context;
+use actors_store::StoreError;
+use proto::id::WorkspaceId;
+use proto::v1::ItemKind;
+use proto::v1::item_row::What;
+use std::{fmt, str::FromStr};
+
+/// The id of the preference in the workspace's log. Its value is the period's text as a JSON string.
+pub const ITEM_ID: &str = "retention";
+
+const HOUR: u64 = 3600;
+const DAY: u64 = 24 * HOUR;
+/// The units, each with its seconds and its spellings. `m` is none of them, because it could mean minutes or months.
+const UNITS: [(u64, &[&str]); 6] = [
+    (365 * DAY, &["y", "year", "years"]),
+    (DAY, &["d", "day", "days"]),
+    (7 * DAY, &["w", "week", "weeks"]),
+    (HOUR, &["h", "hour", "hours"]),
+    (60, &["min", "minute", "minutes"]),
+    (1, &["s", "second", "seconds"]),
+];
+
+/// How long a workspace keeps messages and files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Period {
+    /// The period in the node's `retention_hours`.
+    Default,
+    /// Without a limit.
+    Forever,
+    /// For this many seconds, at least one.
+    Seconds(u64),
+}
+
+/// A text that is not a period.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "{0:?} is not a retention period, so nothing was changed. Give a whole number above 0 with a unit (s, min, \
+     h, d, w or y) such as 90d, or `forever`, or `default`"
+)]
+pub struct PeriodError(String);
+
+impl Period {
+    /// Reads a workspace's setting. A value that this build does not understand deletes nothing.
+    pub async fn of(context: &Context, workspace: &WorkspaceId) -> Result<Self, StoreError> {
+        let item = context.store.item(&Context::workspace(workspace), ItemKind::Preference, ITEM_ID).await?;
+        Ok(match item.and_then(|item| item.what) {
+            Some(What::Preference(setting)) => {
+                setting.value.trim_matches('"').parse().unwrap_or(Self::Forever)
+            }
+            _ => Self::Default,
+        })
+    }
+
+    /// Returns the period in force, or `None` if data is kept forever.
+    pub fn seconds(self, default_hours: u64) -> Option<u64> {
+        match self {
+            Self::Default => (default_hours > 0).then(|| default_hours.saturating_mul(HOUR)),
+            Self::Forever => None,
+            Self::Seconds(seconds) => Some(seconds),
+        }
+    }
+}
+
+impl FromStr for Period {
+    type Err = PeriodError;
+
+    fn from_str(text: &str) -> Result<Self, PeriodError> {
+        let lower = text.trim().to_lowercase();
+        let (number, unit) = lower.split_at(lower.find(|c: char| !c.is_ascii_digit()).unwrap_or(lower.len()));
+        let unit = UNITS.iter().find(|(_, names)| names.contains(&unit.trim_start()));
+        let seconds =
+            number.parse::<u64>().ok().zip(unit).and_then(|(count, (each, _))| count.checked_mul(*each));
+        match (lower.as_str(), seconds) {
+            ("default", _) => Ok(Self::Default),
+            ("forever" | "off", _) => Ok(Self::Forever),
+            (_, Some(seconds @ 1..)) => Ok(Self::Seconds(seconds)),
+            _ => Err(PeriodError(text.to_owned())),
+        }
+    }
+}
+
+impl fmt::Display for Period {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Default => f.write_str("default"),
+            Self::Forever => f.write_str("forever"),
+            Self::Seconds(seconds) => {
+                let unit = UNITS.iter().find(|(each, _)| seconds.is_multiple_of(*each));
+                let (each, names) = unit.expect("the last unit is one second");
+                write!(f, "{}{}", seconds / each, names[0])
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_period_needs_a_clear_unit() {
+        let cases = [
+            ("90d", "90d"),
+            (" 2 Weeks", "14d"),
+            ("48h", "2d"),
+            ("7y", "7y"),
+            ("90s", "90s"),
+            ("off", "forever"),
+        ];
+        for (text, shown) in cases {
+            let period: Period = text.parse().unwrap();
+            assert_eq!((period.to_string().as_str(), shown.parse()), (shown, Ok(period)));
+        }
+        for text in ["", "90", "0d", "6m", "6 months", "1.5y", "1,000d", "-3d", "d", "99999999999999999y"] {
+            assert!(text.parse::<Period>().is_err(), "{text}");
+        }
+    }
+}

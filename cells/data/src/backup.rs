@@ -1,0 +1,71 @@
+//! Backups of the embedded store and its files.
+//!
+//! The node that has the store streams a backup to each connection on a Unix socket in its data directory. The
+//! `waggle admin` process writes it to a ZIP file, so the node needs no access to the destination.
+
+mod restore;
+mod save;
+mod source;
+
+pub use restore::{Destination, Verified, restore, verify};
+pub use save::save;
+pub use source::Source;
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// Name of the socket in the data directory.
+pub const SOCKET_FILE: &str = "backup.sock";
+/// The folder in which `waggle up` keeps the store, within its data directory.
+pub const UP_STORE_FOLDER: &str = "store";
+/// The version of the archive's layout.
+const LAYOUT: u32 = 1;
+/// The archive's entries: the manifest, the rows of all tables, and the folder of file contents.
+const MANIFEST_ENTRY: &str = "waggle-backup.json";
+const ROWS_ENTRY: &str = "store.rows";
+const FILES_PREFIX: &str = "files/";
+/// Maximum size of a frame's payload, in bytes.
+const FRAME_BYTES_MAX: usize = 1024 * 1024;
+/// Either side gives up when the other makes no progress for this long.
+const STALL_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The first byte of each frame on the socket. The payload's length follows as four big-endian bytes.
+mod frame {
+    /// Starts the entry with this name.
+    pub(super) const ENTRY: u8 = b'E';
+    /// Continues the current entry.
+    pub(super) const DATA: u8 = b'D';
+    /// Abandons the current entry, because its file was deleted while it was read.
+    pub(super) const ABANDON: u8 = b'A';
+    /// Names an earlier entry whose file was deleted before the snapshot.
+    pub(super) const OBSOLETE: u8 = b'O';
+    /// Ends the backup with its summary, in JSON.
+    pub(super) const DONE: u8 = b'.';
+    /// Ends the backup with the reason for its failure.
+    pub(super) const FAILED: u8 = b'!';
+}
+
+/// What a backup contains.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Summary {
+    /// The time of the snapshot.
+    pub created_us: u64,
+    /// The format of the store's rows.
+    pub store_format: u32,
+    /// The number of rows.
+    pub rows: u64,
+    /// The number of stored files, counting each thumbnail and photo size.
+    pub files: u64,
+    /// The data that was already damaged or missing on the node.
+    pub warnings: Vec<String>,
+}
+
+/// The archive's table of contents. Unlike the ZIP directory, it has a checksum.
+#[derive(Debug, Serialize, Deserialize)]
+struct Manifest {
+    layout: u32,
+    summary: Summary,
+    blobs: BTreeSet<String>,
+}

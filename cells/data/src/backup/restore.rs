@@ -1,0 +1,222 @@
+//! Verifies a backup, and restores it into a data directory that has no store.
+//!
+//! Nothing is written until the whole archive has been verified. The store file gets its name last, so an interrupted
+//! restore leaves no store and can be run again.
+
+use super::{FILES_PREFIX, LAYOUT, MANIFEST_ENTRY, Manifest, ROWS_ENTRY, Summary, UP_STORE_FOLDER};
+use crate::store_identity;
+use actors_files::blobs::BlobStore;
+use actors_files::inventory::is_blob_name;
+use anyhow::{Context, Result, anyhow, bail, ensure};
+use cells_config::Config;
+use cells_files::blobs::FolderBlobs;
+use cells_files::blobs::s3::S3Blobs;
+use cells_machine::data_directory::{DataDirectory, STORE_FILE};
+use cells_store_redb::dump::{FORMAT, OfflineStore, RawRow};
+use cluster::host::Host;
+use futures::TryStreamExt;
+use indicatif::ProgressBar;
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read};
+use std::path::{Path, PathBuf};
+use zip::ZipArchive;
+
+/// Name of the store file while it is being restored.
+const PARTIAL_FILE: &str = "store.redb.restoring";
+/// Number of bytes of rows in one transaction.
+const TRANSACTION_BYTES: usize = 16 * 1024 * 1024;
+/// Number of bytes of a file that are read at a time.
+const PIECE_BYTES: u64 = 256 * 1024;
+/// Maximum size of the manifest, in bytes. It names about ten million files.
+const MANIFEST_BYTES_MAX: u64 = 1 << 30;
+
+/// A backup whose checksums are all correct.
+pub struct Verified {
+    zip: ZipArchive<BufReader<File>>,
+    manifest: Manifest,
+}
+
+impl Verified {
+    /// Returns what the backup contains.
+    pub fn summary(&self) -> &Summary {
+        &self.manifest.summary
+    }
+}
+
+/// Reads a whole backup and verifies its checksums.
+pub fn verify(path: &Path, progress: &ProgressBar) -> Result<Verified> {
+    let shown = path.display();
+    ensure!(!path.is_dir(), "{shown} is a folder; name the file that `waggle admin backup` wrote");
+    let file = File::open(path).with_context(|| format!("cannot open {shown}"))?;
+    let damaged = |why: &dyn std::fmt::Display| {
+        anyhow!("{shown} is damaged, truncated or not a backup ({why}). Copy it again, or use another backup")
+    };
+    let mut zip = ZipArchive::new(BufReader::new(file)).map_err(|error| damaged(&error))?;
+    if zip.index_for_name(MANIFEST_ENTRY).is_none() && zip.index_for_name("users.json").is_some() {
+        bail!("{shown} is a Slack export, not a backup; use `waggle admin import`");
+    }
+    let mut text = Vec::new();
+    let entry = zip.by_name(MANIFEST_ENTRY).map_err(|_| damaged(&format!("it has no {MANIFEST_ENTRY}")))?;
+    entry.take(MANIFEST_BYTES_MAX).read_to_end(&mut text).map_err(|error| damaged(&error))?;
+    let manifest: Manifest = serde_json::from_slice(&text).map_err(|error| damaged(&error))?;
+    if manifest.layout > LAYOUT || manifest.summary.store_format > FORMAT {
+        bail!("{shown} was written by a newer version of Waggle; restore it with that version");
+    }
+    if let Some(name) = manifest.blobs.iter().find(|name| !is_blob_name(name)) {
+        return Err(damaged(&format!("{name:?} is not the name of a stored file")));
+    }
+    for name in manifest.blobs.iter().map(|name| format!("{FILES_PREFIX}{name}")) {
+        let read = zip.by_name(&name).map_err(io::Error::from);
+        read.and_then(|entry| io::copy(&mut progress.wrap_read(entry), &mut io::sink()))
+            .map_err(|error| damaged(&format!("{name}: {error}")))?;
+    }
+    let mut backup = Verified { zip, manifest };
+    backup.read_rows(progress, |_| Ok(())).map_err(|error| damaged(&format!("{ROWS_ENTRY}: {error}")))?;
+    Ok(backup)
+}
+
+/// A locked data directory that has no store.
+pub struct Destination {
+    directory: DataDirectory,
+    /// The folder that receives the store file.
+    store_folder: PathBuf,
+}
+
+impl Destination {
+    /// Creates and locks the directory. With `is_for_up`, the store goes where `waggle up` expects it.
+    pub fn lock(data: &Path, is_for_up: bool) -> Result<Self> {
+        let directory = DataDirectory::lock(data)
+            .map_err(|error| anyhow!("{error}; stop that process, or choose another directory"))?;
+        let (root, of_up) = (directory.path().to_owned(), directory.path().join(UP_STORE_FOLDER));
+        for file in [root.join(STORE_FILE), of_up.join(STORE_FILE)] {
+            ensure!(
+                file.symlink_metadata().is_err(),
+                "the data directory is not empty: {} exists and was left unchanged. Move the directory away, or \
+                 choose another",
+                file.display()
+            );
+        }
+        Ok(Self { directory, store_folder: if is_for_up { of_up } else { root } })
+    }
+
+    /// Returns the path of a file in the directory.
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
+    }
+
+    /// Gives a complete, closed file an identity of its own, makes it the directory's store, and returns its new path.
+    pub(crate) async fn install(&self, host: &Host, file: &Path) -> Result<PathBuf> {
+        Box::pin(store_identity::renew_file(host, file)).await?;
+        let installed = self.store_folder.join(STORE_FILE);
+        fs::create_dir_all(&self.store_folder)?;
+        fs::rename(file, &installed)?;
+        File::open(&self.store_folder)?.sync_all()?;
+        File::open(self.directory.path())?.sync_all()?;
+        Ok(installed)
+    }
+}
+
+/// Writes the files to the configured file storage, and then the store.
+pub async fn restore(
+    host: &Host,
+    backup: &mut Verified,
+    (destination, config): (&Destination, &Config),
+    progress: &ProgressBar,
+) -> Result<()> {
+    let blobs: Box<dyn BlobStore> = if config.files.store.is_empty() {
+        let folder =
+            config.files_folder(destination.directory.path()).unwrap_or_else(|| destination.file("files"));
+        let opened = FolderBlobs::open(host.clone(), &folder);
+        Box::new(opened.with_context(|| format!("cannot use the folder {}", folder.display()))?)
+    } else {
+        let bucket = S3Blobs::new(host.clone(), &config.files)?;
+        Box::pin(bucket.check()).await?;
+        Box::new(bucket)
+    };
+    let mut absent = Vec::new();
+    for name in backup.manifest.blobs.clone() {
+        if !backup.is_stored(&*blobs, &name).await? {
+            absent.push(name);
+        }
+    }
+    for name in absent {
+        let written = backup.write_blob(&*blobs, &name, progress).await;
+        written.with_context(|| {
+            format!("cannot write the file {name}; fix the cause and run the command again")
+        })?;
+    }
+    let partial = destination.file(PARTIAL_FILE);
+    let written = match backup.write_store(&partial, progress) {
+        Ok(()) => destination.install(host, &partial).await,
+        Err(error) => Err(error),
+    };
+    if written.is_err() {
+        let _ = fs::remove_file(&partial); // the next attempt removes it too
+    }
+    let file = written.context("cannot write the store; check the free space and run the command again")?;
+    Box::pin(crate::store_copy::audit::record_in_file(host, &file, "store.restore")).await;
+    Ok(())
+}
+
+impl Verified {
+    /// Passes all rows to `write`, a transaction's worth at a time.
+    fn read_rows(
+        &mut self,
+        progress: &ProgressBar,
+        mut write: impl FnMut(&[RawRow]) -> Result<()>,
+    ) -> Result<()> {
+        let mut entry = BufReader::new(progress.wrap_read(self.zip.by_name(ROWS_ENTRY)?));
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        for _ in 0..self.manifest.summary.rows {
+            let row = RawRow::decode(&mut entry)?;
+            bytes += row.size();
+            rows.push(row);
+            if bytes >= TRANSACTION_BYTES {
+                write(&std::mem::take(&mut rows))?;
+                bytes = 0;
+            }
+        }
+        // The read that reaches the end verifies the entry's checksum.
+        ensure!(entry.read(&mut [0])? == 0, "it has more rows than the manifest says");
+        write(&rows)
+    }
+
+    fn write_store(&mut self, path: &Path, progress: &ProgressBar) -> Result<()> {
+        if path.exists() {
+            fs::remove_file(path)?;
+        }
+        let store = OfflineStore::open(path)?;
+        self.read_rows(progress, |rows| Ok(store.insert(rows)?))?;
+        Ok(store.close()?)
+    }
+
+    /// Returns whether the file storage has this blob already. One with other content is an error.
+    async fn is_stored(&mut self, blobs: &dyn BlobStore, name: &str) -> Result<bool> {
+        let Some(mut there) = blobs.read(name, None).await? else { return Ok(false) };
+        let mut entry = self.zip.by_name(&format!("{FILES_PREFIX}{name}"))?;
+        let mut is_equal = there.size == entry.size();
+        while is_equal && let Some(piece) = there.pieces.try_next().await? {
+            let mut saved = vec![0; piece.len()];
+            entry.read_exact(&mut saved)?;
+            is_equal = saved == piece;
+        }
+        ensure!(
+            is_equal,
+            "the file storage already has {name} with other content. Nothing was written. Remove that file, or \
+             restore to an empty folder or bucket"
+        );
+        Ok(true)
+    }
+
+    async fn write_blob(&mut self, blobs: &dyn BlobStore, name: &str, progress: &ProgressBar) -> Result<()> {
+        let mut entry = progress.wrap_read(self.zip.by_name(&format!("{FILES_PREFIX}{name}"))?);
+        let mut writer = blobs.write(name).await?;
+        loop {
+            let mut piece = Vec::new();
+            if (&mut entry).take(PIECE_BYTES).read_to_end(&mut piece)? == 0 {
+                return Ok(writer.finish().await?);
+            }
+            writer.write(piece.into()).await?;
+        }
+    }
+}

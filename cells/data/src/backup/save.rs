@@ -1,0 +1,109 @@
+//! Receives a backup from a node and writes it to a ZIP file.
+
+use super::{FILES_PREFIX, FRAME_BYTES_MAX, LAYOUT, MANIFEST_ENTRY, Manifest, STALL_TIMEOUT, Summary, frame};
+use anyhow::{Context, Result, bail, ensure};
+use indicatif::ProgressBar;
+use std::collections::BTreeSet;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::os::unix::{fs::OpenOptionsExt, net::UnixStream};
+use std::path::{Path, PathBuf};
+use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
+
+/// Saves the backup that a node sends. The file appears only when it is complete and synced, and never replaces one.
+pub fn save(
+    connect: impl FnOnce() -> Result<UnixStream>,
+    path: &Path,
+    progress: &ProgressBar,
+) -> Result<Summary> {
+    let shown = path.display();
+    let is_free = || {
+        ensure!(path.symlink_metadata().is_err(), "{shown} already exists; choose another name");
+        Ok(())
+    };
+    is_free()?;
+    let mut partial = path.as_os_str().to_owned();
+    partial.push(format!(".{}.partial", std::process::id()));
+    let partial = PathBuf::from(partial);
+    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&partial);
+    let file =
+        file.with_context(|| format!("cannot create {shown}; choose a folder that you can write to"))?;
+    let saved = connect().and_then(|node| receive(node, file, progress)).and_then(|mut summary| {
+        is_free()?;
+        fs::rename(&partial, path)?;
+        let sync = || File::open(std::path::absolute(path)?.parent().unwrap_or(Path::new("/")))?.sync_all();
+        if let Err(error) = sync() {
+            summary
+                .warnings
+                .push(format!("{shown} is complete, but a power failure could still lose it: {error}"));
+        }
+        Ok(summary)
+    });
+    if saved.is_err() {
+        let _ = fs::remove_file(&partial); // the error that is returned matters more
+    }
+    saved
+}
+
+fn receive(node: UnixStream, file: File, progress: &ProgressBar) -> Result<Summary> {
+    node.set_read_timeout(Some(STALL_TIMEOUT))?;
+    let (mut node, mut zip) = (BufReader::new(node), ZipWriter::new(BufWriter::new(file)));
+    let (mut blobs, mut current) = (BTreeSet::new(), String::new());
+    let options = SimpleFileOptions::default().large_file(true).unix_permissions(0o600);
+    let unwritten = "cannot write the file; check the free space";
+    let summary: Summary = loop {
+        let (tag, payload) =
+            read_frame(&mut node).context("the node stopped sending; check it and try again")?;
+        let text = || String::from_utf8_lossy(&payload).into_owned();
+        match tag {
+            frame::ENTRY => {
+                current = text();
+                // Most uploads are compressed already.
+                let options = match current.strip_prefix(FILES_PREFIX) {
+                    Some(name) => {
+                        blobs.insert(name.to_owned());
+                        options.compression_method(CompressionMethod::Stored)
+                    }
+                    None => options.compression_level(Some(1)),
+                };
+                zip.start_file(&current, options).context(unwritten)?;
+            }
+            frame::DATA => {
+                zip.write_all(&payload).context(unwritten)?;
+                progress.inc(payload.len() as u64);
+            }
+            frame::ABANDON => {
+                zip.abort_file().context(unwritten)?;
+                blobs.remove(current.trim_start_matches(FILES_PREFIX));
+            }
+            frame::OBSOLETE => _ = blobs.remove(text().trim_start_matches(FILES_PREFIX)),
+            frame::DONE => break serde_json::from_slice(&payload)?,
+            frame::FAILED => bail!("{}", text()),
+            _ => bail!("the node runs another version of Waggle; use the same binary for the backup"),
+        }
+    };
+    let manifest = Manifest { layout: LAYOUT, summary, blobs };
+    let finished = (|| {
+        zip.start_file(MANIFEST_ENTRY, options)?;
+        zip.write_all(&serde_json::to_vec_pretty(&manifest)?)?;
+        let mut file = zip.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
+        // An abandoned entry may have reached beyond the end of the archive.
+        let end = io::Seek::stream_position(&mut file)?;
+        file.set_len(end)?;
+        anyhow::Ok(file.sync_all()?)
+    })();
+    finished.context(unwritten)?;
+    Ok(manifest.summary)
+}
+
+fn read_frame(node: &mut impl Read) -> io::Result<(u8, Vec<u8>)> {
+    let mut header = [0; 5];
+    node.read_exact(&mut header)?;
+    let [tag, length @ ..] = header;
+    let length = u32::from_be_bytes(length) as usize;
+    if length > FRAME_BYTES_MAX {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    let mut payload = vec![0; length];
+    node.read_exact(&mut payload).map(|()| (tag, payload))
+}

@@ -1,0 +1,219 @@
+//! The node's side of a backup.
+//!
+//! The rows come from one snapshot, but file storage has no snapshots, and a file can be deleted before it is sent. The
+//! node therefore sends the files that a snapshot refers to first. If one has disappeared, it takes a newer snapshot
+//! and sends the few files that are new in it. It sends the rows of the first snapshot whose files are complete.
+
+use super::{FILES_PREFIX, FRAME_BYTES_MAX, ROWS_ENTRY, STALL_TIMEOUT, Summary, frame};
+use actors_admin::audit::{Action, AuditLog, Outcome};
+use actors_files::blobs::BlobStore;
+use actors_files::inventory;
+use actors_store::StoreError;
+use anyhow::{Context, Result, bail};
+use cells_operator::caller;
+use cells_store_redb::RedbStore;
+use cells_store_redb::dump::{FORMAT, FileReference, RawRow, Snapshot};
+use cluster::host::Host;
+use futures::StreamExt;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::io::AsyncWriteExt;
+use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::Semaphore;
+
+/// Maximum number of snapshots for one backup.
+const SNAPSHOTS_MAX: usize = 50;
+/// Backoff after a failed accept.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+
+/// The data that a node backs up.
+#[derive(Clone)]
+pub struct Source {
+    host: Host,
+    store: RedbStore,
+    blobs: Option<Arc<dyn BlobStore>>,
+}
+
+impl Source {
+    /// Describes a node's store and its file storage, if it has one.
+    pub fn new(host: Host, store: RedbStore, blobs: Option<Arc<dyn BlobStore>>) -> Self {
+        Self { host, store, blobs }
+    }
+
+    /// Sends a backup to each connection, one at a time, until the process shuts down.
+    pub async fn serve(self, listener: UnixListener) {
+        let running = Arc::new(Semaphore::new(1));
+        loop {
+            let Ok((stream, _)) = listener.accept().await else {
+                self.host.sleep(ACCEPT_BACKOFF).await;
+                continue;
+            };
+            let mut sender = Sender { source: self.clone(), stream, sent: BTreeSet::new() };
+            let Ok(permit) = running.clone().try_acquire_owned() else {
+                // The client learns of the failure either way.
+                let _ = sender.send(frame::FAILED, b"another backup is running; wait until it ends").await;
+                continue;
+            };
+            self.host.spawn("backup", async move {
+                // A store that takes no writes needs its backup most.
+                if let Err(error) = Box::pin(sender.audit()).await {
+                    tracing::warn!(%error, "cannot record the backup in the audit log");
+                }
+                let result = Box::pin(sender.send_backup()).await;
+                drop(permit);
+                let (tag, text) = match result {
+                    Ok(summary) => (frame::DONE, serde_json::json!(summary).to_string()),
+                    Err(error) => (frame::FAILED, format!("{error:#}")),
+                };
+                let is_sent = sender.send(tag, text.as_bytes()).await.is_ok();
+                tracing::info!(complete = is_sent && tag == frame::DONE, result = text, "backup ended");
+            });
+        }
+    }
+
+    async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
+    ) -> Result<T> {
+        Ok(self.host.blocking(work).await.context("the node is stopping")??)
+    }
+
+    /// Takes a snapshot, and lists the blobs that it refers to.
+    async fn snapshot(&self) -> Result<(Snapshot, BTreeSet<String>)> {
+        let store = self.store.clone();
+        self.blocking(move || {
+            let (snapshot, mut names) = (store.snapshot()?, BTreeSet::new());
+            snapshot.visit_files(|reference| {
+                names.extend(match reference {
+                    FileReference::File(workspace, file) => inventory::of_file(workspace, file),
+                    FileReference::User(workspace, user, row) => inventory::of_photo(workspace, user, row),
+                });
+            })?;
+            Ok((snapshot, names))
+        })
+        .await
+    }
+}
+
+/// One backup in progress.
+struct Sender {
+    source: Source,
+    stream: UnixStream,
+    /// The blobs that were sent completely.
+    sent: BTreeSet<String>,
+}
+
+impl Sender {
+    async fn send(&mut self, tag: u8, payload: &[u8]) -> Result<()> {
+        let bytes = [&[tag][..], &(payload.len() as u32).to_be_bytes(), payload].concat();
+        let written = self.source.host.timeout(STALL_TIMEOUT, self.stream.write_all(&bytes)).await;
+        written.ok().context("the client stopped reading")?.context("the client disconnected")
+    }
+
+    /// Records who is given a backup.
+    async fn audit(&self) -> Result<()> {
+        let Source { host, store, .. } = &self.source;
+        let action = Action::new(
+            caller::of_socket(host, &self.stream).await?,
+            "",
+            "store.backup",
+            &serde_json::Value::Null,
+        );
+        let log = AuditLog::new(host.clone(), Arc::new(store.clone()));
+        Ok(Box::pin(log.record(action, Outcome::Done)).await?)
+    }
+
+    async fn send_data(&mut self, bytes: &[u8]) -> Result<()> {
+        for piece in bytes.chunks(FRAME_BYTES_MAX) {
+            self.send(frame::DATA, piece).await?;
+        }
+        Ok(())
+    }
+
+    async fn send_backup(&mut self) -> Result<Summary> {
+        let mut absent_before = BTreeSet::new();
+        for _ in 0..SNAPSHOTS_MAX {
+            let created_us = self.source.host.now_us();
+            let (snapshot, names) = self.source.snapshot().await?;
+            let mut absent = BTreeSet::new();
+            for name in &names {
+                if !self.sent.contains(name) && !self.send_blob(name).await? {
+                    absent.insert(name.clone());
+                }
+            }
+            // A deletion removes the row before the content. Content that was absent before this snapshot, and is
+            // still referred to, was therefore lost.
+            if !absent.is_subset(&absent_before) {
+                absent_before = absent;
+                continue;
+            }
+            let obsolete: Vec<String> = self.sent.difference(&names).cloned().collect();
+            for name in obsolete {
+                self.send(frame::OBSOLETE, format!("{FILES_PREFIX}{name}").as_bytes()).await?;
+            }
+            let files = (names.len() - absent.len()) as u64;
+            let mut summary = Summary { created_us, store_format: FORMAT, files, ..Summary::default() };
+            summary.warnings.extend(absent.first().map(|first| {
+                format!(
+                    "{} stored files are missing on the node and therefore in the backup, such as {first}. Check \
+                     files.store or files.folder on the node that has the store",
+                    absent.len()
+                )
+            }));
+            self.send_rows(Arc::new(snapshot), &mut summary).await?;
+            return Ok(summary);
+        }
+        bail!(
+            "files were deleted faster than they could be saved, {SNAPSHOTS_MAX} times in a row; try again later"
+        )
+    }
+
+    /// Sends a blob. Returns false if it does not exist, or ceases to exist while it is read.
+    async fn send_blob(&mut self, name: &str) -> Result<bool> {
+        let Some(blobs) = self.source.blobs.clone() else { return Ok(false) };
+        let failed = || format!("cannot read the stored file {name}");
+        let Some(mut reader) = blobs.read(name, None).await.with_context(failed)? else { return Ok(false) };
+        self.send(frame::ENTRY, format!("{FILES_PREFIX}{name}").as_bytes()).await?;
+        while let Some(piece) = reader.pieces.next().await {
+            match piece {
+                Ok(piece) => self.send_data(&piece).await?,
+                Err(error) if blobs.read(name, Some(0..0)).await.with_context(failed)?.is_some() => {
+                    return Err(error).with_context(failed);
+                }
+                Err(_) => return self.send(frame::ABANDON, &[]).await.map(|()| false),
+            }
+        }
+        self.sent.insert(name.to_owned());
+        Ok(true)
+    }
+
+    async fn send_rows(&mut self, snapshot: Arc<Snapshot>, summary: &mut Summary) -> Result<()> {
+        self.send(frame::ENTRY, ROWS_ENTRY.as_bytes()).await?;
+        let (mut after, mut damaged, mut first_damage) = (None::<RawRow>, 0, None);
+        loop {
+            let snapshot = snapshot.clone();
+            let read = move || {
+                let (mut rows, mut bytes) = (snapshot.page(after.as_ref())?, Vec::new());
+                rows.iter().for_each(|row| row.encode(&mut bytes));
+                let damage: Vec<StoreError> = rows.iter().filter_map(|row| row.verify().err()).collect();
+                Ok((rows.len() as u64, bytes, damage, rows.pop()))
+            };
+            let (rows, bytes, damage, last) = self.source.blocking(read).await?;
+            if last.is_none() {
+                break;
+            }
+            (after, summary.rows, damaged) = (last, summary.rows + rows, damaged + damage.len());
+            first_damage = first_damage.or(damage.into_iter().next());
+            self.send_data(&bytes).await?;
+        }
+        let expected = self.source.blocking(move || snapshot.rows()).await?;
+        if expected != summary.rows {
+            bail!("the store is damaged: it lists {expected} rows, but {} could be read", summary.rows);
+        }
+        summary.warnings.extend(first_damage.map(|first| {
+            format!(
+                "{damaged} damaged rows were saved as they are. Keep your older backups. The first: {first}"
+            )
+        }));
+        Ok(())
+    }
+}

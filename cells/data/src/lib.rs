@@ -1,0 +1,6 @@
+//! Moves stored data: backups, restores, copies between stores, and archives in Slack's export format.
+
+pub mod archive;
+pub mod backup;
+pub mod store_copy;
+pub mod store_identity;

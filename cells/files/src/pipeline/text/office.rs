@@ -1,0 +1,97 @@
+//! Reads the text of Office Open XML and OpenDocument files, which are ZIP archives of XML parts.
+
+use super::PART_BYTES_MAX;
+use actors_files::text::TEXT_BYTES_MAX;
+use quick_xml::{Reader, escape::resolve_xml_entity, events::Event};
+use std::io::{BufReader, Cursor, Read};
+use zip::ZipArchive;
+
+/// The starts of the names of the parts that hold text, most important first.
+const PARTS: [&str; 11] = [
+    "content.xml",
+    "word/document",
+    "word/footnotes",
+    "word/endnotes",
+    "word/header",
+    "word/footer",
+    "word/comments",
+    "ppt/slides/slide",
+    "ppt/notesSlides/",
+    "xl/sharedStrings",
+    "xl/worksheets/sheet",
+];
+/// The elements that separate words: paragraphs, headings, cells, tabs, breaks and spaces.
+const SEPARATORS: [&[u8]; 9] = [b"p", b"h", b"si", b"c", b"tab", b"br", b"cr", b"s", b"line-break"];
+/// The elements whose content readers do not see: deleted text, field codes, formulas, positions and duplicates.
+const HIDDEN: [&[u8]; 9] = [
+    b"delText",
+    b"tracked-changes",
+    b"instrText",
+    b"f",
+    b"posOffset",
+    b"align",
+    b"attrName",
+    b"rPh",
+    b"Fallback",
+];
+
+pub(super) fn text(bytes: &[u8]) -> anyhow::Result<String> {
+    let mut archive = ZipArchive::new(Cursor::new(bytes))?;
+    let mut parts = Vec::new();
+    for (entry, name) in archive.file_names_raw().enumerate() {
+        let rank = PARTS.iter().position(|start| name.starts_with(start.as_bytes()));
+        // The length puts `slide2` before `slide10`.
+        parts.extend(
+            rank.filter(|_| name.ends_with(b".xml")).map(|rank| (rank, name.len(), name.to_vec(), entry)),
+        );
+    }
+    parts.sort_unstable();
+    let (mut text, mut failure) = (String::new(), None);
+    for (.., entry) in parts {
+        if text.len() >= TEXT_BYTES_MAX {
+            break;
+        }
+        failure = failure.or(add_part(archive.by_index(entry)?.take(PART_BYTES_MAX as u64), &mut text).err());
+    }
+    match failure {
+        Some(error) if text.is_empty() => Err(error),
+        _ => Ok(text),
+    }
+}
+
+fn add_part(part: impl Read, text: &mut String) -> anyhow::Result<()> {
+    let (mut reader, mut buffer) = (Reader::from_reader(BufReader::new(part)), Vec::new());
+    // The depth within a hidden element. A cell that refers to a shared string holds only that string's number.
+    let mut hidden = 0_usize;
+    while text.len() < TEXT_BYTES_MAX {
+        buffer.clear();
+        let event = reader.read_event_into(&mut buffer)?;
+        if let Event::Start(element) | Event::Empty(element) = &event
+            && SEPARATORS.contains(&element.local_name().into_inner())
+            && !text.is_empty()
+            && !text.ends_with(' ')
+        {
+            text.push(' ');
+        }
+        match event {
+            Event::Eof => break,
+            Event::Start(element) => {
+                let is_shared = element.local_name().into_inner() == b"c"
+                    && element.try_get_attribute("t")?.is_some_and(|kind| *kind.value == *b"s");
+                hidden += usize::from(
+                    hidden > 0 || is_shared || HIDDEN.contains(&element.local_name().into_inner()),
+                );
+            }
+            Event::End(_) => hidden = hidden.saturating_sub(1),
+            _ if hidden > 0 => {}
+            Event::Text(piece) => text.push_str(&piece.decode()?),
+            Event::CData(piece) => text.push_str(&piece.decode()?),
+            Event::GeneralRef(reference) => match reference.resolve_char_ref()? {
+                Some(character) => text.push(character),
+                None => text.push_str(resolve_xml_entity(&reference.decode()?).unwrap_or(" ")),
+            },
+            _ => {}
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,190 @@
+//! The operator console's requests: signing in and out, and a fixed set of operator verbs under the operator's name.
+
+use super::dispatcher::Dispatcher;
+use super::{OperatorService, Request};
+use actors_admin::audit::Caller;
+use actors_admin::audit::console::{ConsoleAccess, Grant, SESSION_TTL, caller};
+use actors_admin::audit::policy::{Recording, recording};
+use actors_store::StoreError;
+use cells_http::{Console, ConsoleRequest, ConsoleResponse};
+use cluster::host::Host;
+use futures::FutureExt;
+use hyper::StatusCode;
+use serde_json::{Value, json};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::Duration,
+};
+use tokio::sync::{Semaphore, oneshot};
+
+/// The verbs that the page sends by itself to stay current, and plain lists.
+const QUERIES: &[&str] = &[
+    "audit.list",
+    "channel.list",
+    "cluster.health",
+    "cluster.latency",
+    "cluster.moves",
+    "cluster.placement",
+    "cluster.slots",
+    "cluster.status",
+    "user.list",
+    "workspace.list",
+];
+/// The verbs that an operator chooses. They are recorded even if they change nothing. No verb of the console issues a
+/// credential, so a stolen session cannot outlast its end.
+const ACTIONS: &[&str] =
+    &["channel.show", "cluster.drain", "cluster.trace", "cluster.undrain", "user.show", "workspace.show"];
+/// Maximum number of concurrent requests from operators, and separately from callers that are not yet known.
+const REQUESTS_MAX: usize = 32;
+/// A request's outcome is reported as unknown after this time.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
+/// Maximum time for the store to confirm a session.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Maximum number of remembered sessions. The least recently used one is forgotten first.
+const KNOWN_MAX: usize = 64;
+/// A session is remembered until it has been unused for this long.
+const KNOWN_IDLE_MAX: Duration = Duration::from_secs(300);
+
+/// A session that the store has confirmed. It stays usable while the store is down, which is when it is needed most.
+struct Known {
+    key: String,
+    grant: Grant,
+    used_at: Duration,
+}
+
+struct Server {
+    host: Host,
+    access: ConsoleAccess,
+    dispatcher: Dispatcher,
+    known: Mutex<VecDeque<Known>>,
+    operators: Arc<Semaphore>,
+    strangers: Arc<Semaphore>,
+}
+
+/// Creates a node's console.
+pub fn new(host: &Host, service: &OperatorService) -> Console {
+    let server = Arc::new(Server {
+        host: host.clone(),
+        access: ConsoleAccess::new(service.node.context.clone()),
+        dispatcher: Dispatcher::new(host.clone(), service.clone()),
+        known: Mutex::default(),
+        operators: Arc::new(Semaphore::new(REQUESTS_MAX)),
+        strangers: Arc::new(Semaphore::new(REQUESTS_MAX)),
+    });
+    Arc::new(move |request| server.clone().serve(request).boxed())
+}
+
+impl Server {
+    /// Runs a request in a task of its own, so that it is finished and recorded even if the browser leaves.
+    async fn serve(self: Arc<Self>, request: ConsoleRequest) -> ConsoleResponse {
+        let is_known = self.known().iter().any(|known| known.key == request.key);
+        let permits = if is_known { &self.operators } else { &self.strangers };
+        let Ok(permit) = permits.clone().try_acquire_owned() else {
+            let why = format!(
+                "the node already serves {REQUESTS_MAX} console requests; nothing was done, so try again"
+            );
+            return ConsoleResponse::Refused(StatusCode::TOO_MANY_REQUESTS, "busy", why);
+        };
+        let ((sender, response), server) = (oneshot::channel(), self.clone());
+        self.host.spawn("console", async move {
+            let handled = Box::pin(server.handle(&request)).await;
+            let _ = sender.send(handled.unwrap_or_else(|error| store_failure(&error))); // the browser may have left
+            drop(permit);
+        });
+        match self.host.timeout(REQUEST_TIMEOUT, response).await {
+            Ok(Ok(response)) => response,
+            _ => {
+                let why = "the request did not finish in time and may still take effect; check the audit log";
+                ConsoleResponse::Refused(StatusCode::INTERNAL_SERVER_ERROR, "unknown", why.to_owned())
+            }
+        }
+    }
+
+    async fn handle(&self, request: &ConsoleRequest) -> Result<ConsoleResponse, StoreError> {
+        let from =
+            request.address.map_or_else(|| "a trusted address".to_owned(), |address| address.to_string());
+        if request.action == "sign-in" {
+            let key = self.access.sign_in(request.body["key"].as_str().unwrap_or_default(), &from).await?;
+            let invalid = || not_signed_in("this link is invalid, has expired or was already used");
+            return Ok(key.map_or_else(invalid, |key| ConsoleResponse::SetCookie(key, SESSION_TTL)));
+        }
+        let Some(grant) = self.session(&request.key).await? else {
+            return Ok(not_signed_in("the console is open only to operators"));
+        };
+        Ok(match request.action.as_str() {
+            "session" => ConsoleResponse::Reply(
+                json!({ "ok": true, "result": { "who": grant.who, "ends_us": grant.ends_us } }),
+            ),
+            "sign-out" => {
+                self.access.sign_out(&request.key, &from).await?;
+                self.known().retain(|known| known.key != request.key);
+                ConsoleResponse::SetCookie(String::new(), Duration::ZERO)
+            }
+            "run" => Box::pin(self.run(&caller(&grant, &from), &request.body)).await,
+            _ => ConsoleResponse::Refused(
+                StatusCode::NOT_FOUND,
+                "not_found",
+                "there is no such action".to_owned(),
+            ),
+        })
+    }
+
+    async fn run(&self, caller: &Caller, body: &Value) -> ConsoleResponse {
+        let verb = body["verb"].as_str().unwrap_or_default();
+        let is_action = ACTIONS.contains(&verb);
+        if !is_action && !QUERIES.contains(&verb) {
+            let why = "the console cannot run this request; use `waggle admin` or `waggle cluster`";
+            return ConsoleResponse::Refused(StatusCode::FORBIDDEN, "not_allowed", why.to_owned());
+        }
+        let args = body["args"].as_object().cloned().unwrap_or_default().into();
+        let request = Request { verb: verb.to_owned(), args };
+        let reply = self.dispatcher.dispatch(caller, &request).await;
+        if is_action && recording(verb, &request.args) == Recording::Never {
+            // A read must work while the log cannot be written, so its reply waits for the entry only briefly.
+            let _ =
+                self.host.timeout(CHECK_TIMEOUT, self.dispatcher.record_read(caller, &request, &reply)).await;
+        }
+        ConsoleResponse::Reply(json!(reply))
+    }
+
+    /// Returns the session with this key. If the store does not respond, a remembered session counts.
+    async fn session(&self, key: &str) -> Result<Option<Grant>, StoreError> {
+        let checked = self.host.timeout(CHECK_TIMEOUT, self.access.session(key)).await;
+        let checked =
+            checked.unwrap_or_else(|_| Err(StoreError::Unavailable("it did not respond in time".to_owned())));
+        let mut known = self.known();
+        let remembered = known.iter().position(|known| known.key == key).and_then(|at| known.remove(at));
+        let grant = match (checked, remembered) {
+            (Err(_), Some(Known { grant, .. })) => (self.host.now_us() < grant.ends_us).then_some(grant),
+            (checked, _) => checked?,
+        };
+        let used_at = self.host.monotonic();
+        known.extend(grant.clone().map(|grant| Known { key: key.to_owned(), grant, used_at }));
+        Ok(grant)
+    }
+
+    /// Returns the remembered sessions, least recently used first.
+    fn known(&self) -> MutexGuard<'_, VecDeque<Known>> {
+        let (mut known, now) =
+            (self.known.lock().unwrap_or_else(PoisonError::into_inner), self.host.monotonic());
+        while known.len() > KNOWN_MAX
+            || known.front().is_some_and(|known| known.used_at + KNOWN_IDLE_MAX < now)
+        {
+            known.pop_front();
+        }
+        known
+    }
+}
+
+fn not_signed_in(why: &str) -> ConsoleResponse {
+    let why = format!("{why}; run `waggle admin console link` for a new sign-in link");
+    ConsoleResponse::Refused(StatusCode::UNAUTHORIZED, "not_signed_in", why)
+}
+
+/// The caller may be anyone, so only the node's log gets the cause.
+fn store_failure(error: &StoreError) -> ConsoleResponse {
+    tracing::warn!(%error, "cannot check or change a console session");
+    let why = "the store cannot confirm the sign-in or sign-out; try again, or run `waggle cluster health`";
+    ConsoleResponse::Refused(StatusCode::INTERNAL_SERVER_ERROR, "store_unavailable", why.to_owned())
+}

@@ -1,0 +1,443 @@
+//! The outbound HTTP client that posts to apps.
+//!
+//! It refuses private addresses unless configured otherwise. This prevents server-side request forgery: a user who can
+//! set an app's URL must not reach services that only this machine can reach.
+
+mod connector;
+mod download;
+
+use actors_context::http_client::{
+    DeliveryError, OutboundHttpClient, RemoteFile, WebhookRequest, WebhookResponse,
+};
+use bytes::Bytes;
+use cluster::host::Host;
+use connector::{GuardedConnector, HostExecutor};
+use futures::{FutureExt, future::BoxFuture};
+use http_body_util::{BodyExt, Full, Limited};
+use hyper::{Request, Response, Uri, body::Incoming, header};
+use hyper_util::client::legacy::{self, Client, connect::capture_connection};
+use hyper_util::rt::TokioTimer;
+use serde::{Deserialize, Serialize};
+use std::{
+    error::Error,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    time::Duration,
+};
+use tokio::net::lookup_host;
+use url::Url;
+
+/// Maximum number of redirects that one request follows (Slack's limit).
+const REDIRECTS_MAX: usize = 2;
+/// An idle connection is closed after this time. Many servers close theirs after 5 s, and would lose a request that is
+/// sent at that moment.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(4);
+/// Maximum number of idle connections to one server.
+const IDLE_CONNECTIONS_MAX: usize = 32;
+/// The response header with which an app asks not to retry a delivery.
+const NO_RETRY: &str = "x-slack-no-retry";
+
+/// Settings for outbound HTTP requests to apps. Unknown keys are errors.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Config {
+    /// Allow app URLs on this machine and in private networks, on any port. If false, only public
+    /// addresses on ports 80 and 443 are allowed.
+    pub private: bool,
+    /// An app must respond to a request within this time, in ms.
+    pub timeout_ms: u64,
+    /// Maximum size of an app's response body, in bytes.
+    pub answer_bytes_max: usize,
+}
+
+impl Default for Config {
+    fn default() -> Self {
+        Self { private: false, timeout_ms: 3000, answer_bytes_max: 1 << 20 }
+    }
+}
+
+/// Posts over HTTP/1.1 and follows redirects. Clones share the pool of connections.
+#[derive(Clone)]
+pub struct HyperHttpClient {
+    host: Host,
+    config: Config,
+    pool: Client<GuardedConnector, Full<Bytes>>,
+}
+
+impl HyperHttpClient {
+    /// Creates a client that trusts the system's root certificates.
+    pub fn new(host: Host, config: Config) -> Self {
+        let pool = Client::builder(HostExecutor(host.clone()))
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_TIMEOUT)
+            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
+            .build(GuardedConnector::new(host.clone(), config.clone()));
+        Self { host, config, pool }
+    }
+
+    /// Posts the same headers and body to the URL and to the targets of its redirects, within one timeout.
+    async fn deliver(self, webhook: WebhookRequest) -> Result<WebhookResponse, DeliveryError> {
+        let deadline = self.host.monotonic() + Duration::from_millis(self.config.timeout_ms);
+        let mut url = webhook.url.clone();
+        let (mut response, mut location) = self.exchange(&url, &webhook, deadline).await?;
+        for _ in 0..REDIRECTS_MAX {
+            let Some(next) = location else { break };
+            url = redirect_target(&url, &next)?;
+            (response, location) = match self.exchange(&url, &webhook, deadline).await {
+                // The app's first URL was reached, so this counts as an attempt.
+                Err(DeliveryError::Unreached(why)) => return Err(redirect_failure(&why)),
+                result => result?,
+            };
+        }
+        Ok(response)
+    }
+
+    /// Sends one request. Returns the response, and its `Location` if it redirects the request.
+    async fn exchange(
+        &self,
+        url: &str,
+        webhook: &WebhookRequest,
+        deadline: Duration,
+    ) -> Result<(WebhookResponse, Option<String>), DeliveryError> {
+        let Target { url, .. } = Target::parse(url)?;
+        let mut request = Request::post(&url).header(header::HOST, host_header(&url));
+        request = request.header(header::USER_AGENT, "Waggle");
+        for (name, value) in &webhook.headers {
+            request = request.header(*name, value);
+        }
+        let request = request.body(Full::<Bytes>::from(webhook.body.clone()));
+        let mut request =
+            request.map_err(|error| DeliveryError::Unreached(format!("invalid request: {error}")))?;
+        let connection = capture_connection(&mut request);
+        let exchange = Box::pin(async {
+            let response = self.pool.request(request).await.map_err(|error| delivery_error(&error))?;
+            Ok(self.read(response).await)
+        });
+        match self.host.timeout(deadline.saturating_sub(self.host.monotonic()), exchange).await {
+            Ok(result) => result,
+            Err(_) if connection.connection_metadata().is_some() => Err(DeliveryError::Late),
+            Err(_) => Err(connect_timeout(&self.config)),
+        }
+    }
+
+    async fn read(&self, response: Response<Incoming>) -> (WebhookResponse, Option<String>) {
+        let (head, body) = response.into_parts();
+        let status = head.status.as_u16();
+        let is_final = head.headers.get(NO_RETRY).is_some_and(|value| value == "1");
+        // 303 is excluded: it says that the request was processed, so posting it again would repeat its effect.
+        let location = head.headers.get(header::LOCATION).filter(|_| matches!(status, 301 | 302 | 307 | 308));
+        let location = location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned());
+        let body = Limited::new(body, self.config.answer_bytes_max).collect().await;
+        // Discard an oversized body. The status still shows whether the app accepted the request.
+        let body = body.map(|body| body.to_bytes().to_vec()).unwrap_or_default();
+        (WebhookResponse { status, is_final, body }, location)
+    }
+}
+
+impl OutboundHttpClient for HyperHttpClient {
+    fn post(&self, webhook: WebhookRequest) -> BoxFuture<'static, Result<WebhookResponse, DeliveryError>> {
+        self.clone().deliver(webhook).boxed()
+    }
+    fn download(&self, url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+        download::get(self.clone(), url.to_owned()).boxed()
+    }
+}
+
+/// Resolves a redirect's `Location`. A request that was meant to be encrypted is never sent in the clear.
+fn redirect_target(from: &str, location: &str) -> Result<String, DeliveryError> {
+    let invalid = |error: url::ParseError| redirect_failure(&format!("invalid URL: {error}"));
+    let from = Url::parse(from).map_err(invalid)?;
+    let to = from.join(location).map_err(invalid)?;
+    if from.scheme() == "https" && to.scheme() != "https" {
+        return Err(redirect_failure("it leaves HTTPS"));
+    }
+    Ok(to.into())
+}
+
+fn redirect_failure(why: &str) -> DeliveryError {
+    DeliveryError::Lost(format!("cannot follow the app's redirect: {why}"))
+}
+
+fn connect_timeout(config: &Config) -> DeliveryError {
+    DeliveryError::Unreached(format!("cannot connect within {} ms", config.timeout_ms))
+}
+
+fn delivery_error(error: &legacy::Error) -> DeliveryError {
+    let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
+    match error.is_connect() {
+        true => DeliveryError::Unreached(cause),
+        false => DeliveryError::Lost(format!("the connection was lost: {cause}")),
+    }
+}
+
+/// The server to which a request goes.
+struct Target {
+    url: Uri,
+    /// The host name or address, without brackets.
+    name: String,
+    port: u16,
+    is_https: bool,
+}
+
+impl Target {
+    /// Parses an http(s) URL. Unlike `url::Url`, [`Uri`] leaves the path and query exactly as the app registered them.
+    fn parse(text: &str) -> Result<Self, DeliveryError> {
+        let invalid = |why: &dyn std::fmt::Display| DeliveryError::Unreached(format!("invalid URL: {why}"));
+        let url: Uri = text.parse().map_err(|error| invalid(&error))?;
+        let Some(authority) = url.authority().filter(|authority| !authority.host().is_empty()) else {
+            return Err(DeliveryError::Unreached(format!("{url} has no host")));
+        };
+        let (is_https, default_port) = match url.scheme_str() {
+            Some("https") => (true, 443),
+            Some("http") => (false, 80),
+            _ => return Err(invalid(&"it must start with http:// or https://")),
+        };
+        // `Uri` reports a malformed port as a missing one.
+        let has_port = !authority.as_str().trim_end_matches(':').ends_with(authority.host());
+        let port = authority.port_u16().or((!has_port).then_some(default_port));
+        let port = port.ok_or_else(|| invalid(&"the port must be a number up to 65535"))?;
+        let name = authority.host().trim_matches(['[', ']']).to_owned();
+        Ok(Self { url, name, port, is_https })
+    }
+}
+
+/// Returns the `Host` header for a URL. It excludes user information (RFC 9110, 7.2).
+fn host_header(url: &Uri) -> String {
+    let host = url.host().unwrap_or_default();
+    url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"))
+}
+
+/// Resolves the host to its allowed addresses. The caller connects to exactly these, so a second DNS lookup cannot
+/// bypass the check.
+async fn resolve(config: &Config, name: &str, port: u16) -> Result<Vec<SocketAddr>, DeliveryError> {
+    check_port(config, port)?;
+    let found = lookup_host((name, port))
+        .await
+        .map_err(|error| DeliveryError::Unreached(format!("cannot resolve the host: {error}")))?;
+    allowed_addresses(config, name, found)
+}
+
+fn check_port(config: &Config, port: u16) -> Result<(), DeliveryError> {
+    if config.private || [80, 443].contains(&port) {
+        return Ok(());
+    }
+    Err(DeliveryError::Unreached(format!("port {port} is neither 80 nor 443 (outbound.private)")))
+}
+
+/// Returns those of a host's addresses to which the client may connect. There is at least one.
+fn allowed_addresses(
+    config: &Config,
+    name: &str,
+    addresses: impl IntoIterator<Item = SocketAddr>,
+) -> Result<Vec<SocketAddr>, DeliveryError> {
+    let is_allowed = |address: &SocketAddr| config.private || is_public(address.ip());
+    Some(addresses.into_iter().filter(is_allowed).collect::<Vec<_>>())
+        .filter(|allowed| !allowed.is_empty())
+        .ok_or_else(|| DeliveryError::Unreached(format!("{name} is not a public address (outbound.private)")))
+}
+
+/// Returns whether an address is on the public internet, in any notation. Based on the special-purpose registries of
+/// RFC 6890 and its successors.
+fn is_public(address: IpAddr) -> bool {
+    match address {
+        IpAddr::V4(v4) => is_public_v4(v4),
+        IpAddr::V6(v6) => is_public_v6(v6),
+    }
+}
+
+fn is_public_v4(v4: Ipv4Addr) -> bool {
+    let [a, b, c, _] = v4.octets();
+    let is_special = matches!(
+        (a, b, c),
+        (0 | 10 | 127 | 224.., ..)
+            | (100, 64..=127, _)
+            | (169, 254, _)
+            | (172, 16..=31, _)
+            | (192, 168, _)
+            | (192, 0, 0 | 2)
+            | (192, 88, 99)
+            | (198, 18..=19, _)
+            | (198, 51, 100)
+            | (203, 0, 113)
+    );
+    !is_special
+}
+
+fn is_public_v6(v6: Ipv6Addr) -> bool {
+    let [a, b, c, d, e, f, g, h] = v6.segments();
+    let v4 = |high: u16, low: u16| {
+        let ([a, b], [c, d]) = (high.to_be_bytes(), low.to_be_bytes());
+        is_public_v4(Ipv4Addr::new(a, b, c, d))
+    };
+    match (a, b, c, d, e, f) {
+        // IPv6 forms that embed an IPv4 address: mapped, translated (NAT64) and tunnelled (6to4).
+        (0, 0, 0, 0, 0, 0xffff) | (0x64, 0xff9b, 0, 0, 0, 0) => v4(g, h),
+        (0x2002, high, low, ..) => v4(high, low),
+        (0x2001, 0xdb8, ..) | (0x2001, 0..=0x1ff, ..) => false,
+        // Only this range is allocated for global unicast.
+        _ => (0x2000..0x4000).contains(&a),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+    use tokio::net::TcpListener;
+
+    #[test]
+    fn private_addresses_are_rejected_in_every_notation() {
+        let public = ["1.1.1.1", "172.15.0.1", "172.32.0.1", "100.63.0.1", "100.128.0.1", "2606:4700::1111"];
+        for address in public {
+            assert!(is_public(address.parse().unwrap()), "{address}");
+        }
+        let private = [
+            "0.0.0.0",
+            "10.1.2.3",
+            "100.64.0.1",
+            "127.0.0.1",
+            "127.9.9.9",
+            "169.254.169.254",
+            "172.16.0.1",
+            "172.31.255.255",
+            "192.0.0.1",
+            "192.0.2.1",
+            "192.168.1.1",
+            "198.18.0.1",
+            "198.51.100.7",
+            "203.0.113.7",
+            "224.0.0.1",
+            "255.255.255.255",
+            "::",
+            "::1",
+            "::ffff:127.0.0.1",
+            "::ffff:10.0.0.1",
+            "::127.0.0.1",
+            "64:ff9b::7f00:1",
+            "2002:7f00:1::",
+            "2002:a00:1::",
+            "2001:db8::1",
+            "2001::1",
+            "fc00::1",
+            "fd12::1",
+            "fe80::1",
+            "fec0::1",
+            "ff02::1",
+        ];
+        for address in private {
+            assert!(!is_public(address.parse().unwrap()), "{address}");
+        }
+    }
+
+    #[test]
+    fn times_out_on_a_missing_or_endless_response() {
+        let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
+        let config = Config { private: true, timeout_ms: 200, ..Config::default() };
+        let (host, http_client) = (machine.host(), HyperHttpClient::new(machine.host(), config));
+        machine.block_on(async {
+            for begins in [&b""[..], b"HTTP/1.1 200 OK\r\ncontent-length: 1000000\r\n\r\n"] {
+                let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+                let url = format!("http://{}/", listener.local_addr().unwrap());
+                let app = async {
+                    let (mut stream, _) = listener.accept().await.unwrap();
+                    stream.read_u8().await.unwrap();
+                    stream.write_all(begins).await.unwrap();
+                    while !begins.is_empty() && stream.write_all(b"x").await.is_ok() {
+                        host.sleep(Duration::from_millis(20)).await;
+                    }
+                    std::future::pending().await
+                };
+                let post =
+                    http_client.post(WebhookRequest { url, headers: Vec::new(), body: b"hi".to_vec() });
+                tokio::select! {
+                    reply = post => assert_eq!(reply.err(), Some(DeliveryError::Late)),
+                    () = app => {}
+                }
+            }
+        });
+    }
+
+    #[test]
+    fn the_guard_allows_only_public_addresses_on_web_ports() {
+        let (strict, open) = (Config::default(), Config { private: true, ..Config::default() });
+        let [metadata, public]: [SocketAddr; 2] =
+            ["169.254.169.254:80", "1.1.1.1:80"].map(|text| text.parse().unwrap());
+        assert!(allowed_addresses(&strict, "app", [metadata]).is_err());
+        assert_eq!(allowed_addresses(&strict, "app", [metadata, public]), Ok(vec![public]));
+        assert_eq!(allowed_addresses(&open, "app", [metadata, public]), Ok(vec![metadata, public]));
+        assert_eq!([80, 443, 8080].map(|port| check_port(&strict, port).is_ok()), [true, true, false]);
+        assert_eq!(check_port(&open, 8080), Ok(()));
+    }
+
+    #[test]
+    fn a_redirect_may_be_relative_but_must_stay_encrypted() {
+        let target = |location| redirect_target("https://app.example/a/b?c", location).ok();
+        assert_eq!(target("d?e").as_deref(), Some("https://app.example/a/d?e"));
+        assert_eq!(target("//other.example").as_deref(), Some("https://other.example/"));
+        assert_eq!([target("http://app.example/"), target("https://[")], [None, None]);
+    }
+
+    #[test]
+    fn finds_the_server_in_a_url() {
+        for (url, name, port, header) in [
+            ("http://app.example", "app.example", 80, "app.example"),
+            ("HTTPS://App.example:/a", "App.example", 443, "App.example"),
+            ("https://other.example:1@app.example/", "app.example", 443, "app.example"),
+            ("http://app.example:80/../a#@other.example", "app.example", 80, "app.example:80"),
+            ("http://[::1]/", "::1", 80, "[::1]"),
+            ("http://user@[::1]:81/", "::1", 81, "[::1]:81"),
+        ] {
+            let target = Target::parse(url).expect(url);
+            assert_eq!(
+                (&*target.name, target.port, &*host_header(&target.url)),
+                (name, port, header),
+                "{url}"
+            );
+        }
+        for url in [
+            "http:///",
+            "http://:80/",
+            "nonsense",
+            "file:///etc/passwd",
+            "ftp://app.example/",
+            "http://app.example:99999/",
+            "http://app.example\\@other.example/",
+        ] {
+            assert!(Target::parse(url).is_err(), "{url}");
+        }
+    }
+
+    /// Only resolves the hosts. No connection is attempted, even if the guard is broken.
+    #[test]
+    fn the_guard_refuses_loopback_in_every_notation() {
+        let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
+        let hosts = [
+            "127.0.0.1",
+            "localhost",
+            "2130706433",
+            "0x7f.1",
+            "127.1",
+            "[::1]",
+            "[::ffff:127.0.0.1]",
+            "user@127.0.0.1",
+        ];
+        machine.block_on(async {
+            for host in hosts {
+                let target = Target::parse(&format!("http://{host}/")).expect(host);
+                resolve(&Config::default(), &target.name, target.port).await.expect_err(host);
+            }
+        });
+    }
+
+    #[test]
+    fn a_post_passes_through_the_guard() {
+        let machine = cells_machine::Machine::start(cells_machine::Threads::default()).unwrap();
+        let client = HyperHttpClient::new(machine.host(), Config::default());
+        machine.block_on(async {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let url = format!("http://{}/", listener.local_addr().unwrap());
+            let webhook = WebhookRequest { url, headers: Vec::new(), body: Vec::new() };
+            let message = client.post(webhook).await.expect_err("a refusal").to_string();
+            assert!(message.contains("outbound.private"), "{message}");
+        });
+    }
+}

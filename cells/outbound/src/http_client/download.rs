@@ -1,0 +1,41 @@
+//! Downloads a file through the address guard, which also checks the target of every redirect.
+
+use super::{HyperHttpClient, Target, delivery_error, host_header};
+use actors_context::http_client::{DeliveryError, RemoteFile};
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt};
+use http_body_util::{BodyExt, Full};
+use hyper::{Request, header};
+use url::Url;
+
+/// Maximum number of redirects that one download follows.
+const REDIRECTS_MAX: usize = 5;
+
+/// Requests a URL. No error quotes it, because its query may hold a token.
+pub(super) async fn get(client: HyperHttpClient, url: String) -> Result<RemoteFile, DeliveryError> {
+    let invalid = |why: &dyn std::fmt::Display| DeliveryError::Unreached(format!("invalid URL: {why}"));
+    // Parsing encodes the spaces and other characters that file names have.
+    let mut url = Url::parse(&url).map_err(|error| invalid(&error))?;
+    for _ in 0..=REDIRECTS_MAX {
+        let target = Target::parse(url.as_str())?.url;
+        let request = Request::get(&target).header(header::HOST, host_header(&target));
+        let request = request.header(header::USER_AGENT, "Waggle").body(Full::<Bytes>::default());
+        let response = Box::pin(client.pool.request(request.map_err(|error| invalid(&error))?)).await;
+        let (head, body) = response.map_err(|error| delivery_error(&error))?.into_parts();
+        let text = |name: header::HeaderName| {
+            head.headers.get(name).map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
+        };
+        let Some(location) = text(header::LOCATION).filter(|_| head.status.is_redirection()) else {
+            let lost = |error: hyper::Error| DeliveryError::Lost(format!("the connection was lost: {error}"));
+            let pieces = StreamExt::boxed(TryStreamExt::map_err(body.into_data_stream(), lost));
+            let content_type = text(header::CONTENT_TYPE).unwrap_or_default().to_ascii_lowercase();
+            return Ok(RemoteFile { status: head.status.as_u16(), content_type, pieces });
+        };
+        let next = url.join(&location).map_err(|error| invalid(&error))?;
+        if next.scheme() != "https" && (url.scheme() == "https" || next.scheme() != "http") {
+            return Err(DeliveryError::Lost("a redirect leaves HTTPS".into()));
+        }
+        url = next;
+    }
+    Err(DeliveryError::Lost(format!("more than {REDIRECTS_MAX} redirects")))
+}

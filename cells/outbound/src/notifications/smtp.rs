@@ -1,0 +1,143 @@
+//! Sends email through the configured SMTP server, on one connection per message.
+
+use super::Config;
+use actors_notifications::transport::{Mail, Mailer, SendError};
+use futures::{FutureExt, future::BoxFuture};
+use lettre::message::Mailbox;
+use lettre::message::header::{ContentType, HeaderName, HeaderValue};
+use lettre::transport::smtp::authentication::Credentials;
+use lettre::transport::smtp::{Error, extension::ClientId};
+use lettre::{Address, AsyncSmtpTransport, AsyncTransport, Message, Tokio1Executor};
+use url::{Host, Url};
+
+/// The permanent replies that refuse the login and not the message (RFC 4954). The message is kept, so that it is sent
+/// once the operator has corrected the login.
+const LOGIN_REFUSALS: [u16; 4] = [530, 534, 535, 538];
+
+pub(super) struct SmtpMailer {
+    transport: AsyncSmtpTransport<Tokio1Executor>,
+    from: Mailbox,
+}
+
+impl SmtpMailer {
+    /// The error names an invalid setting. It does not quote the URL, which may contain a password.
+    pub(super) fn new(config: &Config, public_url: &str) -> Result<Self, String> {
+        let invalid = |error: &dyn std::fmt::Display| {
+            format!(
+                "notifications.smtp_url is not smtps://HOST, smtp://HOST?tls=required or smtp://HOST: {error}"
+            )
+        };
+        let url = Url::parse(&config.smtp_url).map_err(|error| invalid(&error))?;
+        if !url.username().is_empty() || url.password().is_some() {
+            return Err(
+                "notifications.smtp_url contains a user; set smtp_username and smtp_password_file".into()
+            );
+        }
+        let builder = AsyncSmtpTransport::<Tokio1Executor>::from_url(&config.smtp_url);
+        let mut builder = builder.map_err(|error| invalid(&error))?;
+        if !config.smtp_username.is_empty() {
+            if url.scheme() != "smtps" && url.query() != Some("tls=required") {
+                return Err("notifications.smtp_username needs smtps:// or ?tls=required in smtp_url".into());
+            }
+            let file = &config.smtp_password_file;
+            let password = cells_machine::text_file::read(file).map_err(|error| {
+                format!("cannot read notifications.smtp_password_file {}: {error}", file.display())
+            })?;
+            let password = password.trim_end_matches(['\r', '\n']).to_owned();
+            builder = builder.credentials(Credentials::new(config.smtp_username.clone(), password));
+        }
+        let from = config.from.parse::<Mailbox>().map_err(|error| {
+            format!(
+                "notifications.from: {:?} is not an address such as waggle@example.org: {error}",
+                config.from
+            )
+        })?;
+        if url.path().trim_matches('/').is_empty() {
+            builder = builder.hello_name(ClientId::Domain(hello_name(public_url, from.email.domain())));
+        }
+        Ok(Self { transport: builder.build::<Tokio1Executor>(), from })
+    }
+
+    fn message(&self, mail: Mail) -> Result<Message, SendError> {
+        let invalid =
+            |error: &dyn std::fmt::Display| SendError::Gone(format!("invalid email address: {error}"));
+        let address = mail.address.parse::<Address>().map_err(|error| invalid(&error))?;
+        // A recipient whose name has header characters is addressed without it.
+        let is_plain = |char: char| char.is_alphanumeric() || " .-'".contains(char);
+        let name = Some(mail.name).filter(|name| !name.is_empty() && name.chars().all(is_plain));
+        let header = |name: &'static str, value: &str| {
+            HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned())
+        };
+        let envelope = lettre::address::Envelope::new(Some(self.from.email.clone()), vec![address.clone()]);
+        Message::builder()
+            .envelope(envelope.map_err(|error| invalid(&error))?)
+            .from(self.from.clone())
+            .to(Mailbox::new(name, address))
+            .subject(mail.subject)
+            .message_id(Some(format!("<{}@{}>", mail.id, self.from.email.domain())))
+            .raw_header(header("List-Unsubscribe", &format!("<{}>", mail.unsubscribe_url)))
+            .raw_header(header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click"))
+            .raw_header(header("Auto-Submitted", "auto-generated"))
+            .raw_header(header("MIME-Version", "1.0"))
+            .header(ContentType::TEXT_PLAIN)
+            .body(mail.text)
+            .map_err(|error| invalid(&error))
+    }
+}
+
+impl Mailer for SmtpMailer {
+    fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
+        async move {
+            let is_ascii = mail.address.is_ascii();
+            let message = self.message(mail)?;
+            self.transport.send(message).await.map(drop).map_err(|error| classify(&error, is_ascii))
+        }
+        .boxed()
+    }
+}
+
+/// Returns the name for `EHLO`, which strict servers require to be a fully qualified domain name: the public URL's host
+/// if it is one, and otherwise the sender's domain.
+fn hello_name(public_url: &str, sender_domain: &str) -> String {
+    let public = Url::parse(public_url).ok();
+    match public.as_ref().and_then(Url::domain).map(|domain| domain.trim_end_matches('.')) {
+        Some(domain) if domain.contains('.') => domain.to_owned(),
+        // Parsing converts an international name to ASCII.
+        _ => Host::parse(sender_domain).map_or_else(|_| sender_domain.to_owned(), |host| host.to_string()),
+    }
+}
+
+/// Decides whether a failed message is tried again. `is_ascii` describes the recipient's address.
+fn classify(error: &Error, is_ascii: bool) -> SendError {
+    let is_permanent = match error.status() {
+        Some(code) => error.is_permanent() && !LOGIN_REFUSALS.contains(&code.into()),
+        // The client does not offer such an address to a server without this extension.
+        None => !is_ascii && error.is_client() && error.to_string().contains("SMTPUTF8"),
+    };
+    if is_permanent {
+        metrics::counter!("waggle_notifications_rejected_total").increment(1);
+        SendError::Gone(format!("the mail server rejected the message permanently: {error}"))
+    } else if error.status().is_some() {
+        SendError::Refused(format!("the mail server refused the message: {error}"))
+    } else {
+        SendError::Unreachable(format!("cannot use the mail server: {error}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hello_name_is_a_qualified_domain() {
+        for (public_url, sender_domain, expected) in [
+            ("https://chat.example.com:8443/", "example.org", "chat.example.com"),
+            ("http://127.0.0.1:8065/", "example.org", "example.org"),
+            ("http://[::1]/", "example.org", "example.org"),
+            ("http://chat./", "example.org", "example.org"),
+            ("http://localhost/", "bücher.example", "xn--bcher-kva.example"),
+        ] {
+            assert_eq!(hello_name(public_url, sender_domain), expected, "{public_url}");
+        }
+    }
+}

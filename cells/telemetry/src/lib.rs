@@ -1,0 +1,107 @@
+//! Observability: log records on stderr, and the contents of `/metrics`.
+
+mod compat;
+mod log_filter;
+mod log_writer;
+pub mod ready;
+mod recorder;
+
+use cells_config::{Format, Log, Node};
+use cluster::host::Host;
+use log_writer::LogWriter;
+use metrics_exporter_prometheus::PrometheusHandle;
+use recorder::SplitRecorder;
+pub use recorder::render_once;
+use std::{
+    io::{IsTerminal, Write},
+    panic,
+    time::Duration,
+};
+use tracing_subscriber::{
+    EnvFilter, fmt, fmt::MakeWriter, layer::SubscriberExt, registry, util::SubscriberInitExt,
+};
+
+/// How often summary samples are aggregated, even if `/metrics` is never read. Aggregation blocks its thread, and five
+/// busy seconds of samples take 3 to 15 ms.
+const UPKEEP_INTERVAL: Duration = Duration::from_millis(200);
+/// Maximum time that an exiting process waits for its log to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The reason telemetry failed to start. Nothing was started.
+#[derive(Debug, thiserror::Error)]
+pub enum TelemetryError {
+    /// `log.filter` is invalid.
+    #[error("log.filter: {0}")]
+    Filter(#[from] tracing_subscriber::filter::ParseError),
+    /// Telemetry is already running in this process.
+    #[error("telemetry was started twice in one process")]
+    Twice,
+    /// The thread that writes log records could not be started.
+    #[error("cannot start the log writer thread: {0}")]
+    Thread(#[from] std::io::Error),
+}
+
+/// Handles to the metrics recorder and the log writer.
+#[derive(Clone)]
+pub struct Telemetry {
+    metrics: [PrometheusHandle; 2],
+    log_writer: LogWriter,
+}
+
+impl Telemetry {
+    /// Starts logging and recording metrics, and logs panics. Call it once per process.
+    pub fn start(log: &Log) -> Result<Self, TelemetryError> {
+        Self::start_for(&Node::default(), log)
+    }
+    /// Like [`Self::start`], but labels the histograms with this node's cell and region.
+    pub fn start_for(node: &Node, log: &Log) -> Result<Self, TelemetryError> {
+        let filter = EnvFilter::try_new(log_filter::with_moved_modules(&log.filter))?;
+        // Below this level the library logs every operator connection, and its messages, which contain tokens.
+        let filter = filter.add_directive("ractor_cluster=error".parse()?);
+        let terminal = std::io::stderr().is_terminal();
+        let text = match log.format {
+            Format::Auto => terminal,
+            Format::Text => true,
+            Format::Json => false,
+        };
+        let lines = LogWriter::start(std::io::stderr())?;
+        let layer = fmt::layer().with_writer(lines.clone()).with_ansi(terminal);
+        let started = if text {
+            registry().with(filter).with(layer).try_init()
+        } else {
+            registry().with(filter).with(layer.json().flatten_event(true).with_span_list(false)).try_init()
+        };
+        started.map_err(|_| TelemetryError::Twice)?;
+        panic::set_hook(Box::new(|info| {
+            let place = info.location().map(ToString::to_string).unwrap_or_default();
+            let what = info.payload_as_str().unwrap_or("non-string panic payload");
+            tracing::error!(place, what, "panic");
+        }));
+        let recorder = SplitRecorder::new(&node.cell, &node.region);
+        let handles = recorder.handles();
+        metrics::set_global_recorder(recorder).map_err(|_| TelemetryError::Twice)?;
+        Ok(Self { metrics: handles, log_writer: lines })
+    }
+    /// Renders the contents of `/metrics`.
+    pub fn render(&self) -> String {
+        self.metrics.iter().map(PrometheusHandle::render).collect()
+    }
+    /// Waits until pending log records are written. Call it just before the process exits.
+    pub fn flush(&self) {
+        self.log_writer.flush(FLUSH_TIMEOUT);
+    }
+    /// Forwards one complete log line from another process.
+    pub fn forward_record(&self, line: &[u8]) {
+        let _ = self.log_writer.make_writer().write_all(line); // writing to memory cannot fail
+    }
+    /// Spawns a task that aggregates samples until the process shuts down.
+    pub fn spawn_upkeep(&self, host: &Host) {
+        let (handles, clock) = (self.metrics.clone(), host.clone());
+        host.spawn("metrics upkeep", async move {
+            loop {
+                clock.tick(UPKEEP_INTERVAL).await;
+                handles.iter().for_each(PrometheusHandle::run_upkeep);
+            }
+        });
+    }
+}
