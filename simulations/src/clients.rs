@@ -22,7 +22,7 @@ use cluster::host::Host;
 use std::{
     collections::{BTreeSet, VecDeque},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
@@ -105,27 +105,27 @@ pub enum RetryDecision {
 impl SimClient {
     /// Removes and returns the next operation, if it is due.
     pub fn next_op(&self) -> Option<TimedOp> {
-        let mut ops = self.deeds.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ops = self.deeds.lock().expect("no task panics while it holds this lock");
         let due = ops.front().is_some_and(|op| Duration::from_millis(op.at_ms) <= self.world.now());
         due.then(|| ops.pop_front()).flatten()
     }
     /// Returns the time until the next operation is due, or `None` if none is left.
     pub fn until_next(&self) -> Option<Duration> {
-        let ops = self.deeds.lock().unwrap_or_else(PoisonError::into_inner);
+        let ops = self.deeds.lock().expect("no task panics while it holds this lock");
         let at = Duration::from_millis(ops.front()?.at_ms);
         Some(at.saturating_sub(self.world.now()))
     }
     /// Returns whether no operations are left.
     pub fn is_done(&self) -> bool {
-        self.deeds.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+        self.deeds.lock().expect("no task panics while it holds this lock").is_empty()
     }
     /// Returns the current token.
     pub fn token(&self) -> String {
-        self.token.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.token.lock().expect("no task panics while it holds this lock").clone()
     }
     /// Returns the time since which this token is known to be revoked.
     pub fn revoked_since(&self, token: &str) -> Option<Duration> {
-        let revoked = self.revoked.lock().unwrap_or_else(PoisonError::into_inner);
+        let revoked = self.revoked.lock().expect("no task panics while it holds this lock");
         revoked.as_ref().filter(|(revoked, _)| revoked == token).map(|(_, since)| *since)
     }
     /// Opens a connection to one of the workspace's nodes.

@@ -41,7 +41,7 @@ use proto::{refusal::Refusal, v1::JoinedRow};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
@@ -334,7 +334,7 @@ impl Harness {
     pub fn cancel_remaining_ops(&self) {
         self.places
             .iter()
-            .for_each(|handle| handle.deeds.lock().unwrap_or_else(PoisonError::into_inner).clear());
+            .for_each(|handle| handle.deeds.lock().expect("no task panics while it holds this lock").clear());
     }
 
     /// Makes all paused readers read again.

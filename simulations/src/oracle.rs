@@ -14,7 +14,7 @@ use logs::EventFingerprint;
 use proto::v1::{Event, Page, event::Body};
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 
@@ -30,7 +30,7 @@ pub struct Oracle(Arc<Mutex<History>>);
 impl Oracle {
     /// Locks and returns the history recorded so far.
     pub fn history(&self) -> MutexGuard<'_, History> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().expect("no task panics while it holds this lock")
     }
 
     /// Records that a client is about to send a command with this key.

@@ -36,11 +36,12 @@ use crate::world::recorder::MetricsRecorder;
 use crate::world::report::{Report, Violation};
 use crate::world::trace::{Trace, TraceLevel};
 use cluster::host::{Entropy, FaultPoint};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,
     future::Future,
     pin::{Pin, pin},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     task::{Context, Poll, Waker},
     time::Duration,
 };
@@ -289,11 +290,11 @@ impl World {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     fn trace(&self) -> MutexGuard<'_, Trace> {
-        self.0.trace.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.trace.lock()
     }
 
     fn finish(&self, result: Result<(), Violation>) {

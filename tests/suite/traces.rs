@@ -57,7 +57,7 @@ fn attributes(pairs: &Value) -> Value {
 impl Span {
     fn parse(resource: &Value, span: &Value) -> Self {
         let string = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let hex = |key: &str| actors_access::auth::hex(&BASE64_STANDARD.decode(string(&span[key])).unwrap());
+        let hex = |key: &str| hex::encode(BASE64_STANDARD.decode(string(&span[key])).unwrap());
         Self {
             node: string(&attributes(&resource["attributes"])["service.instance.id"]),
             name: string(&span["name"]),

@@ -66,7 +66,7 @@ fn is_webhook_token(token: &str) -> bool {
 /// Returns the hex SHA-256 of a token, which is its key in the store. Lookups compare hashes and never secrets, so
 /// their timing reveals nothing about a token.
 pub fn hash(token: &str) -> String {
-    hex(&Sha256::digest(token.as_bytes()))
+    hex::encode(Sha256::digest(token.as_bytes()))
 }
 
 /// The scope that a token needs to open a socket.
@@ -215,15 +215,13 @@ fn prefix(kind: TokenKind) -> &'static str {
 pub fn secret<const BYTES: usize>(context: &Context) -> String {
     let mut random = [0; BYTES];
     context.host.entropy().fill(&mut random);
-    hex(&random)
+    hex::encode(random)
 }
 
-/// Encodes bytes as lower-case hexadecimal.
+/// Encodes bytes as lower-case hexadecimal. It is a released name; new code uses the crate `hex`.
+#[doc(hidden)]
 pub fn hex(bytes: &[u8]) -> String {
-    let digit = |value: u8| char::from(b"0123456789abcdef"[usize::from(value)]);
-    let mut text = String::with_capacity(2 * bytes.len());
-    text.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
-    text
+    hex::encode(bytes)
 }
 
 #[cfg(test)]

@@ -85,7 +85,7 @@ impl SessionKey {
 
 /// No other kind of token starts with this text, so the public part of a session cannot be used as a token.
 fn row_hash(session: &[u8]) -> String {
-    auth::hash(&format!("session:{}", auth::hex(session)))
+    auth::hash(&format!("session:{}", hex::encode(session)))
 }
 
 /// Verifies an access token and returns the hash of its session's token row. Refusals: `invalid_auth`,

@@ -3,10 +3,10 @@
 use actors_access::auth;
 use actors_model::limits::TokenBucket;
 use actors_slack::failure::Failure;
+use parking_lot::{Mutex, MutexGuard};
 use proto::refusal::Refusal;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Wrong passwords per minute for one name, whether or not it has an account.
@@ -83,7 +83,7 @@ impl Attempts {
     }
 
     fn buckets(&self) -> MutexGuard<'_, Buckets> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -52,12 +52,12 @@ use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::stored::{self, JsonList, StoredJson};
 use actors_slack::json::{self, Object, Viewer};
 use actors_store::LogId;
+use parking_lot::Mutex;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::{Reach, TokenKind};
 use serde_json::{Value, json};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
 
 /// Maximum number of warnings in one response.
 const WARNINGS_MAX: usize = 20;
@@ -239,21 +239,21 @@ impl Call {
     }
     /// Adds a warning to the response. The first one is also logged, because a webhook's response has no place for it.
     pub fn warn(&self, code: &'static str, message: String) {
-        if self.warnings.lock().unwrap_or_else(PoisonError::into_inner).is_empty() {
+        if self.warnings.lock().is_empty() {
             tracing::warn!(workspace = %self.workspace(), user = %self.user(), code, "{message}");
         }
         self.advise(code, message);
     }
     /// Adds a warning to the response without logging it, for a message that may quote the caller's text.
     pub fn advise(&self, code: &'static str, message: String) {
-        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut warnings = self.warnings.lock();
         if warnings.len() < WARNINGS_MAX {
             warnings.push((code, message));
         }
     }
     /// Adds the call's warnings to its response, in Slack's format.
     pub fn with_warnings(&self, mut response: Object) -> Object {
-        let warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        let warnings = self.warnings.lock();
         if warnings.is_empty() {
             return response;
         }

@@ -23,10 +23,11 @@ use actors_store::LogId;
 use form_urlencoded::Serializer;
 use futures::future::{join3, try_join};
 use hmac::{Hmac, KeyInit, Mac};
+use parking_lot::{Mutex, MutexGuard};
 use proto::v1::App;
 use serde_json::{Value, json};
 use sha2::Sha256;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -255,7 +256,7 @@ const FORM: &str = "application/x-www-form-urlencoded";
 pub(super) const HTTP_TIMEOUT: &str = "http_timeout";
 
 fn lock(failure_rate: &Mutex<FailureRate>) -> MutexGuard<'_, FailureRate> {
-    failure_rate.lock().unwrap_or_else(PoisonError::into_inner)
+    failure_rate.lock()
 }
 
 /// Waits for all requests in flight, so that their outcomes are reported before any redelivery.
@@ -297,7 +298,7 @@ fn form(fields: &Value) -> String {
 fn signature(secret: &str, now_s: u64, body: &str) -> String {
     let mut mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC takes keys of any length");
     mac.update(format!("v0:{now_s}:{body}").as_bytes());
-    format!("v0={}", auth::hex(&mac.finalize().into_bytes()))
+    format!("v0={}", hex::encode(mac.finalize().into_bytes()))
 }
 
 /// Extracts the app's response, if any: a JSON object or, for a slash command, plain text.

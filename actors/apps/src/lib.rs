@@ -55,12 +55,13 @@ use cluster::ownership::slots::Slot;
 use cluster::transport::rpc::Rpc;
 use dispatcher::{AppDispatcher, JoinRequest, ToAppDispatcher};
 use futures::future::join_all;
+use parking_lot::Mutex;
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use registration::{DispatcherHandle, RegistrationError};
 use remote::RemoteConnections;
 use socket_mode::ToAppConnection;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -157,14 +158,14 @@ impl AppDispatchers {
 
     /// Sends a message to a bot's dispatcher, if it runs on this node.
     async fn send_to(&self, bot: &BotKey, message: ToAppDispatcher) {
-        let feed = self.all().get(bot).cloned();
+        let feed = self.running.lock().get(bot).cloned();
         if let Some(feed) = feed {
             let _ = feed.send(message).await; // a stopped dispatcher does not need it
         }
     }
 
     fn get_or_start(&self, gateway: &Gateway, login: &Login) -> mpsc::Sender<ToAppDispatcher> {
-        let mut feeds = self.all();
+        let mut feeds = self.running.lock();
         let running = feeds.entry((login.workspace.clone(), login.user.clone()));
         let start = || {
             let (feed, mailbox) = mpsc::channel(MAILBOX_MAX);
@@ -179,7 +180,7 @@ impl AppDispatchers {
 
     /// Makes all dispatchers save their progress, so that acknowledged events are not redelivered after a shutdown.
     pub async fn save(&self, host: &Host) {
-        let feeds: Vec<_> = self.all().values().cloned().collect();
+        let feeds: Vec<_> = self.running.lock().values().cloned().collect();
         let saving = join_all(feeds.into_iter().map(async |feed| {
             let (answer, saved) = oneshot::channel();
             if feed.send(ToAppDispatcher::Save(answer)).await.is_ok() {
@@ -193,14 +194,10 @@ impl AppDispatchers {
 
     /// Removes a stopped dispatcher, unless another has already replaced it.
     fn remove(&self, login: &Login, ended: &mpsc::Sender<ToAppDispatcher>) {
-        let (mut feeds, bot) = (self.all(), (login.workspace.clone(), login.user.clone()));
+        let (mut feeds, bot) = (self.running.lock(), (login.workspace.clone(), login.user.clone()));
         if feeds.get(&bot).is_some_and(|feed| feed.same_channel(ended)) {
             feeds.remove(&bot);
         }
-    }
-
-    fn all(&self) -> MutexGuard<'_, BTreeMap<BotKey, mpsc::Sender<ToAppDispatcher>>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Starts HTTP delivery for a bot whose log this node owns and keeps active, if its app has a request URL. Returns
@@ -210,7 +207,7 @@ impl AppDispatchers {
         let ChannelId::User(user) = &log.channel else { return true };
         let Some(http_client) = context.courier.get() else { return false };
         let bot = (log.workspace.clone(), user.clone());
-        let posted = || self.http_apps.lock().unwrap_or_else(PoisonError::into_inner);
+        let posted = || self.http_apps.lock();
         if posted().contains(&bot) {
             return true;
         }
@@ -228,7 +225,7 @@ impl AppDispatchers {
         let (feeds, gateway) = (self.clone(), gateway.clone());
         context.host.spawn("app address", async move {
             post.run(|| feeds.get_or_start(&gateway, &login)).await;
-            feeds.http_apps.lock().unwrap_or_else(PoisonError::into_inner).remove(&bot);
+            feeds.http_apps.lock().remove(&bot);
         });
         true
     }

@@ -20,12 +20,13 @@ use cluster::transport::link::{LinkError, Priority};
 use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::{LineAcked, LineAnswer, LineCall, LineNotice, LineOver, line_call, line_notice};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -166,10 +167,10 @@ impl RemoteConnections {
     fn local_connections(
         &self,
     ) -> MutexGuard<'_, BTreeMap<ConnectionKey, (NodeId, mpsc::Sender<ToAppConnection>)>> {
-        self.0.local.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.local.lock()
     }
     fn remote_connections(&self) -> MutexGuard<'_, BTreeMap<(NodeId, ConnectionKey), oneshot::Sender<()>>> {
-        self.0.served.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.served.lock()
     }
 }
 

@@ -11,11 +11,12 @@ use crate::mailbox_limiter::HighWaterMark;
 use actors_model::command::{CommandResult, Reply, ReplyTo};
 use cluster::host::Host;
 use ladder::Ladder;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The refusal of a command that is shed.
@@ -146,7 +147,7 @@ impl Overload {
     }
 
     fn late(&self) -> MutexGuard<'_, BTreeMap<WorkspaceId, Duration>> {
-        self.0.measured.late.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.measured.late.lock()
     }
 
     /// Counts a command in the backlog until `reply` is answered or dropped.

@@ -19,9 +19,10 @@ use cluster::node::{BootId, CellId, NodeId};
 use cluster::ownership::slots::Slot;
 use cluster::transport::link::{LinkError, Priority};
 use cluster::transport::rpc::{CallError, Rpc};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The RPC service number.
@@ -127,7 +128,7 @@ struct Shared {
     /// This node's incarnation.
     boot: BootId,
     /// The remote gateways that subscribe here.
-    gateways: Mutex<BTreeMap<NodeId, SubscribedGateway>>,
+    gateways: std::sync::Mutex<BTreeMap<NodeId, SubscribedGateway>>,
     /// The circuit breakers of the cells in other regions.
     breakers: Mutex<BTreeMap<CellId, Arc<BridgeBreaker>>>,
     /// Present if this node is outside the home region.
@@ -153,7 +154,13 @@ impl Peers {
     /// Creates a client for the peers that this RPC layer reaches.
     pub fn new(rpc: Rpc, boot: BootId) -> Self {
         let catch_up = rpc.regions().map().settings().location().is_remote.then(CatchUpLimits::default);
-        Self(Arc::new(Shared { rpc, boot, gateways: Mutex::default(), breakers: Mutex::default(), catch_up }))
+        Self(Arc::new(Shared {
+            rpc,
+            boot,
+            gateways: Default::default(),
+            breakers: Mutex::default(),
+            catch_up,
+        }))
     }
     /// Returns the limits on catching up, if this node is outside the home region.
     pub(crate) fn catch_up_limits(&self) -> Option<&CatchUpLimits> {
@@ -164,7 +171,7 @@ impl Peers {
         if self.0.rpc.regions().map().is_remote(node) { REMOTE_REPLAY_BYTES_MAX } else { REPLAY_BYTES_MAX }
     }
     fn breakers(&self) -> MutexGuard<'_, BTreeMap<CellId, Arc<BridgeBreaker>>> {
-        self.0.breakers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.breakers.lock()
     }
     /// Returns the breaker of a gateway's cell, if the gateway is outside the home region.
     fn breaker_of(&self, gateway: &NodeId) -> Option<Arc<BridgeBreaker>> {
@@ -241,8 +248,9 @@ impl Peers {
     }
 
     /// Locks the table of gateways that subscribe to channels on this node.
-    pub fn gateways(&self) -> MutexGuard<'_, BTreeMap<NodeId, SubscribedGateway>> {
-        self.0.gateways.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn gateways(&self) -> std::sync::MutexGuard<'_, BTreeMap<NodeId, SubscribedGateway>> {
+        // The guard's type is released, so this lock is the standard library's.
+        self.0.gateways.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
     /// Returns the sink for this incarnation of a gateway, creating it if necessary.
     pub fn gateway(&self, node: &NodeId, boot: BootId) -> GatewaySink {

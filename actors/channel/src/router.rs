@@ -34,6 +34,7 @@ use cluster::ownership::router::Route;
 use cluster::ownership::slots::changed::ChangedSlots;
 use cluster::ownership::slots::{SLOTS, Slot, slot_of};
 use cluster::ownership::table::Table;
+use parking_lot::Mutex;
 pub use presence::PresenceWatcher;
 use proto::id::{Spread, UserId};
 use proto::refusal::Refusal;
@@ -42,7 +43,7 @@ use proto::v1::Head;
 use ractor::{ActorCell, ActorRef, ActorRuntime, ActorStatus};
 use retry_budget::RetryBudget;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, oneshot};
 use unreachable_owners::UnreachableOwners;
@@ -198,8 +199,7 @@ impl Router {
         let Route::Local { epoch } = self.0.appender.routes.route(slot) else {
             return Err(Refusal::Unavailable(format!("slot {slot} is not owned by this node")));
         };
-        let mut handle =
-            self.0.slots[usize::from(slot.number())].lock().unwrap_or_else(PoisonError::into_inner);
+        let mut handle = self.0.slots[usize::from(slot.number())].lock();
         let alive = handle
             .as_ref()
             .is_some_and(|handle| handle.epoch == epoch && handle.actor.get_status() <= ActorStatus::Running);
@@ -467,7 +467,7 @@ impl Router {
     /// Removes all subscriptions of a disconnected gateway.
     pub fn remove_gateway(&self, gateway: &NodeId) {
         for handle in &self.0.slots {
-            if let Some(handle) = handle.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
+            if let Some(handle) = handle.lock().as_ref() {
                 let _ = handle.actor.cast(SlotMessage::Forget(gateway.as_str().into()));
             }
         }
@@ -477,7 +477,7 @@ impl Router {
     pub fn step_down(&self, slots: &[Slot]) {
         for slot in slots.iter().filter(|slot| !self.is_local(**slot)) {
             let handle = &self.0.slots[usize::from(slot.number())];
-            if let Some(handle) = handle.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            if let Some(handle) = handle.lock().take() {
                 handle.actor.stop(Some("another node owns the slot".into()));
             }
         }
@@ -486,7 +486,7 @@ impl Router {
     /// Sends a one-way message to a slot that already has an actor. Drops it if the slot's mailbox is at its limit.
     fn notify_slot(&self, log: &LogId, message: impl FnOnce(LogId) -> SlotMessage) {
         let slot = Self::slot(log);
-        let handle = self.0.slots[usize::from(slot.number())].lock().unwrap_or_else(PoisonError::into_inner);
+        let handle = self.0.slots[usize::from(slot.number())].lock();
         if let Some(handle) = handle.as_ref()
             && handle.limiter.in_use() < self.0.config.slot_pending_max
         {

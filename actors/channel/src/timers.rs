@@ -12,8 +12,9 @@ use actors_model::schedule;
 use actors_store::LogId;
 use actors_store::row_keys::ALWAYS;
 use cluster::host::Host;
+use parking_lot::Mutex;
 use proto::v1::DueRow;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use timer_queue::{FireTime, TimerAction, TimerQueues};
 use tokio::sync::Notify;
@@ -53,7 +54,7 @@ impl Timers {
 
     /// Takes the next step from the queue, given the wall clock and the monotonic clock.
     pub fn next(&self, now_us: u64, monotonic: Duration) -> TimerAction {
-        self.lock_queues().next(now_us, monotonic)
+        self.0.queues.lock().next(now_us, monotonic)
     }
 
     /// Completes when a timer is added in front of the earliest one.
@@ -64,14 +65,10 @@ impl Timers {
     /// Sets timers for a log.
     pub fn schedule(&self, log: &LogId, times: impl IntoIterator<Item = FireTime>, host: &Host) {
         for when in times {
-            if self.lock_queues().put(log, when, host.monotonic()) {
+            if self.0.queues.lock().put(log, when, host.monotonic()) {
                 self.0.changed.notify_one();
             }
         }
-    }
-
-    fn lock_queues(&self) -> MutexGuard<'_, TimerQueues> {
-        self.0.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -11,11 +11,12 @@ pub mod sampler;
 
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
+use parking_lot::{Mutex, MutexGuard};
 use proto::ts::Micros;
 use proto::v1::Event;
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// Number of lock stripes. Each log maps to one stripe, so it does not contend with logs in the others.
 const STRIPES: usize = 8;
@@ -160,7 +161,7 @@ impl TraceBuffer {
     }
 
     fn lock_stripe(&self, log: u64) -> MutexGuard<'_, Stripe> {
-        self.0.stripes[(log % STRIPES as u64) as usize].lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.stripes[(log % STRIPES as u64) as usize].lock()
     }
 }
 

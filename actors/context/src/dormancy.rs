@@ -8,10 +8,11 @@
 
 use crate::Context;
 use cluster::host::Host;
+use parking_lot::{Mutex, RwLock};
 use proto::id::WorkspaceId;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -89,7 +90,7 @@ impl Dormancy {
 
     /// Adds a listener that drops its state for workspaces that have become dormant.
     pub fn on_dormant(&self, listener: impl Fn(&BTreeSet<WorkspaceId>) + Send + 'static) {
-        self.0.listeners.lock().unwrap_or_else(PoisonError::into_inner).push(Box::new(listener));
+        self.0.listeners.lock().push(Box::new(listener));
     }
 
     /// Records a request of a workspace.
@@ -104,16 +105,16 @@ impl Dormancy {
 
     /// Returns whether a workspace is awake on this node.
     pub fn is_awake(&self, workspace: &WorkspaceId) -> bool {
-        self.0.awake.read().unwrap_or_else(PoisonError::into_inner).contains_key(workspace)
+        self.0.awake.read().contains_key(workspace)
     }
 
     /// Wakes a workspace if necessary. No sweep runs during `visit`.
     fn with_activity<T>(&self, workspace: &WorkspaceId, visit: impl FnOnce(&Arc<Activity>) -> T) -> T {
         let Shared { host, awake, changed, .. } = &*self.0;
-        if let Some(activity) = awake.read().unwrap_or_else(PoisonError::into_inner).get(workspace) {
+        if let Some(activity) = awake.read().get(workspace) {
             return visit(activity);
         }
-        let mut awake = awake.write().unwrap_or_else(PoisonError::into_inner);
+        let mut awake = awake.write();
         let new = || {
             Arc::new(Activity { used_ms: AtomicU64::new(0), host: host.clone(), changed: changed.clone() })
         };
@@ -136,7 +137,7 @@ impl Dormancy {
     /// Makes the workspaces that are due dormant. Returns the time until the next one is due.
     fn sweep(&self) -> Option<Duration> {
         let (now, mut dormant, mut next) = (self.0.host.monotonic(), BTreeSet::new(), None::<Duration>);
-        let mut awake = self.0.awake.write().unwrap_or_else(PoisonError::into_inner);
+        let mut awake = self.0.awake.write();
         awake.retain(|workspace, activity| {
             let Some(unconnected) = Arc::get_mut(activity) else { return true };
             let due = Duration::from_millis(*unconnected.used_ms.get_mut()).saturating_add(self.0.after);
@@ -150,7 +151,7 @@ impl Dormancy {
         metrics::gauge!("waggle_workspaces_awake").set(awake.len() as f64);
         drop(awake);
         if !dormant.is_empty() {
-            let listeners = self.0.listeners.lock().unwrap_or_else(PoisonError::into_inner);
+            let listeners = self.0.listeners.lock();
             listeners.iter().for_each(|listener| listener(&dormant));
             metrics::counter!("waggle_workspaces_dormant_total").increment(dormant.len() as u64);
         }

@@ -5,10 +5,11 @@ use actors_model::limits::TokenBucket;
 use actors_model::login::Login;
 use actors_slack::failure::Failure;
 use cluster::host::Host;
+use parking_lot::Mutex;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Posts per minute to one conversation, by method or webhook (Slack's limit is one per second).
 const POSTS_PER_MINUTE: u64 = 60;
@@ -106,7 +107,7 @@ impl RateLimiter {
 
     /// Removes the buckets of these workspaces.
     pub(crate) fn forget_workspaces(&self, workspaces: &BTreeSet<WorkspaceId>) {
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         buckets.newer.retain(|(workspace, ..), _| !workspaces.contains(workspace));
         buckets.older.retain(|(workspace, ..), _| !workspaces.contains(workspace));
     }
@@ -123,7 +124,7 @@ impl RateLimiter {
         }
         let now = self.host.monotonic();
         let key = (login.workspace.clone(), login.user.clone(), method, channel);
-        let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut buckets = self.buckets.lock();
         let Buckets { newer, older } = &mut *buckets;
         if newer.len() >= self.buckets_max / 2 && !newer.contains_key(&key) {
             *older = std::mem::take(newer);

@@ -7,9 +7,10 @@
 
 use actors_model::login::Login;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ChannelId, WorkspaceId};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Lifetime of a cache entry. A client that reconnects later is looked up in the store.
@@ -102,7 +103,7 @@ impl ResumeCache {
     }
 
     fn entries(&self) -> MutexGuard<'_, BTreeMap<String, CacheEntry>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 }
 

@@ -9,8 +9,9 @@ use actors_model::login::Login;
 use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::transport::rpc::Rpc;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 struct IssuedTicket {
@@ -92,6 +93,6 @@ impl Tickets {
         (found.until > self.host.monotonic()).then_some(found.login)
     }
     fn waiting(&self) -> MutexGuard<'_, TicketTable> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 }

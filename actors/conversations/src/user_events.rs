@@ -209,17 +209,7 @@ fn rename_frame(
 
 fn user_added(context: &Context, login: &Login, event: &Event, added: &v1::UserAdded) -> Vec<Object> {
     let Ok(id) = UserId::parse(&added.user) else { return Vec::new() };
-    let row = UserRow {
-        name: added.name.clone(),
-        real_name: added.real_name.clone(),
-        email: added.email.clone(),
-        bot: added.bot,
-        bot_id: added.bot_id.clone(),
-        app_id: added.app_id.clone(),
-        admin: added.admin,
-        updated_us: event.us,
-        ..UserRow::default()
-    };
+    let row = actors_model::workspace_log::profile::new_row(added, event.us);
     let user = json::user(&login.workspace, &id, &row, viewer(context, login));
     let joined = object(json!({ "type": "team_join", "user": user, "event_ts": ts::format(event.us) }));
     [joined].into_iter().chain(bot("bot_added", &row)).collect()

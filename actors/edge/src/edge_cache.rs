@@ -14,10 +14,11 @@ use actors_context::dormancy::Dormancy;
 use actors_store::{Store, StoreError};
 use cluster::host::Host;
 use directory::Directory;
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 pub use refresh::Snapshot;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 /// Maximum number of workspaces that are loaded at the same time.
@@ -84,10 +85,6 @@ struct Shared {
 #[derive(Clone)]
 pub struct EdgeCache(Arc<Shared>);
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl EdgeCache {
     /// Returns the node's cache. The first call creates it, and a node makes that call before it serves anything.
     pub fn of(context: &Context) -> Self {
@@ -98,7 +95,7 @@ impl EdgeCache {
         let (dormancy, table) = (Dormancy::of(context), Arc::new(Mutex::new(Table::default())));
         let swept = table.clone();
         dormancy
-            .on_dormant(move |dormant| dormant.iter().for_each(|workspace| lock(&swept).remove(workspace)));
+            .on_dormant(move |dormant| dormant.iter().for_each(|workspace| swept.lock().remove(workspace)));
         let this = Self(Arc::new(Shared {
             host: context.host.clone(),
             store: context.store.clone(),
@@ -147,11 +144,11 @@ impl EdgeCache {
 
     /// Returns the estimated size of the cache.
     pub fn bytes(&self) -> usize {
-        lock(&self.0.table).bytes
+        self.0.table.lock().bytes
     }
 
     fn entry(&self, workspace: &WorkspaceId) -> Snapshot {
-        let mut table = lock(&self.0.table);
+        let mut table = self.0.table.lock();
         table.accesses += 1;
         let used = table.accesses;
         let new = || Entry { snapshot: Snapshot::new(workspace.clone()), bytes: 0, used };
@@ -167,7 +164,7 @@ impl EdgeCache {
     fn count(&self, is_hit: bool) {
         let counter = if is_hit { &self.0.hits } else { &self.0.misses };
         counter.increment(1);
-        let mut table = lock(&self.0.table);
+        let mut table = self.0.table.lock();
         let divisor = if table.lookups >= HIT_RATE_LOOKUPS { 2 } else { 1 };
         (table.hits, table.lookups) = (table.hits / divisor + u32::from(is_hit), table.lookups / divisor + 1);
         self.0.hit_rate.set(f64::from(table.hits) / f64::from(table.lookups));
@@ -175,7 +172,7 @@ impl EdgeCache {
 
     /// Records a directory's new size, and evicts others if the cache is too large.
     fn record_size(&self, snapshot: &Snapshot) {
-        let (bytes, mut table) = (snapshot.read(Directory::bytes), lock(&self.0.table));
+        let (bytes, mut table) = (snapshot.read(Directory::bytes), self.0.table.lock());
         let entry = table.entries.get_mut(snapshot.workspace());
         let Some(entry) = entry.filter(|entry| entry.snapshot.is(snapshot) && entry.bytes != bytes) else {
             return;

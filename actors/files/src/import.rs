@@ -14,12 +14,12 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures::StreamExt;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{File, FileRecord, ItemRow, KeptFile};
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Maximum number of transfers that a node keeps. A new one evicts the oldest idle one.
@@ -69,7 +69,7 @@ pub(super) struct Transfers(Mutex<TransferList>);
 
 impl Transfers {
     fn all(&self) -> MutexGuard<'_, TransferList> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
     /// Removes and returns a link's transfer. A download stays listed, unless it has ended.
     fn take(&self, link: &Link, has_ended: bool) -> Option<Transfer> {

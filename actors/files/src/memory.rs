@@ -4,9 +4,10 @@ use super::blobs::{BlobError, BlobFuture, BlobReader, BlobStore, BlobWriter};
 use bytes::{Bytes, BytesMut};
 use futures::future::{BoxFuture, FutureExt, ready};
 use futures::stream::{self, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The size of one chunk of a read, in bytes.
 const CHUNK_BYTES: usize = 64 * 1024;
@@ -17,7 +18,7 @@ pub struct MemoryBlobs(Arc<Mutex<BTreeMap<String, Bytes>>>);
 
 impl MemoryBlobs {
     fn all(&self) -> MutexGuard<'_, BTreeMap<String, Bytes>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
     /// Returns all names in order.
     pub fn names(&self) -> Vec<String> {

@@ -5,7 +5,6 @@ use super::blobs::BlobError;
 use super::upload::FileUploadError;
 use super::{BlobNames, FILES_FOLDER, FileStore};
 use crate::pipeline::Pipeline;
-use actors_access::auth;
 use actors_context::Context;
 use actors_model::login::Login;
 use actors_slack::failure::Failure;
@@ -61,7 +60,7 @@ pub async fn add(context: &Context, login: &Login, upload: &FileId, crop: Crop) 
     let images = images.ok_or_else(bad_image)??;
     let digest = Sha256::new().chain_update(format!("{}/{}", login.workspace, login.user));
     let digest = images.iter().fold(digest, |digest, (_, image)| digest.chain_update(image));
-    let hash = auth::hex(&digest.finalize()[..HASH_BYTES]);
+    let hash = hex::encode(&digest.finalize()[..HASH_BYTES]);
     for (side, image) in images {
         store
             .blobs

@@ -17,10 +17,10 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use job::Job;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{FileId, WorkspaceId};
 use proto::v1::{File, FileRecord, FileScan, Upload};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Maximum number of jobs in a node's memory. Further ones wait in the store.
@@ -69,7 +69,7 @@ impl Pipeline {
     }
 
     fn jobs(&self) -> MutexGuard<'_, Jobs> {
-        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
+        self.jobs.lock()
     }
 }
 

@@ -249,7 +249,7 @@ impl FileUpload {
         }
         writing.finish().await?;
         let (kind, size) = (file_type::detect(&file.name, &file.filetype, &head), file.size);
-        file.sha256 = auth::hex(&digest.finalize());
+        file.sha256 = hex::encode(digest.finalize());
         file.filetype = kind.filetype.to_owned();
         file.mimetype = kind.mimetype.to_owned();
         if kind.is_text {

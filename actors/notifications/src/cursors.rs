@@ -9,11 +9,12 @@ use actors_channel::consumer::Batch;
 use actors_context::Context;
 use actors_store::{BUCKET_ROWS, LogId, StoreError};
 use futures::FutureExt;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Minimum interval between writes of a log's cursor.
@@ -159,6 +160,6 @@ impl Cursors {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

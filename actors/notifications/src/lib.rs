@@ -19,7 +19,6 @@ pub mod transport;
 mod unread;
 pub mod unsubscribe;
 
-use actors_access::auth;
 use actors_channel::consumer::{Consumer, Scope};
 use actors_context::Context;
 use actors_model::command::CommandResult;
@@ -142,7 +141,7 @@ impl Notifier {
         let load = || {
             let mut random = [0; 32];
             context.host.entropy().fill(&mut random);
-            Box::pin(logs::cluster_value(context, "secret", auth::hex(&random)))
+            Box::pin(logs::cluster_value(context, "secret", hex::encode(random)))
         };
         let secret = self.0.secret.get_or_try_init(load).await?;
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), purpose.as_bytes());

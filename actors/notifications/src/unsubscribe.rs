@@ -1,7 +1,6 @@
 //! Unsubscribe links. A link names a user and is signed with the cluster's secret. It can only turn email off.
 
 use super::{Notifier, logs, prefs};
-use actors_access::auth;
 use actors_context::Context;
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
@@ -23,7 +22,7 @@ pub(super) async fn link(
     user: &UserId,
 ) -> Result<String, Refusal> {
     let signature = notifier.key(&format!("unsubscribe/{workspace}/{user}")).await?;
-    Ok(format!("{workspace}/{user}/{}", auth::hex(&signature[..SIGNATURE_BYTES])))
+    Ok(format!("{workspace}/{user}/{}", hex::encode(&signature[..SIGNATURE_BYTES])))
 }
 
 /// Returns the user whom a link names, if its signature is valid.

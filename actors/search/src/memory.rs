@@ -7,10 +7,10 @@ use actors_channel::consumer::SinkFuture;
 use actors_store::LogId;
 use futures::FutureExt;
 use futures::future::ready;
+use parking_lot::Mutex;
 use proto::id::{ConversationId, WorkspaceId};
 use proto::ts::Micros;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
 #[derive(Default)]
 struct State {
@@ -32,7 +32,7 @@ impl MemoryIndex {
     }
 
     fn with<T: Send + 'static>(&self, work: impl FnOnce(&mut State) -> T) -> SinkFuture<'_, T> {
-        ready(Ok(work(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner)))).boxed()
+        ready(Ok(work(&mut self.state.lock()))).boxed()
     }
 }
 

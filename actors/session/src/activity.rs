@@ -9,11 +9,12 @@
 use actors_channel::channel::subscribers::GatewaySink;
 use actors_channel::router::Router;
 use actors_store::{LogId, StoreError};
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::ChannelId;
 use proto::v1::{Activity, UserActivity};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -120,7 +121,7 @@ impl ActivityTracker {
     }
 
     fn users(&self) -> MutexGuard<'_, BTreeMap<LogId, UserConnections>> {
-        self.0.users.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.users.lock()
     }
 
     fn now(&self) -> Duration {

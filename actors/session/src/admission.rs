@@ -17,9 +17,10 @@ use breaker::Breaker;
 use budget::Budget;
 use cluster::host::Host;
 use cpu::CpuLoad;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use turns::HandshakeTurns;
@@ -66,7 +67,7 @@ impl Admission {
 
     /// Returns the state, the time and the budget's current rate. A node that sheds work counts as fully loaded.
     fn current(&self) -> (MutexGuard<'_, State>, Duration, u64) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let now = self.host.monotonic();
         let load = state.cpu.measure(now, || self.host.busy_time());
         let load = if self.overload.level() > 0 { 1.0 } else { load };

@@ -3,8 +3,8 @@
 //! Only clients that had signed in count. A disconnect is planned if the gateway asked the client to leave.
 
 use actors_context::Context;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 use tokio::sync::Notify;
 
 /// The length of the period over which disconnects are counted.
@@ -26,7 +26,7 @@ impl Disconnects {
         if context.config.gateway_auto_drain {
             let (second, limit) =
                 (context.host.monotonic().as_secs(), context.config.gateway_auto_drain_disconnects);
-            if self.window.lock().unwrap_or_else(PoisonError::into_inner).add(second, limit) {
+            if self.window.lock().add(second, limit) {
                 self.exceeded.notify_one();
             }
         }

@@ -17,11 +17,12 @@ use actors_context::dormancy::{Awake, Dormancy};
 use actors_model::login::Login;
 use actors_store::journal::Journal;
 use actors_store::{StoreError, key_hash};
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc};
 
@@ -60,7 +61,7 @@ impl SessionPermit {
             return true;
         }
         let user = key_hash(login.workspace.as_str(), login.user.as_str()) as u64;
-        let mut users = self.gateway.0.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut users = self.gateway.0.users.lock();
         let count = users.entry(user).or_default();
         if *count < max {
             *count += 1;
@@ -118,7 +119,7 @@ impl Drop for SessionPermit {
     fn drop(&mut self) {
         self.gateway.0.active.decrement(1.0);
         if let Some(user) = self.user {
-            let mut users = self.gateway.0.users.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut users = self.gateway.0.users.lock();
             match users.get_mut(&user) {
                 Some(count @ 2..) => *count -= 1,
                 _ => _ = users.remove(&user),

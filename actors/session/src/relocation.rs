@@ -11,9 +11,10 @@ use actors_context::Context;
 use actors_context::placement::{Home, Placement};
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -113,7 +114,7 @@ impl Drop for Registration {
 
 impl Relocations {
     fn index(&self) -> MutexGuard<'_, Index> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Adds a connection of this workspace. Returns `None` on a standalone node, whose clients never move.

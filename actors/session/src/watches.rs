@@ -14,12 +14,13 @@ use actors_channel::router::Router;
 use actors_store::LogId;
 use cluster::ownership::slots::Slot;
 use futures::stream::{self, Stream, StreamExt};
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::v1::Presence;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Delay before retrying an owner that did not respond.
@@ -37,7 +38,7 @@ struct PendingPresence {
 
 impl PendingPresence {
     fn lock_updates(&self) -> MutexGuard<'_, BTreeMap<UserId, Presence>> {
-        self.updates.lock().unwrap_or_else(PoisonError::into_inner)
+        self.updates.lock()
     }
     /// Queues an update, and wakes the session if none was pending. A session whose mailbox is full checks by itself.
     fn push(&self, user: UserId, presence: Presence) {
@@ -135,7 +136,7 @@ impl PresenceWatches {
     }
 
     fn users(&self) -> MutexGuard<'_, BTreeMap<LogId, WatchEntry>> {
-        self.0.users.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.users.lock()
     }
 
     fn is_watched(&self, log: &LogId) -> bool {
@@ -258,7 +259,7 @@ mod tests {
 
     impl Wake for WakeRecorder {
         fn wake(self: Arc<Self>) {
-            self.1.lock().unwrap().push(self.0.is_querying.load(Relaxed));
+            self.1.lock().push(self.0.is_querying.load(Relaxed));
         }
     }
 
@@ -273,7 +274,7 @@ mod tests {
         let user = UserId::parse("U1").unwrap();
         let results = stream::iter(answers.iter().map(|presence| (user.clone(), *presence)));
         pending.push_answers(answers.len(), results).now_or_never().expect("all answers are ready");
-        let wakes = recorder.1.lock().unwrap().clone();
+        let wakes = recorder.1.lock().clone();
         (wakes, pending.is_querying.load(Relaxed))
     }
 

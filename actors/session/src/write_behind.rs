@@ -14,14 +14,15 @@ use actors_model::command::{Command, CommandResult, Operation};
 use actors_store::journal::{Journal, JournalChange};
 use actors_store::{LogId, StoreError};
 use cluster::node::NodeId;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::JournalRow;
 use setting::Settings;
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 
@@ -257,7 +258,7 @@ impl WriteBehind {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 }
 

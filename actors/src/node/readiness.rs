@@ -11,9 +11,10 @@ use cluster::ownership::claims::SLOTS_PER_PARTITION;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::table::Owner;
 use cluster::transport::link::roles::Role;
+use parking_lot::{Mutex, MutexGuard};
 use proto::v1::{FactsAnswer, FactsCall};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Interval between two checks.
@@ -90,7 +91,7 @@ struct Checks(Arc<Mutex<Checked>>);
 
 impl Checks {
     fn lock(&self) -> MutexGuard<'_, Checked> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -6,10 +6,11 @@
 
 use crate::{LogId, LoginSnapshot, READ_ROWS_MAX, Store, StoreError, StoreFuture};
 use cluster::host::Host;
+use parking_lot::Mutex;
 use proto::v1::Head;
 use std::collections::VecDeque;
 use std::mem::replace;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -75,7 +76,7 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
     pub async fn look_up(&self, key: K) -> Result<Option<V>, StoreError> {
         let (sender, receiver) = oneshot::channel();
         let is_first = {
-            let mut queue = self.lock_queue();
+            let mut queue = self.queue.lock();
             queue.waiting.push_back((key, sender));
             !replace(&mut queue.is_served, true)
         };
@@ -101,7 +102,7 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
 
     /// Returns the delay before the next read, or `None` if the queue is empty. The next lookup then starts a new task.
     fn next_delay(&self) -> Option<Duration> {
-        let mut queue = self.lock_queue();
+        let mut queue = self.queue.lock();
         queue.waiting.retain(|(_, waiter)| !waiter.is_closed());
         queue.is_served = !queue.waiting.is_empty();
         let early = queue.due.saturating_sub(self.host.monotonic() + READ_INTERVAL * BURST);
@@ -110,7 +111,7 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
     }
 
     fn take(&self) -> (Vec<K>, Vec<Waiter<V>>) {
-        let (mut queue, now) = (self.lock_queue(), self.host.monotonic());
+        let (mut queue, now) = (self.queue.lock(), self.host.monotonic());
         // Full reads that started early do not lengthen later delays.
         queue.due = queue.due.clamp(now, now + READ_INTERVAL * BURST) + READ_INTERVAL;
         let count = queue.waiting.len().min(self.query.keys_max);
@@ -131,9 +132,5 @@ impl<K: Clone + Send + 'static, V: Clone + Send + 'static> Batcher<K, V> {
             }
             Err(error) => waiters.into_iter().for_each(|waiter| _ = waiter.send(Err(error.clone()))),
         }
-    }
-
-    fn lock_queue(&self) -> MutexGuard<'_, WaitQueue<K, V>> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -11,8 +11,9 @@ use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The RPC service number.
@@ -72,7 +73,7 @@ impl StoreServer {
         rpc.register(STORE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(offered));
     }
     fn writers(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.writers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.writers.lock()
     }
 }
 

@@ -17,6 +17,7 @@ use cluster::ownership::layout;
 use cluster::ownership::slots::Slot;
 use futures::future::{BoxFuture, FutureExt, ready};
 use log::Logs;
+use parking_lot::Mutex;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{
@@ -24,7 +25,7 @@ use proto::v1::{
     MessageRow, SlotRow, TokenRow, UserRow, WorkspaceRow,
 };
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use views::Views;
 
 /// An in-memory store. Clones share the data, as processes share a database.
@@ -102,7 +103,7 @@ impl MemoryStore {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut State) -> T) -> T {
-        work(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.state.lock())
     }
 
     fn ready_with<T: Send + 'static>(&self, work: impl FnOnce(&mut State) -> T) -> StoreFuture<T> {

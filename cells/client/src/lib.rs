@@ -28,12 +28,13 @@ pub use key::KeyGenerator;
 pub use receiver::{HELD_MAX, RANGE_MAX, Receiver, ReceiverStep};
 use state::ClientState;
 
+use parking_lot::{Mutex, MutexGuard};
 pub use proto::close::Close;
 pub use proto::frame::WireForm;
 pub use proto::v1;
 use proto::v1::server_frame::Frame as Answer;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::Notify;
 
 /// Connection and recording options.
@@ -142,7 +143,7 @@ struct Shared {
 
 impl Shared {
     fn state(&self) -> MutexGuard<'_, ClientState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

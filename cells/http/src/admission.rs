@@ -1,11 +1,12 @@
 //! Admission control: limits the connections that have not sent a request yet, and those that serve HTTP.
 
 use crate::config::Config;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,
     net::IpAddr,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicUsize, Ordering},
     },
 };
@@ -134,7 +135,7 @@ impl AdmissionCounters {
         })
     }
     fn addresses(&self) -> MutexGuard<'_, BTreeMap<IpAddr, usize>> {
-        self.per_address.lock().unwrap_or_else(PoisonError::into_inner)
+        self.per_address.lock()
     }
 }
 

@@ -17,12 +17,13 @@ use hyper::{
     service::Service,
 };
 use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
 use std::{
     convert::Infallible,
     future::{Future, poll_fn},
     pin::{Pin, pin},
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -58,7 +59,7 @@ enum ConnectionPermit {
 impl HttpConnection {
     /// Exchanges the handshake permit for an HTTP permit when the first request arrives.
     fn promote_to_http(&self) -> Result<(), admission::AdmissionError> {
-        let mut permit = self.permit.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut permit = self.permit.lock();
         if matches!(*permit, ConnectionPermit::Handshake(_)) {
             *permit = ConnectionPermit::None;
             *permit = ConnectionPermit::Http(self.gateway.0.admission.http()?);
@@ -67,7 +68,7 @@ impl HttpConnection {
     }
     /// Records that the connection becomes a WebSocket after the current response.
     pub(super) fn set_upgrade(&self, agreed: upgrade::PendingUpgrade) {
-        *self.upgrade.lock().unwrap_or_else(PoisonError::into_inner) = Some(agreed);
+        *self.upgrade.lock() = Some(agreed);
     }
 }
 
@@ -115,7 +116,7 @@ pub(super) async fn serve<S: MovableStream>(gateway: Gateway, stream: S, permit:
     let ended = drive(&mut connection, &http_conn).await;
     let parts = connection.into_parts();
     let mut stream = parts.io.into_inner().into_inner();
-    let agreed = http_conn.upgrade.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let agreed = http_conn.upgrade.lock().take();
     match (ended, agreed) {
         (Ok(()), Some(agreed)) => agreed.start_session(&gateway, stream, parts.read_buf),
         (ended, _) => {

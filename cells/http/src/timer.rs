@@ -3,11 +3,12 @@
 use cluster::host::Host;
 use futures::future::BoxFuture;
 use hyper::rt::{Sleep, Timer};
+use parking_lot::Mutex;
 use std::{
     future::Future,
     pin::Pin,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     task::{Context, Poll},
@@ -54,7 +55,7 @@ struct HostSleep(Mutex<BoxFuture<'static, ()>>);
 impl Future for HostSleep {
     type Output = ();
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        self.0.get_mut().unwrap_or_else(PoisonError::into_inner).as_mut().poll(cx)
+        self.0.get_mut().as_mut().poll(cx)
     }
 }
 

@@ -14,13 +14,10 @@ use crate::{Gateway, http};
 pub use certificate::TlsError;
 use certificate::{PemFiles, PemPair};
 use cluster::host::Host;
+use parking_lot::Mutex;
 use proto::ts::Micros;
 use rustls::ServerConfig;
-use std::{
-    io,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 use stream::{MovableTcp, MovableTls};
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 use tokio_rustls::TlsAcceptor;
@@ -88,7 +85,7 @@ impl Tls {
     fn replace(&self, files: &PemFiles, pair: &PemPair, now_us: Micros) -> Result<(), TlsError> {
         let config = files.server_config(pair)?;
         files.check_dates(pair, now_us)?;
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = config;
+        *self.0.lock() = config;
         Ok(())
     }
 
@@ -99,7 +96,7 @@ impl Tls {
             linger(&mut stream).await;
             return Err(io::Error::other("the client does not use TLS"));
         }
-        let config = self.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let config = self.0.lock().clone();
         TlsAcceptor::from(config).accept(MovableTcp::new(stream)).await.map(Box::new)
     }
 }

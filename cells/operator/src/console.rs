@@ -10,12 +10,9 @@ use cells_http::{Console, ConsoleRequest, ConsoleResponse};
 use cluster::host::Host;
 use futures::FutureExt;
 use hyper::StatusCode;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, oneshot};
 
 /// The verbs that the page sends by itself to stay current, and plain lists.
@@ -166,8 +163,7 @@ impl Server {
 
     /// Returns the remembered sessions, least recently used first.
     fn known(&self) -> MutexGuard<'_, VecDeque<Known>> {
-        let (mut known, now) =
-            (self.known.lock().unwrap_or_else(PoisonError::into_inner), self.host.monotonic());
+        let (mut known, now) = (self.known.lock(), self.host.monotonic());
         while known.len() > KNOWN_MAX
             || known.front().is_some_and(|known| known.used_at + KNOWN_IDLE_MAX < now)
         {

@@ -6,12 +6,9 @@ use actors_admin::audit::policy::{Recording, recording};
 use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
 use actors_store::StoreError;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 /// One entry stands for the successful requests of a series for this long.
 const SERIES_SPAN: Duration = Duration::from_secs(60);
@@ -123,8 +120,7 @@ impl Dispatcher {
 
     /// Returns the series whose entry still stands for new requests, with room for one more.
     fn recent_series(&self) -> MutexGuard<'_, VecDeque<(Series, Duration)>> {
-        let (mut series, now) =
-            (self.series.lock().unwrap_or_else(PoisonError::into_inner), self.host.monotonic());
+        let (mut series, now) = (self.series.lock(), self.host.monotonic());
         while series.len() >= SERIES_MAX || series.front().is_some_and(|(_, at)| *at + SERIES_SPAN <= now) {
             series.pop_front();
         }

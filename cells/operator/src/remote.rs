@@ -85,5 +85,5 @@ fn node_server(name: &str) -> Result<NodeServer, rustls::Error> {
 
 /// Returns 256 random bits as text.
 fn random_text() -> io::Result<String> {
-    Ok(actors_access::auth::hex(&cells_machine::secret()?))
+    Ok(hex::encode(cells_machine::secret()?))
 }

@@ -15,10 +15,11 @@ use actors_store::LogId;
 use cluster::host::Host;
 use folder::OpenFolder;
 use futures::FutureExt;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tantivy::TantivyError;
 
@@ -55,7 +56,7 @@ impl EmbeddedIndex {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Arc<OpenFolder>>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+        self.open.lock()
     }
 
     fn folder(&self) -> tantivy::Result<Arc<OpenFolder>> {

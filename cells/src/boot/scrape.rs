@@ -9,7 +9,8 @@ use cells_http::{Metrics, listener, metrics_listener};
 use cells_telemetry::{Telemetry, render_once};
 use cluster::host::Host;
 use cluster::node::CellId;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use parking_lot::Mutex;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
 
 /// The sources of one node's metrics.
@@ -75,7 +76,7 @@ impl Scrape {
     }
 
     fn render(self: &Arc<Self>) -> String {
-        let gray = self.gray_cells.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let gray = self.gray_cells.lock().clone();
         let node = self.node.get();
         let current = render_once(|| {
             metrics::gauge!("waggle_node_info", &self.identity).set(1.0);
@@ -104,7 +105,7 @@ impl Scrape {
         let (scrape, host) = (self.clone(), node.context.host.clone());
         host.spawn("gray cells for metrics", async move {
             let gray = Box::pin(node.judge_cells()).await;
-            *scrape.gray_cells.lock().unwrap_or_else(PoisonError::into_inner) = gray;
+            *scrape.gray_cells.lock() = gray;
             drop(permit);
         });
     }

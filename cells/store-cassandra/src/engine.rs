@@ -33,6 +33,7 @@ use cluster::ownership::slots::Slot;
 use coalescer::Coalescer;
 use futures::TryFutureExt;
 use gate::Gate;
+use parking_lot::Mutex;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{
@@ -41,7 +42,7 @@ use proto::v1::{
 };
 use rows::all;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Limits on the statements of one process.
@@ -65,10 +66,6 @@ struct Shared {
     locks: locks::Locks,
     heads: Mutex<heads::SettledHeads>,
     slots: Mutex<BTreeMap<Slot, active::SlotActivity>>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl CassandraStore {

@@ -8,9 +8,9 @@ use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, Membe
 use cluster::ownership::slots::Slot;
 use futures::future::BoxFuture;
 use futures::{FutureExt, TryFutureExt};
+use parking_lot::{Mutex, MutexGuard};
 use proto::v1::{LayoutRow, SlotRow};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The claims that a full disk did not take, so that a standalone node starts even without a reserve.
 ///
@@ -20,7 +20,7 @@ pub(crate) struct UnsavedClaims(Mutex<BTreeMap<Slot, SlotRow>>);
 
 impl UnsavedClaims {
     fn rows(&self) -> MutexGuard<'_, BTreeMap<Slot, SlotRow>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Returns a partition's stored claims, replaced by the unsaved ones.

@@ -4,11 +4,12 @@
 //! can open a new database on the same file.
 
 use crate::reserve::Reserve;
+use parking_lot::Mutex;
 use redb::StorageBackend;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Size of redb's header at the start of the file. In a file whose creation was interrupted, the rest is zero.
 const HEADER_BYTES: u64 = 4096;
@@ -74,7 +75,7 @@ impl Disk {
 
     /// Takes the first error recorded since the last call.
     pub fn take_fault(&self) -> Option<DiskError> {
-        self.fault.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.fault.lock().take()
     }
 
     /// Releases the backend for other processes. Nothing may be read or written afterwards.
@@ -116,7 +117,7 @@ impl Disk {
         if let Err(error) = &result {
             use std::io::ErrorKind::{FileTooLarge, QuotaExceeded, StorageFull};
             let full = matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge);
-            let mut fault = self.fault.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut fault = self.fault.lock();
             fault.get_or_insert_with(|| DiskError { full, text: error.to_string() });
         }
         result

@@ -17,11 +17,12 @@ use crate::{StorageConfig, format};
 use actors_store::StoreError;
 use checkpoint::Progress;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use redb::{Database, ReadTransaction, ReadableDatabase};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
 /// The cause of a write that is refused for lack of space.
@@ -95,11 +96,11 @@ impl State {
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pending.lock()
     }
 
     fn progress(&self) -> MutexGuard<'_, Progress> {
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner)
+        self.progress.lock()
     }
 
     /// Opens a snapshot that has the needed appends.
@@ -152,7 +153,7 @@ pub struct Engine {
     wal_has_erased: AtomicBool,
     config: StorageConfig,
     /// See [`Self::lock_writes`]. It is taken before `state`.
-    writes: Mutex<Option<Backlog>>,
+    writes: std::sync::Mutex<Option<Backlog>>,
     /// Each long snapshot holds a clone.
     long_snapshots: Arc<()>,
     state: RwLock<State>,
@@ -220,13 +221,13 @@ impl Engine {
             closed: false,
         };
         let wal_has_erased = (path.is_some() && wal.as_ref().is_some_and(Wal::has_content)).into();
-        let (writes, long_snapshots, state) = (Mutex::default(), Arc::default(), RwLock::new(state));
+        let (writes, long_snapshots, state) = (Default::default(), Arc::default(), RwLock::new(state));
         Ok(Self { host, path, space, wal, wal_has_erased, config, writes, long_snapshots, state })
     }
 
     /// Excludes all other commits and whole checkpoints. While the file is being rewritten, the caller must add the
-    /// writes that it commits to the backlog.
-    pub fn lock_writes(&self) -> MutexGuard<'_, Option<Backlog>> {
+    /// writes that it commits to the backlog. This is the standard library's lock, whose poisoning shows a panic.
+    pub fn lock_writes(&self) -> std::sync::MutexGuard<'_, Option<Backlog>> {
         self.writes.lock().unwrap_or_else(|poisoned| {
             self.writes.clear_poison();
             let mut backlog = poisoned.into_inner();
@@ -243,11 +244,11 @@ impl Engine {
 
     /// Returns whether the database has been closed. It does not wait for a database that is being replaced.
     pub fn is_closed(&self) -> bool {
-        self.state.try_read().is_ok_and(|state| state.closed)
+        self.state.try_read().is_some_and(|state| state.closed)
     }
 
     fn disk(&self) -> Disk {
-        self.state.read().unwrap_or_else(PoisonError::into_inner).disk.clone()
+        self.state.read().disk.clone()
     }
 
     /// Runs `work` on a snapshot that has the needed appends.
@@ -306,7 +307,7 @@ impl Engine {
 
     /// Returns whether a snapshot's database is still the current one. A later one may reuse its pages.
     pub fn is_current(&self, lease: &SnapshotLease) -> bool {
-        let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.read();
         state.opened == lease.opened && !state.closed
     }
 
@@ -334,13 +335,13 @@ impl Engine {
     /// Returns the current database. Reopens it first if a fault discarded it, or if it is read-only and `write` is
     /// set.
     fn usable(&self, write: bool) -> Result<RwLockReadGuard<'_, State>, StoreError> {
-        let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+        let state = self.state.read();
         if state.serves(write) {
             return Ok(state);
         }
         drop(state);
         self.reopen(&mut self.write_state(), write)?;
-        Ok(self.state.read().unwrap_or_else(PoisonError::into_inner))
+        Ok(self.state.read())
     }
 
     fn reopen(&self, state: &mut State, write: bool) -> Result<(), StoreError> {
@@ -419,7 +420,7 @@ impl Engine {
     }
 
     fn write_state(&self) -> RwLockWriteGuard<'_, State> {
-        self.state.write().unwrap_or_else(PoisonError::into_inner)
+        self.state.write()
     }
 }
 

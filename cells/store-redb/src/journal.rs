@@ -6,6 +6,7 @@ use actors_store::journal::{Journal, JournalChange};
 use actors_store::{StoreError, StoreFuture};
 use cluster::host::Host;
 use futures::FutureExt;
+use parking_lot::Mutex;
 use proto::record;
 use proto::v1::JournalRow;
 use redb::{
@@ -13,7 +14,7 @@ use redb::{
     TableError,
 };
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 const POSTS: TableDefinition<u64, &[u8]> = TableDefinition::new("posts");
 /// Size of the page cache. The gateway keeps all posts in memory anyway.
@@ -51,7 +52,7 @@ impl RedbJournal {
         work: impl FnOnce(&mut State) -> Result<T, StoreError> + Send + 'static,
     ) -> StoreFuture<T> {
         let Self { host, state } = self.clone();
-        let locked = move || work(&mut state.lock().unwrap_or_else(PoisonError::into_inner));
+        let locked = move || work(&mut state.lock());
         let stopped = || Err(StoreError::Unavailable("the node is shutting down".into()));
         async move { host.blocking(locked).await.unwrap_or_else(stopped) }.boxed()
     }

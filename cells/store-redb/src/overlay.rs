@@ -4,11 +4,12 @@
 //! that rejects writes.
 
 use crate::disk::Disk;
+use parking_lot::{Mutex, MutexGuard};
 use redb::StorageBackend;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Granularity at which changes are stored, in bytes.
 const BLOCK_BYTES: u64 = 4096;
@@ -62,7 +63,7 @@ impl Overlay {
     }
 
     fn changes(&self) -> MutexGuard<'_, OverlayChanges> {
-        self.changes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.changes.lock()
     }
 
     /// Returns a block's current contents: from the changes, from the disk, or zeros.

@@ -6,6 +6,7 @@
 
 use actors_store::row_keys::kind_of;
 use actors_store::{Append, audit_log};
+use parking_lot::Mutex;
 use proto::v1::event::Body;
 use proto::v1::{Event, ItemKind};
 use rustix::fs::{FallocateFlags, fallocate, fstatvfs};
@@ -15,7 +16,6 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The reserve shrinks by this much at a time.
 const STEP_BYTES: u64 = 256 * 1024;
@@ -98,7 +98,7 @@ impl Reserve {
     pub fn cover(&self, write: impl Fn() -> io::Result<()>) -> io::Result<()> {
         let mut result = write();
         if result.as_ref().is_err_and(is_out_of_space) {
-            let mut held = self.held();
+            let mut held = self.held.lock();
             while result.as_ref().is_err_and(is_out_of_space) && self.release(&mut held) {
                 result = write();
             }
@@ -109,13 +109,13 @@ impl Reserve {
     /// Releases space for the next attempt, after an operation that must not be repeated has found none.
     pub fn note(&self, result: &io::Result<()>) {
         if result.as_ref().is_err_and(is_out_of_space) {
-            self.release(&mut self.held());
+            self.release(&mut self.held.lock());
         }
     }
 
     /// Takes back as much of the reserve as the disk has free, and returns what there is room for.
     pub fn refill(&self) -> Room {
-        let mut held = self.held();
+        let mut held = self.held.lock();
         let (free, size) = self.space().unwrap_or((u64::MAX / 2, u64::MAX));
         let whole = self.bytes_max.min(size / SHARE_DIVISOR);
         let wanted = whole.min(*held + free.saturating_sub(FREE_BYTES_MIN));
@@ -134,10 +134,6 @@ impl Reserve {
             true if usable > whole / RESTART_DIVISOR => Room::Essential,
             true => Room::Nothing,
         }
-    }
-
-    fn held(&self) -> MutexGuard<'_, u64> {
-        self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the free and the total bytes of the file system, if it reports them.

@@ -3,8 +3,9 @@
 use crate::engine::Engine;
 use crate::reserve::{Reserve, Room};
 use cluster::host::Host;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Interval between checks of the free space.
@@ -68,7 +69,7 @@ impl Space {
 
     /// Logs and updates the gauge when the disk becomes full or has space again.
     fn report(&self) {
-        let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut reported = self.reported.lock();
         let is_full = self.is_full();
         if std::mem::replace(&mut *reported, is_full) == is_full {
             return;

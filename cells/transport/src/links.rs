@@ -29,14 +29,10 @@ use cluster::transport::link::{DownReason, LinkConfig, LinkError, LinkEvent, Lin
 use connection::{Connection, exchange_hellos, run_connection};
 use futures::future::BoxFuture;
 pub use handshake_error::{HandshakeError, PeerAuthError};
+use parking_lot::{Mutex, MutexGuard};
 use peers::Peer;
 use proto::{ts::Micros, v1::LinkHello};
-use std::{
-    collections::BTreeMap,
-    fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 use store_identity::{Stores, is_other_store};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -222,7 +218,7 @@ fn record_handshake_failure(peer: Option<&NodeId>, error: &HandshakeError) {
 
 impl<T: Transport> Shared<T> {
     fn state(&self) -> MutexGuard<'_, State<T::Address>> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn now(&self) -> Duration {

@@ -5,10 +5,11 @@ use crate::ownership::claimant::CellView;
 use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::SlotTable;
+use parking_lot::{Mutex, MutexGuard};
 use serde::Serialize;
 use std::{
     collections::{BTreeMap, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
 };
 
 #[doc(hidden)]
@@ -118,7 +119,7 @@ impl MoveHistory {
     }
 
     fn state(&self) -> MutexGuard<'_, HistoryState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -11,12 +11,13 @@ use crate::transport::link::roles::{Role, Roles};
 use crate::transport::rpc::{LinkedPeer, Service};
 use bytes::Bytes;
 use futures::{FutureExt, future::BoxFuture};
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use proto::ts::Micros;
 use proto::v1::{CellAilment, CellNotice, CellSight, CellSlot, CellSlots, SlotRow, cell_notice::What};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 use url::Url;
@@ -194,7 +195,7 @@ impl PeerReportService {
     }
 
     fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
-        self.0.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.peers.lock()
     }
 
     fn apply_slot_updates(&self, slots: Vec<CellSlot>) {

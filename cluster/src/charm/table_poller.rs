@@ -9,10 +9,11 @@ use crate::ownership::claims::{Claims, try_join};
 use crate::ownership::router::Router;
 use arc_swap::ArcSwap;
 use futures::future::join;
+use parking_lot::{Mutex, MutexGuard};
 use proto::ts::Micros;
 use std::{
     collections::{BTreeSet, VecDeque},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -52,7 +53,7 @@ struct ReadSamples {
 
 impl StoreHealth {
     fn reads(&self) -> MutexGuard<'_, ReadSamples> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
     fn record_latency(&self, took: Duration) {
         let took_before = &mut self.reads().took;

@@ -2,10 +2,10 @@
 
 use crate::host::Host;
 use crate::node::{CellId, NodeId};
+use parking_lot::{Mutex, MutexGuard};
 use proto::v1::{GrayEvidence, GrayTally};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// The length of the observation window.
@@ -240,7 +240,7 @@ impl EvidenceRecorder {
 
     /// Returns the window. Its last entry is the current second.
     fn window(&self) -> MutexGuard<'_, VecDeque<Second>> {
-        let mut seconds = self.seconds.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seconds = self.seconds.lock();
         let number = self.host.monotonic().as_secs();
         if seconds.back().is_none_or(|last| last.number < number) {
             seconds.retain(|second| second.number + WINDOW_SECONDS > number);

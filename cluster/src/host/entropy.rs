@@ -1,8 +1,9 @@
 //! Reproducible randomness: one seed chosen in `main`, and one independent stream per label.
 
+use parking_lot::Mutex;
 use rand_chacha::ChaCha12Rng;
 use rand_core::{Rng, SeedableRng};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// A stream of random numbers. Clones draw from the same stream; [`Entropy::fork`] makes an independent one.
 #[derive(Clone)]
@@ -33,11 +34,11 @@ impl Entropy {
     }
     /// Returns 64 random bits.
     pub fn next_u64(&self) -> u64 {
-        self.stream.lock().unwrap_or_else(PoisonError::into_inner).next_u64()
+        self.stream.lock().next_u64()
     }
     /// Fills `bytes`.
     pub fn fill(&self, bytes: &mut [u8]) {
-        self.stream.lock().unwrap_or_else(PoisonError::into_inner).fill_bytes(bytes);
+        self.stream.lock().fill_bytes(bytes);
     }
     /// Returns a uniform value in `0..bound` (`bound > 0`). The bias of the multiply-shift is below 2^-64 * bound.
     pub fn below(&self, bound: u64) -> u64 {

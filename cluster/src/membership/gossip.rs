@@ -12,11 +12,12 @@ use crate::membership::swim::{Address, Identity, MembershipEvent, Swim, SwimEffe
 use crate::node::{BootId, NodeId};
 use bytes::Bytes;
 use futures::future::{BoxFuture, Either, select};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::BTreeMap,
     pin::pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering::Relaxed},
     },
     time::Duration,
@@ -89,7 +90,7 @@ struct SharedSeal(Arc<Mutex<Seal>>);
 
 impl SharedSeal {
     fn lock(&self) -> MutexGuard<'_, Seal> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -13,10 +13,11 @@ use crate::transport::rpc::{Rpc, Service};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use proto::v1::{DirectoryAnswer, DirectoryCall, DirectoryEntry};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -65,7 +66,7 @@ impl Directory {
     }
 
     fn cache(&self) -> MutexGuard<'_, BTreeMap<NodeId, (BootId, DirectoryEntry)>> {
-        self.0.peers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.peers.lock()
     }
 
     /// Fetches a peer's own entry. The name in it is the one that the link has authenticated.

@@ -2,8 +2,9 @@
 
 use super::{Location, RegionMap, RegionSettings};
 use crate::node::{CellId, Node, NodeId};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// A remote node is forgotten after its link has been down for this long. Until then its region is reported as down,
@@ -23,7 +24,7 @@ struct State {
 
 impl RegionTracker {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Creates the tracker of this node.

@@ -20,11 +20,12 @@ use breaker::Breakers;
 use bytes::Bytes;
 use fragments::{Reassembler, encode};
 use futures::{FutureExt, future::BoxFuture};
+use parking_lot::{Mutex, MutexGuard};
 use proto::v1::{Answer, Call, CallEnd, Notice, parcel::What};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
@@ -304,7 +305,7 @@ impl Rpc {
     }
 
     fn registry(&self) -> MutexGuard<'_, Registry> {
-        self.0.registry.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.registry.lock()
     }
     /// Returns the service under `number` if a peer with `roles` may use it. To an unauthorized peer, the service
     /// appears not to exist.
@@ -320,7 +321,7 @@ impl Rpc {
     }
 
     fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, PendingCall>> {
-        self.0.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.waiting.lock()
     }
 
     /// Completes a call with its response. Ignores the response if the caller gave up, or if it is from the wrong peer.

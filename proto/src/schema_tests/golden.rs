@@ -8,7 +8,6 @@
 use super::schema::{Schema, ValuePicker};
 use super::{MessageCodec, kinds};
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::{fs, path::Path, path::PathBuf};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden");
@@ -66,13 +65,7 @@ fn expected(schema: &Schema, kinds: &[MessageCodec]) -> Vec<(PathBuf, usize, usi
 }
 
 fn hex(bytes: &[u8]) -> String {
-    let lines = bytes.chunks(32).map(|line| {
-        line.iter().fold(String::new(), |mut text, byte| {
-            let _ = write!(text, "{byte:02x}");
-            text
-        })
-    });
-    lines.collect::<Vec<_>>().join("\n")
+    bytes.chunks(32).map(hex::encode).collect::<Vec<_>>().join("\n")
 }
 
 fn pretty(json: &str) -> String {

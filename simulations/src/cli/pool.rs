@@ -3,13 +3,13 @@
 
 use crate::cli::run_args::RunArgs;
 use anyhow::Context;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::{
     collections::BTreeMap,
     ops::ControlFlow,
     process::{Child, Command, ExitStatus, Stdio},
     sync::{
-        Mutex, PoisonError,
         atomic::{AtomicBool, Ordering::Relaxed},
         mpsc,
     },
@@ -91,8 +91,7 @@ pub fn run(
             let (seeds, enough, ended) = (&seeds, &enough, ended.clone());
             scope.spawn(move || {
                 while !enough.load(Relaxed) {
-                    let Some((number, seed)) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next()
-                    else {
+                    let Some((number, seed)) = seeds.lock().next() else {
                         return;
                     };
                     let outcome = start(seed).and_then(|child| finish(seed, child));

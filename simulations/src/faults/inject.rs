@@ -16,7 +16,7 @@ use crate::world::report::Violation;
 use cluster::host::{Entropy, FaultPoint};
 use futures::future::try_join_all;
 use std::{
-    sync::{Arc, PoisonError, atomic::Ordering::Relaxed},
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -172,7 +172,7 @@ impl Harness {
     /// Connects a malformed client to one of the deployment's nodes.
     fn spawn_malformed_client(&self, site: &Deployment, number: usize, rng: &Entropy) {
         let me = self.world.machine(format!("stranger-{number}"), Hardware::default());
-        self.strangers.lock().unwrap_or_else(PoisonError::into_inner).push(me);
+        self.strangers.lock().expect("no task panics while it holds this lock").push(me);
         let (host, rng) = (self.world.boot(me), rng.fork(&format!("stranger/{number}")));
         let visit = malformed::run(self.world.clone(), me, host.clone(), site.endpoints().pick(&rng), rng);
         host.spawn("stranger", visit);

@@ -21,10 +21,11 @@ pub use boot::BootError;
 use cluster::host::Entropy;
 use cluster::node::NodeId;
 use cluster::transport::link::roles::{Role, Roles};
+use parking_lot::Mutex;
 use proto::v1::Event;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, atomic::AtomicU32},
+    sync::{Arc, atomic::AtomicU32},
     time::Duration,
 };
 
@@ -54,11 +55,6 @@ pub struct Deployment {
 /// Returns the name of a deployment's standalone node.
 pub fn node_id(number: usize) -> NodeId {
     NodeId::parse(&format!("node-{number}")).expect("a valid name")
-}
-
-/// Locks a mutex, ignoring poisoning.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Deployment {

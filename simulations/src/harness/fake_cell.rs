@@ -1,7 +1,6 @@
 //! A miniature cluster. Standalone nodes share a fake table of a few slots, and claim and hand them over as the
 //! takeover (F1) and handover (F2) rules allow. No traffic is served from these slots.
 
-use crate::harness::deployment::lock;
 use crate::harness::node_slot::NodeSlot;
 use crate::invariants::{cluster_recovery, one_owner};
 use crate::world::World;
@@ -13,9 +12,10 @@ use cluster::ownership::fence::{ClaimView, MoveReason, MoveView, OwnerStatus, fo
 use cluster::ownership::ring::Ring;
 use cluster::ownership::slots::{SLOTS, Slot};
 use cluster::ownership::table::{Owner, Table};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard},
+    sync::Arc,
     time::Duration,
 };
 
@@ -58,7 +58,7 @@ impl FakeSlotTable {
     }
 
     fn rows(&self) -> MutexGuard<'_, BTreeMap<Slot, Owner>> {
-        lock(&self.rows)
+        self.rows.lock()
     }
 
     fn read(&self) -> Vec<(Slot, Owner)> {

@@ -1,7 +1,7 @@
 //! Gossip between standalone nodes over links. Every second, each node sends its incarnation to all others. At the end,
 //! every node must know the current incarnation of every other node.
 
-use crate::harness::deployment::{Deployment, lock};
+use crate::harness::deployment::Deployment;
 use crate::harness::fake_cell;
 use crate::harness::fake_cell::{FakeClaimant, FakeSlotTable, PeerView};
 use crate::harness::node_slot::NodeSlot;
@@ -13,10 +13,11 @@ use bytes::Bytes;
 use cluster::host::Host;
 use cluster::node::{Node as Me, NodeId};
 use cluster::transport::link::{LinkEvent, Links, Priority};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex},
+    sync::Arc,
     time::Duration,
 };
 
@@ -49,7 +50,7 @@ impl StandaloneGossip {
                 let due = speaking.monotonic() + HEARTBEAT_INTERVAL;
                 speaking.sleep(HEARTBEAT_INTERVAL).await;
                 let late = speaking.monotonic().saturating_sub(due);
-                let peer_view = lock(&seen).clone();
+                let peer_view = seen.lock().clone();
                 let sees = peer_view.up.keys().map(ToString::to_string).collect();
                 let heartbeat = Heartbeat { node: me.id.to_string(), boot: me.boot.0, sees };
                 let payload =
@@ -71,7 +72,7 @@ impl StandaloneGossip {
     }
 
     fn handle_event(&self, event: LinkEvent, peer_view: &Mutex<PeerView>) {
-        let mut peer_view = lock(peer_view);
+        let mut peer_view = peer_view.lock();
         match event {
             LinkEvent::Up { peer, boot, .. } => drop(peer_view.up.insert(peer, boot)),
             LinkEvent::Down { peer, .. } => {
@@ -85,7 +86,7 @@ impl StandaloneGossip {
                 assert_eq!(heartbeat.node, from.as_str(), "a heartbeat names its sender");
                 let sees = heartbeat.sees.iter().filter_map(|name| NodeId::parse(name).ok()).collect();
                 peer_view.said.insert(from.clone(), sees);
-                let mut received = lock(&self.0);
+                let mut received = self.0.lock();
                 let (boot, times) = received.entry(from).or_default();
                 (*boot, *times) = (heartbeat.boot, *times + 1);
             }
@@ -114,7 +115,7 @@ pub async fn check(
 fn check_incarnations(world: &World, seats: &[&NodeSlot]) -> Result<(), Violation> {
     for member in seats {
         let gossip = member.gossip().expect("all deployments are running at the end");
-        let received = lock(&gossip.0);
+        let received = gossip.0.lock();
         for other in seats.iter().filter(|other| other.id != member.id && !other.has_moved()) {
             let (boot, times) = received.get(&other.id).copied().unwrap_or_default();
             world.count("gossip", times);

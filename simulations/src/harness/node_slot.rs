@@ -1,15 +1,15 @@
 //! A node slot: the machines reserved for one node or shared store, and the process currently running there. It is
 //! unrelated to the slots of the hash ring.
 
-use crate::harness::deployment::lock;
 use crate::harness::gossip::StandaloneGossip;
 use crate::world::World;
 use crate::world::clock::Skew;
 use crate::world::machine::{MachineId, MachineIncarnation};
 use actors::node::Node;
 use cluster::{host::FaultPoint, node::NodeId};
+use parking_lot::Mutex;
 use std::sync::{
-    Arc, Mutex,
+    Arc,
     atomic::{AtomicBool, AtomicU32, Ordering::Relaxed},
 };
 
@@ -101,15 +101,15 @@ impl NodeSlot {
     }
     /// Cancels the crash planned for the next boot.
     pub fn disarm(&self) {
-        *lock(&self.crash_point) = None;
+        *self.crash_point.lock() = None;
     }
     /// Makes the next boot crash at this fault point.
     pub fn crash_next_boot_at(&self, point: FaultPoint) {
-        *lock(&self.crash_point) = Some(point);
+        *self.crash_point.lock() = Some(point);
     }
     /// Takes the fault point at which this boot must crash.
     pub fn take_crash_point(&self) -> Option<FaultPoint> {
-        lock(&self.crash_point).take()
+        self.crash_point.lock().take()
     }
     /// Returns the number of boots on both machines.
     pub fn starts(&self) -> u64 {
@@ -124,12 +124,12 @@ impl NodeSlot {
     /// Records a successful start.
     pub fn set_running(&self, running: RunningProcess) {
         self.failed_starts.store(0, Relaxed);
-        *lock(&self.running) = Some(running);
+        *self.running.lock() = Some(running);
     }
     /// Returns the running process, if its machine is up and it has started.
     pub fn running(&self) -> Option<RunningProcess> {
         let incarnation = self.world.incarnation(self.machine())?;
-        lock(&self.running).clone().filter(|running| running.life == incarnation)
+        self.running.lock().clone().filter(|running| running.life == incarnation)
     }
     /// Returns the running node.
     pub fn node(&self) -> Option<Node> {

@@ -12,7 +12,7 @@ use actors_model::command::{Command, Operation};
 use actors_store::LogId;
 use proto::id::{ConversationId, UserId};
 use serde_json::{Value, json};
-use std::{sync::PoisonError, time::Duration};
+use std::time::Duration;
 
 /// Time that an operator waits for a response.
 const OPERATOR_TIMEOUT: Duration = Duration::from_secs(10);
@@ -72,17 +72,17 @@ impl Harness {
             return;
         };
         let Some(node) = self.any_node(place.tenant) else { return };
-        let old = place.token.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let old = place.token.lock().expect("no task panics while it holds this lock").clone();
         // Issue a replacement token before revoking the old one.
         let fresh = self.with_timeout(tenant.token(&node.context, user)).await;
         let Some(Ok(fresh)) = fresh else { return };
-        *place.token.lock().unwrap_or_else(PoisonError::into_inner) = fresh;
+        *place.token.lock().expect("no task panics while it holds this lock") = fresh;
         let log = Context::user(&tenant.workspace, user);
         self.world.narrate(|| format!("the token of client {client} is revoked"));
         let done =
             self.run(client, log, user, "revoke", Operation::RevokeToken { hash: auth::hash(&old) }).await;
         if done {
-            let mut revoked = place.revoked.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut revoked = place.revoked.lock().expect("no task panics while it holds this lock");
             *revoked = Some((old, self.world.now()));
         }
     }

@@ -7,7 +7,6 @@
 mod registers;
 mod tables;
 
-use crate::harness::deployment::lock;
 use crate::world::World;
 use crate::world::machine::{MachineId, MachineIncarnation};
 use cells_store_cassandra::statement::{
@@ -15,8 +14,9 @@ use cells_store_cassandra::statement::{
 };
 use cells_store_cassandra::{CassandraStore, Limits};
 use cluster::host::{Entropy, Host};
+use parking_lot::Mutex;
 use registers::Registers;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tables::Tables;
 use tokio::sync::oneshot;
@@ -97,12 +97,12 @@ impl SimDatabase {
     /// Sets the condition for the statements that are sent from now on.
     pub fn set_condition(&self, condition: Condition) {
         self.world.narrate(|| format!("the database is {condition:?}"));
-        lock(&self.state).condition = condition;
+        self.state.lock().condition = condition;
     }
 
     /// Returns the bytes of all rows and redo records, as lossy text.
     pub fn dump(&self) -> String {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         state.tables.values().chain(state.registers.redo_records()).map(String::from_utf8_lossy).collect()
     }
 
@@ -153,7 +153,7 @@ impl Connection {
         if !database.world.is_running(client) {
             return Box::pin(std::future::pending());
         }
-        let condition = lock(&database.state).condition;
+        let condition = database.state.lock().condition;
         let outcome = database.outcome(condition, kind);
         let arrival = match outcome {
             Outcome::AppliedLater => database.up_to(LATE_MAX),
@@ -164,7 +164,7 @@ impl Connection {
         if outcome != Outcome::Dropped {
             let SimDatabase { world, rng, state } = database.clone();
             database.world.schedule(arrival, None, kind, ids, move || {
-                let result = run(&mut lock(&state), outcome, &rng);
+                let result = run(&mut state.lock(), outcome, &rng);
                 world.schedule(back, Some(client), "response", ids, move || drop(respond.send(result)));
             });
         }

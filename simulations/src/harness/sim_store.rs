@@ -1,7 +1,6 @@
 //! A deployment's store: a simulated disk, the storage engine on it, and fault injection between the engine and its
 //! callers.
 
-use crate::harness::deployment::lock;
 use crate::harness::store_faults::{SharedStoreFaults, StoreFaultInjector};
 use crate::invariants::availability;
 use crate::world::World;
@@ -14,7 +13,8 @@ use actors_store::Store;
 use cells_store_redb::{OpenError, RedbStore, StorageConfig};
 use cluster::host::{Entropy, Host};
 use cluster::ownership::claims::Claims;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// Size of a simulated engine's page cache.
 const CACHE_BYTES: usize = 4 * 1024 * 1024;
@@ -49,19 +49,19 @@ impl SimStore {
 
     /// Returns the disk.
     pub fn disk(&self) -> SimDisk {
-        lock(&self.disk).clone()
+        self.disk.lock().clone()
     }
 
     /// Returns the engine open on the store's own machine, bypassing fault injection.
     pub fn engine(&self) -> Option<Arc<dyn Store>> {
-        let open = lock(&self.open);
+        let open = self.open.lock();
         open.as_ref().map(|(_, engine)| -> Arc<dyn Store> { Arc::new(engine.clone()) })
     }
 
     /// Returns the slot table on the store's own machine, bypassing fault injection. `None` while that machine is down.
     pub fn claims(&self) -> Option<Arc<dyn Claims>> {
         self.world.incarnation(self.machine?)?;
-        lock(&self.open).as_ref().map(|(_, engine)| -> Arc<dyn Claims> { Arc::new(engine.clone()) })
+        self.open.lock().as_ref().map(|(_, engine)| -> Arc<dyn Claims> { Arc::new(engine.clone()) })
     }
 
     /// Opens the engine for a node, on the node's machine or on the store's own, where it may already be open.
@@ -70,23 +70,23 @@ impl SimStore {
             let engine = self.open_at(node, machine)?;
             return Ok(self.with_faults(engine, node.clone(), None));
         };
-        let is_open = lock(&self.open).is_some() && self.world.incarnation(own).is_some();
+        let is_open = self.open.lock().is_some() && self.world.incarnation(own).is_some();
         if !is_open {
             // An engine from an earlier incarnation of the machine would never respond.
-            *lock(&self.open) = None;
+            *self.open.lock() = None;
             let there = self.world.boot(own);
             let engine = self.open_at(&there, own)?;
-            *lock(&self.open) = Some((there, engine));
+            *self.open.lock() = Some((there, engine));
         }
-        let (there, engine) = lock(&self.open).clone().expect("the engine is open");
+        let (there, engine) = self.open.lock().clone().expect("the engine is open");
         Ok(self.with_faults(engine, node.clone(), Some(there)))
     }
 
     /// Opens the engine on a freshly booted machine, to serve nodes over links.
     pub fn open_to_serve(&self, host: &Host, machine: MachineId) -> Result<FaultyStore, Violation> {
-        *lock(&self.open) = None;
+        *self.open.lock() = None;
         let engine = self.open_at(host, machine)?;
-        *lock(&self.open) = Some((host.clone(), engine.clone()));
+        *self.open.lock() = Some((host.clone(), engine.clone()));
         Ok(self.with_faults(engine, host.clone(), None))
     }
 
@@ -109,7 +109,7 @@ impl SimStore {
     fn disk_at_crash(&self, machine: MachineId) {
         let (disk, rng) = (self.disk.clone(), self.rng.clone());
         self.world.on_crash(machine, move |crash| {
-            let mut disk = lock(&disk);
+            let mut disk = disk.lock();
             let found = match crash {
                 Crash::Process => disk.after_process_kill(),
                 Crash::Power => {

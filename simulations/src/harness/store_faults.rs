@@ -6,7 +6,7 @@ use actors_store::{Append, Appended, Store, StoreError};
 use cluster::host::{Entropy, Host};
 use futures::{FutureExt, future::BoxFuture};
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 use tokio::sync::oneshot;
@@ -40,7 +40,7 @@ pub struct SharedStoreFaults(Arc<Mutex<StoreFaults>>);
 impl SharedStoreFaults {
     /// Locks the faults for reading or writing.
     pub fn lock(&self) -> MutexGuard<'_, StoreFaults> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().expect("no task panics while it holds this lock")
     }
 }
 

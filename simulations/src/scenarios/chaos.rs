@@ -25,7 +25,7 @@ use actors_channel::channel::FOLLOW_UP;
 use cells_store_redb::StorageConfig;
 use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use std::{
-    sync::{Arc, PoisonError, atomic::Ordering::Relaxed},
+    sync::{Arc, atomic::Ordering::Relaxed},
     time::Duration,
 };
 
@@ -252,7 +252,8 @@ async fn disconnect_all_clients(harness: &Harness) -> Result<(), Violation> {
     let world = &harness.world;
     fan_out_check::check_with_subscribers(harness).await?;
     harness.places.iter().for_each(|handle| world.crash(handle.machine, Crash::Process));
-    let malformed_clients = harness.strangers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+    let malformed_clients =
+        harness.strangers.lock().expect("no task panics while it holds this lock").clone();
     malformed_clients.into_iter().for_each(|machine| world.crash(machine, Crash::Process));
     world.sleep(Duration::from_secs(3)).await;
     let gauges = world.metrics();

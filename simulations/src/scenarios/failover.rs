@@ -50,10 +50,11 @@ use actors_model::command::{Command, Operation};
 use actors_store::LogId;
 use cluster::host::Entropy;
 use fixture::{FailoverCluster, NODES_MIN};
+use parking_lot::{Mutex, MutexGuard};
 use proto::v1::{Content, Event, event::Body};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -106,7 +107,7 @@ struct SharedHistory(Arc<Mutex<FailoverHistory>>);
 
 impl SharedHistory {
     fn lock(&self) -> MutexGuard<'_, FailoverHistory> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
     /// Returns whether this subscriber must disconnect.
     fn must_leave(&self, person: usize) -> bool {

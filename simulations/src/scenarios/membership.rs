@@ -19,9 +19,10 @@ use cluster::membership::gossip::{Gossip, MembershipView};
 use cluster::membership::swim::SwimConfig;
 use cluster::node::{BootId, CellId, Node, NodeId};
 use cluster::transport::link::{LinkConfig, LinkEvent, Links};
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -50,7 +51,7 @@ impl MemberNode {
         self.gossip.view()
     }
     fn up(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.up.lock().unwrap_or_else(PoisonError::into_inner)
+        self.up.lock()
     }
 }
 
@@ -78,7 +79,7 @@ impl GossipCluster {
     }
 
     fn nodes(&self) -> MutexGuard<'_, BTreeMap<NodeId, MemberNode>> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.nodes.lock()
     }
 
     /// Boots a node's machine and joins it to the cluster. The first two nodes are the gossip seeds.
@@ -145,7 +146,7 @@ impl GossipCluster {
 fn track_links(host: &Host, links: SimLinks, up: Arc<Mutex<BTreeSet<NodeId>>>) {
     host.spawn("links heard", async move {
         while let Some(event) = links.next().await {
-            let mut up = up.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut up = up.lock();
             match event {
                 LinkEvent::Up { peer, .. } => _ = up.insert(peer),
                 LinkEvent::Down { peer, .. } => _ = up.remove(&peer),

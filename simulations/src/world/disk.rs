@@ -6,10 +6,11 @@
 //! can also be full or broken.
 
 use cluster::host::Entropy;
+use parking_lot::{Mutex, MutexGuard};
 use redb::StorageBackend;
 use std::collections::BTreeSet;
 use std::io::{Error, ErrorKind, Result};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 #[doc(hidden)]
 pub use crate::compat::world::disk::*;
@@ -103,7 +104,7 @@ impl SimDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Returns the bytes as the running process reads them.

@@ -9,6 +9,7 @@ use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, Membe
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::LayoutRow;
@@ -17,8 +18,8 @@ use proto::v1::{
     SlotRow, TokenRow, UserRow, WorkspaceRow,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
 /// A hook into the calls of a store.
@@ -66,7 +67,7 @@ impl ReadCounter {
         std::mem::take(&mut *self.counts())
     }
     fn counts(&self) -> MutexGuard<'_, BTreeMap<&'static str, u64>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

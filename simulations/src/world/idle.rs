@@ -3,9 +3,10 @@
 //! A current-thread runtime calls its park hook exactly when nothing is runnable. If the hook wakes a task, that task
 //! runs and the thread does not sleep. Unlike a sleep on the paused clock, this needs no system call.
 
+use parking_lot::Mutex;
 use std::{
     future::poll_fn,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::{Poll, Waker},
 };
 
@@ -22,7 +23,7 @@ struct Waiting {
 impl IdleSignal {
     /// Signals that nothing is runnable. Called from the park hook.
     pub(crate) fn announce(&self) {
-        let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waiting = self.0.lock();
         if let Some(driver) = waiting.driver.take() {
             waiting.idle = true;
             drop(waiting);
@@ -33,7 +34,7 @@ impl IdleSignal {
     /// Completes when nothing but the caller is runnable.
     pub(crate) async fn wait(&self) {
         poll_fn(|context| {
-            let mut waiting = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut waiting = self.0.lock();
             if std::mem::take(&mut waiting.idle) {
                 return Poll::Ready(());
             }

@@ -10,10 +10,11 @@ use crate::world::{World, clock};
 use bytes::Bytes;
 use cluster::host::Entropy;
 use cluster::membership::swim::Address;
+use parking_lot::MutexGuard;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::{self, ErrorKind},
-    sync::{Arc, MutexGuard, PoisonError, Weak},
+    sync::{Arc, Weak},
     time::Duration,
 };
 use tokio::sync::{mpsc, oneshot};
@@ -316,7 +317,7 @@ impl World {
     }
 
     pub(crate) fn network(&self) -> MutexGuard<'_, Network> {
-        self.0.network.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.network.lock()
     }
 }
 

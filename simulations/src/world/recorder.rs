@@ -3,10 +3,11 @@
 use metrics::{
     Counter, CounterFn, Gauge, GaugeFn, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit,
 };
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, HashMap},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
 };
@@ -21,7 +22,7 @@ struct MetricValue(AtomicU64);
 
 impl MetricsRecorder {
     fn cells(&self) -> MutexGuard<'_, HashMap<Key, Arc<MetricValue>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn cell(&self, key: &Key) -> Arc<MetricValue> {

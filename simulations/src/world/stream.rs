@@ -7,11 +7,12 @@ use crate::world::pipe::{Pipe, ReadEnd, Segment};
 use bytes::Bytes;
 use cells_http::movable_stream::MovableStream;
 use cluster::host::Entropy;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     fmt,
     io::{self, ErrorKind},
     pin::Pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -37,7 +38,7 @@ impl SimConnection {
 
     /// Returns both directions, indexed by the sending side.
     fn pipes(&self) -> MutexGuard<'_, [Pipe; 2]> {
-        self.pipes.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pipes.lock()
     }
 
     /// Sends a segment from `side`.

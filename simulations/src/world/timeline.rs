@@ -11,9 +11,10 @@ use actors_channel::router::Router;
 use cluster::node::Node as Incarnation;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::table::{Owner, SlotTable};
+use parking_lot::Mutex;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Maximum number of entries of each kind. Further ones are only counted.
 const ENTRIES_MAX: usize = 100_000;
@@ -169,7 +170,7 @@ impl World {
     fn with_timeline<T>(&self, change: impl FnOnce(&mut Timeline, f64) -> T) -> Option<T> {
         let timeline = self.0.timeline.get()?;
         let now = self.state().now as f64 / 1e9;
-        let mut timeline = timeline.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut timeline = timeline.lock();
         Some(change(&mut timeline, now))
     }
 

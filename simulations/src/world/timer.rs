@@ -3,10 +3,11 @@
 use crate::world::World;
 use crate::world::machine::MachineIncarnation;
 use crate::world::queue::EventAction;
+use parking_lot::Mutex;
 use std::{
     future::Future,
     pin::Pin,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     task::{Context, Poll, Waker},
     time::Duration,
 };
@@ -18,7 +19,7 @@ pub(crate) struct Timer(Mutex<(bool, Option<Waker>)>);
 impl Timer {
     /// Marks the timer as expired and wakes the sleeper.
     pub(crate) fn fire(&self) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.lock();
         state.0 = true;
         let waker = state.1.take();
         drop(state);
@@ -35,7 +36,7 @@ impl Future for Sleep {
     type Output = ();
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let mut state = self.0.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.0.0.lock();
         if state.0 {
             return Poll::Ready(());
         }

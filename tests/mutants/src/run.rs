@@ -11,12 +11,13 @@ use std::{
     path::Path,
     process::{Command, Stdio},
     sync::{
-        Mutex, PoisonError,
+         
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
     thread,
     time::{Duration, Instant},
 };
+use parking_lot::{Mutex};
 
 /// The slowdown factor at which a test program is assumed to loop. The mutant then counts as killed.
 const SLOWER_MAX: u32 = 5;
@@ -56,13 +57,13 @@ pub fn all(timed: &[(Duration, Binary)], part: &str, mutants: &BTreeMap<u32, Mut
                     });
                     if survives {
                         eprintln!("survives: {}", mutants[number]);
-                        survivors.lock().unwrap_or_else(PoisonError::into_inner).insert(*number);
+                        survivors.lock().insert(*number);
                     }
                 }
             });
         }
     });
-    survivors.into_inner().unwrap_or_else(PoisonError::into_inner)
+    survivors.into_inner()
 }
 
 fn passes(program: &Path, arguments: &[String], number: u32, patience: Duration) -> bool {

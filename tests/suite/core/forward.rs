@@ -24,11 +24,12 @@ use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::{Rpc, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
+use parking_lot::Mutex;
 use proto::id::{ConversationId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::SlotRow;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tests::harness::step;
 use tokio::sync::oneshot;
 
@@ -49,12 +50,12 @@ struct RequestLog(Arc<Mutex<Vec<&'static str>>>);
 
 impl RequestLog {
     fn note(&self, whom: &'static str) -> u64 {
-        let mut requests = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut requests = self.0.lock();
         requests.push(whom);
         requests.len() as u64
     }
     fn all(&self) -> Vec<&'static str> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }
 

@@ -4,13 +4,13 @@
 use super::operation::LoadOp;
 use crate::native::fixture::NodeFixture;
 use anyhow::{Context, Result, bail};
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::v1::Ack;
 use simulations::oracle::Oracle;
 use simulations::oracle::history::AckPosition;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tests::client::Client;
 use tokio::sync::Notify;
@@ -33,7 +33,7 @@ pub(super) struct Recorder {
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 impl Recorder {

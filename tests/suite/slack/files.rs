@@ -244,8 +244,7 @@ fn files_are_listed_newest_first_by_page_number_and_by_cursor() {
 fn only_valid_images_get_thumbnails() {
     SlackFixture::run(async |fixture| {
         let ann = fixture.person("ann").await;
-        let contents: Vec<u8> =
-            (0..PNG.len() / 2).map(|at| u8::from_str_radix(&PNG[2 * at..][..2], 16).unwrap()).collect();
+        let contents: Vec<u8> = hex::decode(PNG).unwrap();
         for (bytes, is_image) in [(&contents[..], true), (&contents[..40], false)] {
             let args = json!({ "filename": "a.png", "length": bytes.len() });
             let upload = fixture.ok(&ann, "files.getUploadURLExternal", args).await;

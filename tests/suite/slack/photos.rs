@@ -15,7 +15,7 @@ async fn upload(fixture: &SlackFixture, user: &SlackUser, bytes: &[u8]) -> Value
 }
 
 pub(crate) fn png() -> Vec<u8> {
-    (0..PNG.len() / 2).map(|at| u8::from_str_radix(&PNG[2 * at..][..2], 16).unwrap()).collect()
+    hex::decode(PNG).unwrap()
 }
 
 async fn is_served(fixture: &SlackFixture, url: &Value) -> bool {

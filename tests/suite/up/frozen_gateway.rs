@@ -44,7 +44,7 @@ async fn a_waiting_command_leaves_a_stopped_gateway_even_if_the_balancer_picks_i
     step("the subscription", client.following(1)).await??;
     step("the first post", client.post(&channel, "before", "before")).await??;
 
-    let frozen = Frozen(std::sync::Mutex::new([*pid].into()));
+    let frozen = Frozen(parking_lot::Mutex::new([*pid].into()));
     send_signal(*pid, libc::SIGSTOP)?;
     let posts = ["one", "two", "three"].map(|text| client.post(&channel, text, text));
     Box::pin(step("posts at another gateway", try_join_all(posts))).await??;

@@ -5,8 +5,9 @@ use actors_channel::router::{Router, back_off};
 use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, Store, StoreError, ViewWrite};
 use cluster::host::Host;
 use futures::channel::oneshot;
+use parking_lot::Mutex;
 use proto::v1::{Content, Edited, Event, Head, MessageKind, MessageRow, Posted, event::Body};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of waiting writes. Further ones are refused.
@@ -54,7 +55,7 @@ impl Appender {
     pub(super) async fn write(self: &Arc<Self>, write: Write) -> Result<MessageRow, StoreError> {
         let (sender, stored) = oneshot::channel();
         let was_flushing = {
-            let mut queue = self.queue();
+            let mut queue = self.queue.lock();
             if queue.waiting.len() >= QUEUE_MAX {
                 return Err(StoreError::Busy);
             }
@@ -70,16 +71,12 @@ impl Appender {
         }
     }
 
-    fn queue(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Appends batches until the queue is empty.
     async fn flush(self: Arc<Self>) {
         let mut batch: Vec<Waiting> = Vec::new();
         loop {
             {
-                let mut queue = self.queue();
+                let mut queue = self.queue.lock();
                 // An action does not run if its caller gave up on the entry. A late outcome is still worth storing.
                 queue.waiting.retain(|(write, sender)| write.replaces.is_some() || !sender.is_canceled());
                 let count = queue.waiting.len().min(BATCH_MAX - batch.len());

@@ -13,12 +13,13 @@ use actors_store::LogId;
 use bridge::BridgeState;
 use bytes::Bytes;
 use cluster::FastMap;
+use parking_lot::Mutex;
 use proto::id::UserId;
 use proto::v1::{Presence, UserActivity};
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::{
-    Arc, Mutex, PoisonError,
+    Arc,
     atomic::{AtomicBool, Ordering::Relaxed},
 };
 use tokio::sync::mpsc;
@@ -108,8 +109,8 @@ impl GatewaySink {
     pub fn is_closed(&self) -> bool {
         self.gateway.is_closed.load(Relaxed)
     }
-    fn lock_pending_tails(&self) -> std::sync::MutexGuard<'_, FastMap<LogId, u64>> {
-        self.gateway.pending_tails.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_pending_tails(&self) -> parking_lot::MutexGuard<'_, FastMap<LogId, u64>> {
+        self.gateway.pending_tails.lock()
     }
     /// Records a tail for the next beacon. Keeps the maximum, because a previous owner's report may arrive late.
     fn record_tail(&self, log: LogId, tail: u64) {
@@ -180,8 +181,8 @@ impl GatewaySink {
 pub struct Subscribers(Mutex<Vec<GatewaySink>>);
 
 impl Subscribers {
-    fn sinks(&self) -> std::sync::MutexGuard<'_, Vec<GatewaySink>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn sinks(&self) -> parking_lot::MutexGuard<'_, Vec<GatewaySink>> {
+        self.0.lock()
     }
     /// Adds a gateway that has its first subscriber. Idempotent.
     pub fn add(&self, sink: GatewaySink) {

@@ -4,11 +4,11 @@ use super::ConsumerError;
 use actors_store::LogId;
 use cluster::FastMap;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -151,6 +151,6 @@ impl Backlog {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }

@@ -13,11 +13,12 @@ use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, ready};
+use parking_lot::RwLock;
 use prost::Message;
 use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::ChangedLogs;
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -45,12 +46,12 @@ impl ChangeFeed {
 
     pub(super) fn subscribe(&self, scope: Scope) -> Arc<Backlog> {
         let backlog = Arc::new(Backlog::new(self.host.clone()));
-        self.subscribers.write().unwrap_or_else(PoisonError::into_inner).push((scope, backlog.clone()));
+        self.subscribers.write().push((scope, backlog.clone()));
         backlog
     }
 
     pub(super) fn unsubscribe(&self, backlog: &Arc<Backlog>) {
-        let mut subscribers = self.subscribers.write().unwrap_or_else(PoisonError::into_inner);
+        let mut subscribers = self.subscribers.write();
         subscribers.retain(|(_, subscribed)| !Arc::ptr_eq(subscribed, backlog));
     }
 
@@ -93,7 +94,7 @@ impl ChangeFeed {
     }
 
     fn for_each(&self, scope: Option<Scope>, visit: impl Fn(&Backlog)) {
-        let subscribers = self.subscribers.read().unwrap_or_else(PoisonError::into_inner);
+        let subscribers = self.subscribers.read();
         let in_scope = subscribers.iter().filter(|(own, _)| scope.is_none_or(|scope| scope == *own));
         in_scope.for_each(|(_, backlog)| visit(backlog));
     }

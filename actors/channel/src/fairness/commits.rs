@@ -10,9 +10,10 @@ use crate::mailbox_limiter::HighWaterMark;
 use actors_store::Append;
 use actors_store::fence::event_bytes;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -65,7 +66,7 @@ impl CommitGate {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     /// Waits for an append's turn. Returns `None` if the gate is off or the wait has timed out.

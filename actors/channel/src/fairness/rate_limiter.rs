@@ -13,12 +13,12 @@ use crate::overload::{Backlog, Overload};
 use actors_model::command::{Command, Operation, ReplyTo};
 use actors_store::LogId;
 use cluster::FastMap;
+use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use proto::id::{ChannelId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// Maximum number of one workspace's delayed commands.
@@ -150,7 +150,7 @@ impl WorkspaceLimiter {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Decides a command. Also returns whether the caller must read the workspace's overrides.

@@ -11,8 +11,8 @@ use cluster::transport::link::Priority;
 use cluster::transport::rpc::Rpc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// A probe without a response is repeated after this time.
@@ -40,10 +40,6 @@ impl BridgeBreaker {
         breaker
     }
 
-    fn outage(&self) -> MutexGuard<'_, Option<Outage>> {
-        self.outage.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn set_open(&self, is_open: bool) {
         self.is_open.store(is_open, Relaxed);
         metrics::gauge!("waggle_bridge_breaker_open", "to" => self.cell.to_string()).set(u8::from(is_open));
@@ -56,7 +52,7 @@ impl BridgeBreaker {
 
     /// Opens the breaker, because the queue to this gateway is full.
     pub(super) fn open(&self, gateway: &NodeId) {
-        let mut outage = self.outage();
+        let mut outage = self.outage.lock();
         if outage.is_none() {
             *outage = Some(Outage { gateway: gateway.clone(), probe: None });
             self.set_open(true);
@@ -68,7 +64,7 @@ impl BridgeBreaker {
 
     /// Sends a probe or examines the last one, if the breaker is open. It is called at each beacon.
     pub(super) fn probe(&self, rpc: &Rpc) {
-        let mut outage = self.outage();
+        let mut outage = self.outage.lock();
         let Some(Outage { gateway, probe }) = outage.as_mut() else { return };
         let sent = probe.get_or_insert_with(|| {
             rpc.call(gateway, Priority::Normal, BRIDGE, Bytes::new(), PROBE_TIMEOUT)

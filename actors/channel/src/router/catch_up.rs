@@ -4,9 +4,10 @@
 use super::Router;
 use actors_store::{LogId, READ_ROWS_MAX};
 use cluster::node::NodeId;
+use parking_lot::Mutex;
 use proto::id::ChannelId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The number of events in one repair. The owner also limits its size.
@@ -40,7 +41,7 @@ pub(crate) struct CatchUpLimits(Mutex<BTreeMap<(NodeId, CatchUp), Arc<Semaphore>
 
 impl CatchUpLimits {
     fn of(&self, owner: NodeId, kind: CatchUp) -> Arc<Semaphore> {
-        let mut limits = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut limits = self.0.lock();
         limits
             .entry((owner, kind))
             .or_insert_with(|| Arc::new(Semaphore::new(kind.label_and_limit().1)))

@@ -5,10 +5,8 @@
 //! the budget is empty, a retry is delayed but never refused.
 
 use cluster::host::Host;
-use std::sync::{
-    Mutex, PoisonError,
-    atomic::{AtomicU64, Ordering::Relaxed},
-};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
 /// Number of first attempts that earn one retry.
@@ -52,7 +50,7 @@ impl RetryBudget {
     }
 
     fn try_acquire(&self, now: Duration) -> bool {
-        let mut balance = self.balance.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut balance = self.balance.lock();
         let by_time =
             now.saturating_sub(balance.at).as_millis() as u64 * RETRIES_PER_SECOND * ATTEMPTS_PER_RETRY
                 / 1000;

@@ -7,15 +7,15 @@ use crate::channel::load;
 use crate::channel::replay::Replay;
 use actors_store::{LogId, StoreError};
 use cluster::node::NodeId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 #[derive(Debug, Default)]
 pub(super) struct UnreachableOwners(Mutex<BTreeSet<NodeId>>);
 
 impl UnreachableOwners {
     fn owners(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

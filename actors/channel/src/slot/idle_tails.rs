@@ -3,8 +3,9 @@
 
 use actors_store::LogId;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Maximum number of cached tails per slot. A node with all 4096 slots caches about a million.
@@ -66,7 +67,7 @@ impl Drop for Tails {
 }
 
 fn lock(tails: &Mutex<Tails>) -> MutexGuard<'_, Tails> {
-    tails.lock().unwrap_or_else(PoisonError::into_inner)
+    tails.lock()
 }
 
 /// Each channel's tail as it was when the last subscriber left.

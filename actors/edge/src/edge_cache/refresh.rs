@@ -2,12 +2,13 @@
 //!
 //! One task per workspace does this while callers wait. Each caller is served by a read that began after its request.
 
+use super::EdgeCache;
 use super::directory::Directory;
-use super::{EdgeCache, lock};
 use actors_store::{BUCKET_ROWS, LogId, READ_ROWS_MAX, Store, StoreError};
+use parking_lot::{Mutex, RwLock};
 use proto::id::WorkspaceId;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use tokio::sync::oneshot;
 
 /// The callers that wait for the next read. Each holds a mailbox permit or a connection, which bounds their number.
@@ -32,7 +33,7 @@ impl Running {
     /// Takes the waiting callers. If there are none, the task must end.
     fn next_waiters(&mut self) -> Option<Waiters> {
         let snapshot = self.0.take()?;
-        let mut waiters = lock(&snapshot.0.waiters);
+        let mut waiters = snapshot.0.waiters.lock();
         let taken = waiters.take().filter(|taken| !taken.is_empty())?;
         *waiters = Some(Vec::new());
         self.0 = Some(snapshot.clone());
@@ -43,7 +44,7 @@ impl Running {
 impl Drop for Running {
     fn drop(&mut self) {
         if let Some(snapshot) = &self.0 {
-            *lock(&snapshot.0.waiters) = None;
+            *snapshot.0.waiters.lock() = None;
         }
     }
 }
@@ -56,7 +57,7 @@ impl Snapshot {
 
     /// Reads the directory. Updates wait meanwhile, so `read` must be short.
     pub fn read<T>(&self, read: impl FnOnce(&Directory) -> T) -> T {
-        read(&self.0.directory.read().unwrap_or_else(PoisonError::into_inner))
+        read(&self.0.directory.read())
     }
 
     pub(super) fn workspace(&self) -> &WorkspaceId {
@@ -74,7 +75,7 @@ impl Snapshot {
     /// Requests an update. It runs to its end even if the caller stops waiting.
     pub(super) fn refresh(&self, cache: &EdgeCache) -> oneshot::Receiver<Result<(), StoreError>> {
         let (waiter, result) = oneshot::channel();
-        let mut waiters = lock(&self.0.waiters);
+        let mut waiters = self.0.waiters.lock();
         let is_running = waiters.is_some();
         waiters.get_or_insert_default().push(waiter);
         drop(waiters);
@@ -101,7 +102,7 @@ impl Snapshot {
         }
         let _permit = cache.0.loads.acquire().await;
         let loaded = load(store, log).await?;
-        *directory.write().unwrap_or_else(PoisonError::into_inner) = loaded;
+        *directory.write() = loaded;
         is_loaded.store(true, Ordering::Release);
         metrics::counter!("waggle_edge_cache_loads_total").increment(1);
         Ok(())
@@ -131,7 +132,7 @@ async fn load(store: &dyn Store, log: &LogId) -> Result<Directory, StoreError> {
     if !catch_up(store, log, &directory, head.tail).await? {
         return Err(StoreError::Busy);
     }
-    Ok(directory.into_inner().unwrap_or_else(PoisonError::into_inner))
+    Ok(directory.into_inner())
 }
 
 /// Applies the log's events up to its present tail. Returns false if the log no longer continues at the directory's
@@ -142,7 +143,7 @@ async fn catch_up(
     directory: &RwLock<Directory>,
     loaded_seq: u64,
 ) -> Result<bool, StoreError> {
-    let (mut cursor, mut end) = (directory.read().unwrap_or_else(PoisonError::into_inner).cursor(), u64::MAX);
+    let (mut cursor, mut end) = (directory.read().cursor(), u64::MAX);
     while cursor < end {
         let page = store.log(log, cursor, READ_ROWS_MAX).await?;
         if page.first > cursor.max(loaded_seq) + 1 || page.tail < cursor {
@@ -150,7 +151,7 @@ async fn catch_up(
         }
         let Some(last) = page.events.last() else { break };
         (cursor, end) = (last.seq, end.min(page.tail));
-        let mut directory = directory.write().unwrap_or_else(PoisonError::into_inner);
+        let mut directory = directory.write();
         page.events.iter().for_each(|event| directory.apply(event));
     }
     Ok(true)

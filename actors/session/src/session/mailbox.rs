@@ -5,8 +5,9 @@
 
 use super::ToSession;
 use actors_slack::delivery::Delivery;
+use parking_lot::{Mutex, MutexGuard};
 use smallvec::SmallVec;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 /// An ordered batch of messages. Two fit inline, so an idle mailbox needs no allocation, and most batches are no
@@ -36,7 +37,7 @@ struct MailboxInner {
 
 impl MailboxInner {
     fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+        self.queue.lock()
     }
     /// Changes the queue and then wakes the session. The lock is released first, so the woken session does not contend
     /// for it.

@@ -4,6 +4,7 @@
 use actors_context::Context;
 use actors_slack::delivery::Delivery;
 use actors_store::LogId;
+use parking_lot::Mutex;
 use proto::id::{ChannelId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -11,7 +12,7 @@ use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -68,14 +69,14 @@ impl Settings {
 
     /// Returns whether any workspace with a native session on this node has write-behind turned on.
     pub(super) fn is_any_on(&self) -> bool {
-        let cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let cache = self.cache.lock();
         cache.values().filter_map(Weak::upgrade).any(|setting| setting.is_on())
     }
 
     /// Returns a workspace's setting and has it read in the background. The caller must already be subscribed to the
     /// workspace's log, and pass its events to [`Setting::observe`].
     pub(crate) fn watch(&self, workspace: &WorkspaceId) -> Arc<Setting> {
-        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.cache.lock();
         let setting = cache.get(workspace).and_then(Weak::upgrade).unwrap_or_else(|| {
             let (read_requests, requests) = mpsc::channel(1);
             let setting = Arc::new(Setting { latest: AtomicU64::new(0), read_requests });
@@ -109,7 +110,7 @@ async fn read(
         }
         context.host.sleep(READ_INTERVAL).await;
     }
-    let mut cache = cache.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut cache = cache.lock();
     if cache.get(&workspace).is_some_and(|cached| cached.ptr_eq(&setting)) {
         cache.remove(&workspace);
     }

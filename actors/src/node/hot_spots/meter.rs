@@ -4,10 +4,11 @@ use super::counter::{Counter, KeySample};
 use super::metered_store::MeteredStore;
 use actors_store::{LogId, Store, StoreError};
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, WorkspaceId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const PERIOD: Duration = Duration::from_secs(10);
@@ -116,7 +117,7 @@ impl Meter {
 
     fn window(&self) -> MutexGuard<'_, Window> {
         let now = self.host.monotonic();
-        let mut window = self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut window = self.window.lock();
         window.advance(now);
         window
     }

@@ -2,7 +2,6 @@
 
 use super::cookie::Site;
 use crate::{Gateway, HttpResponse, page};
-use actors_access::auth;
 use bytes::Bytes;
 use cluster::host::Host;
 use flate2::{Compression, write::GzEncoder};
@@ -74,7 +73,7 @@ impl Asset {
     fn new(plain: Bytes) -> Option<Arc<Self>> {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
         encoder.write_all(&plain).ok()?;
-        let etag = format!("W/\"{}\"", auth::hex(&Sha256::digest(&plain)[..ETAG_BYTES]));
+        let etag = format!("W/\"{}\"", hex::encode(&Sha256::digest(&plain)[..ETAG_BYTES]));
         Some(Arc::new(Self { plain, gzip: encoder.finish().ok()?.into(), etag }))
     }
 }

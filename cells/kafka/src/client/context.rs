@@ -1,10 +1,10 @@
 //! Collects what librdkafka reports only through callbacks: the reasons for errors, and changes of the assignment.
 
+use parking_lot::Mutex;
 use rdkafka::ClientContext;
 use rdkafka::consumer::{BaseConsumer, ConsumerContext, Rebalance};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 #[derive(Default)]
 pub(super) struct Context {
@@ -17,7 +17,7 @@ pub(super) struct Context {
 impl Context {
     /// Returns the reason that the client gave last, because an error has only a code.
     pub(super) fn explain(&self, error: &KafkaError) -> String {
-        let reason = self.reason.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let reason = self.reason.lock().clone();
         reason.unwrap_or_else(|| error.to_string())
     }
 
@@ -44,7 +44,7 @@ impl ClientContext for Context {
         self.is_refused.fetch_or(is_refusal, Ordering::AcqRel);
         // This code only sums up the errors before it.
         if code != Some(RDKafkaErrorCode::AllBrokersDown) {
-            *self.reason.lock().unwrap_or_else(PoisonError::into_inner) = Some(reason.to_owned());
+            *self.reason.lock() = Some(reason.to_owned());
         }
     }
 }

@@ -5,11 +5,12 @@
 
 use super::topics::Topics;
 use actors_channel::consumer::ConsumerError;
+use parking_lot::{Mutex, MutexGuard};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::{Message, Offset, TopicPartitionList};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -65,7 +66,7 @@ impl Cursors {
     }
 
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Box<str>, Cursor>> {
-        self.by_log.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_log.lock()
     }
 }
 

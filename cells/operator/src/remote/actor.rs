@@ -10,12 +10,10 @@ use crate::dispatcher::Dispatcher;
 use crate::{LINE_BYTES_MAX, OperatorErrorKind, REPLY_BYTES_MAX, Reply, Request};
 use actors_admin::audit::Caller;
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort, SupervisionEvent};
 use ractor_cluster::{NodeServerMessage, RactorClusterMessage, RactorMessage};
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, sync::Arc};
 use tokio::sync::OwnedSemaphorePermit;
 
 /// The remote interface of a node.
@@ -48,7 +46,7 @@ impl Operator {
 
     /// Returns the unused tickets.
     pub(super) fn tickets(&self) -> MutexGuard<'_, BTreeMap<String, Admission>> {
-        self.tickets.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tickets.lock()
     }
 }
 

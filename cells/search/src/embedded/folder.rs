@@ -5,13 +5,13 @@ use super::without_panic;
 use actors_search::condition::Condition;
 use actors_search::index::{Change, Hits, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use std::collections::BTreeMap;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{fs, io};
 use tantivy::collector::{Count, DocSetCollector, TopDocs};
 use tantivy::directory::MmapDirectory;
@@ -39,10 +39,6 @@ pub(super) struct OpenFolder {
     /// The committed cursors by key. They change only after the reader shows the commit.
     cursors: Mutex<BTreeMap<String, u64>>,
     purged_us: AtomicU64,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn cursor_key(log: &LogId) -> String {
@@ -103,11 +99,11 @@ impl OpenFolder {
 
     /// Discards uncommitted changes and releases the folder's lock. Running searches continue.
     pub(super) fn close(&self) {
-        lock(&self.writer).take();
+        self.writer.lock().take();
     }
 
     pub(super) fn cursors(&self, logs: &[LogId]) -> Vec<u64> {
-        let cursors = lock(&self.cursors);
+        let cursors = self.cursors.lock();
         logs.iter().map(|log| cursors.get(&cursor_key(log)).copied().unwrap_or_default()).collect()
     }
 
@@ -116,13 +112,13 @@ impl OpenFolder {
         &self,
         change: impl FnOnce(&IndexWriter) -> tantivy::Result<Vec<(String, u64)>>,
     ) -> tantivy::Result<()> {
-        let mut writer = lock(&self.writer);
+        let mut writer = self.writer.lock();
         let writer =
             writer.as_mut().ok_or_else(|| TantivyError::SystemError("the index was closed".into()))?;
         let moved = change(writer)?;
         writer.commit()?;
         self.reader.reload()?;
-        lock(&self.cursors).extend(moved);
+        self.cursors.lock().extend(moved);
         Ok(())
     }
 
@@ -181,7 +177,7 @@ impl OpenFolder {
 
     pub(super) fn clear(&self) -> tantivy::Result<()> {
         self.commit(|writer| {
-            lock(&self.cursors).clear();
+            self.cursors.lock().clear();
             writer.delete_all_documents().map(|_| Vec::new())
         })
     }
@@ -193,11 +189,11 @@ impl OpenFolder {
         let segments = index.searchable_segment_metas()?.into_iter().filter(|segment| segment.has_deletes());
         let mut is_complete = true;
         for id in segments.map(|segment| segment.id()).collect::<Vec<_>>() {
-            let merge = lock(&self.writer).as_mut().map(|writer| writer.merge(&[id]));
+            let merge = self.writer.lock().as_mut().map(|writer| writer.merge(&[id]));
             is_complete &= merge.is_some_and(|merge| merge.wait().is_ok());
         }
         self.reader.reload()?;
-        let removal = lock(&self.writer).as_ref().map(|writer| writer.garbage_collect_files());
+        let removal = self.writer.lock().as_ref().map(|writer| writer.garbage_collect_files());
         removal.map(|removal| removal.wait()).transpose()?;
         Ok(is_complete)
     }

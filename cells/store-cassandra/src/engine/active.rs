@@ -5,7 +5,7 @@
 
 use super::records::Progress;
 use super::rows::{Writes, all, first_page};
-use super::{CassandraStore, keys, lock};
+use super::{CassandraStore, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Row, Select, Table};
 use actors_store::fence::{self, ACTIVE_MINUTES_MAX, LAST_ACTIVE_MINUTES};
 use actors_store::{ACTIVE_ROWS_MAX, Append, ListPage, LogId, StoreError, StoreFuture};
@@ -51,12 +51,12 @@ impl CassandraStore {
     pub(super) async fn activity(&self, append: &Append) -> Result<Activity, StoreError> {
         let (slot, log, epoch) = (append.slot, &append.log, append.epoch);
         let (summary, slot_key) = (of_partition(claims::partition(slot)), keys::number(slot.number().into()));
-        let is_known = lock(&self.0.slots).get(&slot).is_some_and(|known| known.epoch == epoch);
+        let is_known = self.0.slots.lock().get(&slot).is_some_and(|known| known.epoch == epoch);
         let stored = match is_known {
             true => None,
             false => self.record::<Progress>(summary.clone(), slot_key.clone()).await?,
         };
-        let mut slots = lock(&self.0.slots);
+        let mut slots = self.0.slots.lock();
         let known = slots.entry(slot).or_default();
         let minute = known.minute.max(stored.map_or(0, |stored| stored.position));
         if known.epoch != epoch || known.minute != minute {
@@ -91,7 +91,7 @@ impl CassandraStore {
 
     /// Remembers that an append's rows were written.
     pub(super) fn note_active(&self, append: &Append, activity: &Activity) {
-        let mut slots = lock(&self.0.slots);
+        let mut slots = self.0.slots.lock();
         let Some(known) = slots.get_mut(&append.slot).filter(|known| known.epoch == append.epoch) else {
             return;
         };

@@ -3,7 +3,7 @@
 use super::gate::Failure;
 use super::records::LogHead;
 use super::rows::Writes;
-use super::{CassandraStore, keys, lock, redo};
+use super::{CassandraStore, keys, redo};
 use crate::statement::{Register, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
 use actors_store::{Append, Appended, StoreError};
@@ -22,7 +22,7 @@ impl CassandraStore {
         self.0.gate.check_closed()?;
         let _turn = self.0.locks.turn(Register::Head, &name).await;
         // A tail identifies its head. The condition can therefore be checked here, and the swap compares only the tail.
-        let mut previous = lock(&self.0.heads).get(log).cloned();
+        let mut previous = self.0.heads.lock().get(log).cloned();
         if !fits(&append, previous.as_ref()) {
             previous = self.settle_in_turn(log).await?;
             if let Some(outcome) = self.refusal(&append, previous.as_ref()).await? {

@@ -6,8 +6,9 @@
 use actors_store::{StoreError, StoreFuture};
 use cluster::host::Host;
 use cluster::planted;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::oneshot;
 
 type Waiter<V> = oneshot::Sender<Result<V, StoreError>>;
@@ -26,7 +27,7 @@ struct Abandon<K: Ord, V>(Option<(Waiting<K, V>, K)>);
 impl<K: Ord, V> Drop for Abandon<K, V> {
     fn drop(&mut self) {
         if let Some((waiting, query)) = self.0.take() {
-            super::lock(&waiting).remove(&query);
+            waiting.lock().remove(&query);
         }
     }
 }
@@ -40,7 +41,7 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Clone + Send + 'static> Coalesce
     pub async fn read(&self, query: K) -> Result<V, StoreError> {
         let (waiter, result) = oneshot::channel();
         let has_task = {
-            let mut waiting = super::lock(&self.waiting);
+            let mut waiting = self.waiting.lock();
             let has_task = waiting.contains_key(&query);
             waiting.entry(query.clone()).or_default().push(waiter);
             has_task
@@ -71,12 +72,12 @@ impl<K: Ord + Clone + Send + Sync + 'static, V: Clone + Send + 'static> Coalesce
 
 /// Takes the reads that arrived while a query was running. Only an injected bug does this.
 fn take_late<K: Ord, V>(waiting: &Waiting<K, V>, query: &K) -> Vec<Waiter<V>> {
-    super::lock(waiting).get_mut(query).map(std::mem::take).unwrap_or_default()
+    waiting.lock().get_mut(query).map(std::mem::take).unwrap_or_default()
 }
 
 /// Takes the reads that wait for a query. Removes the query if there are none.
 fn take_waiters<K: Ord, V>(waiting: &Waiting<K, V>, query: &K) -> Option<Vec<Waiter<V>>> {
-    let mut waiting = super::lock(waiting);
+    let mut waiting = waiting.lock();
     let waiters = waiting.get_mut(query).map(std::mem::take).filter(|waiters| !waiters.is_empty());
     if waiters.is_none() {
         waiting.remove(query);

@@ -4,7 +4,8 @@ use super::Limits;
 use crate::statement::{Get, ReadMode, Register, StatementError, StatementFuture, Statements};
 use actors_store::StoreError;
 use cluster::host::Host;
-use std::sync::{Arc, Mutex, Weak};
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -85,7 +86,7 @@ impl Gate {
                 permit.ok().and_then(Result::ok).ok_or_else(busy)?
             }
         };
-        let successes = super::lock(&self.breaker).successes;
+        let successes = self.breaker.lock().successes;
         metrics::counter!("waggle_cassandra_statements_total", "kind" => kind).increment(1);
         let result = self.host.timeout(self.timeout, send(&*self.statements)).await.unwrap_or_else(|_| {
             let waited = self.timeout.as_millis();
@@ -104,7 +105,7 @@ impl Gate {
 
     /// Fails if the breaker is open.
     pub fn check_closed(&self) -> Result<(), Failure> {
-        match &super::lock(&self.breaker).open {
+        match &self.breaker.lock().open {
             None => Ok(()),
             Some(cause) => Err(Failure::NotSent(StoreError::Unavailable(format!(
                 "the database is down, and requests resume when it responds ({cause})"
@@ -113,7 +114,7 @@ impl Gate {
     }
 
     fn succeeded(&self) {
-        let mut breaker = super::lock(&self.breaker);
+        let mut breaker = self.breaker.lock();
         (breaker.successes, breaker.failures) = (breaker.successes + 1, 0);
         if breaker.open.take().is_some() {
             metrics::gauge!("waggle_cassandra_breaker_open").set(0.0);
@@ -123,7 +124,7 @@ impl Gate {
 
     /// Records a failure. It does not count if another statement succeeded meanwhile, as when only one replica fails.
     fn failed(self: &Arc<Self>, error: &StatementError, successes_at_start: u64) {
-        let mut breaker = super::lock(&self.breaker);
+        let mut breaker = self.breaker.lock();
         if breaker.successes != successes_at_start || matches!(error, StatementError::Rejected(_)) {
             return;
         }
@@ -146,7 +147,7 @@ async fn probe_until_closed(gate: Weak<Gate>, host: Host) {
         host.sleep(PROBE_INTERVAL).await;
         let Some(gate) = gate.upgrade() else { return };
         {
-            let mut breaker = super::lock(&gate.breaker);
+            let mut breaker = gate.breaker.lock();
             if breaker.open.is_none() {
                 breaker.is_probing = false;
                 return;

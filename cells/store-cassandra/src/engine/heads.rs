@@ -5,7 +5,7 @@
 
 use super::records::{LogHead, Progress, Redo};
 use super::rows::{APPLIED, Writes};
-use super::{CassandraStore, keys, lock};
+use super::{CassandraStore, keys};
 use crate::statement::{Get, ReadMode, Register, Versioned};
 use actors_store::{LogId, StoreError, StoreFuture};
 use cluster::planted;
@@ -59,7 +59,7 @@ impl CassandraStore {
         let (store, log) = (self.clone(), log.clone());
         Box::pin(async move {
             let Some(head) = store.read_head(&log, mode).await? else { return Ok(None) };
-            if !lock(&store.0.heads).covers(&log, &head) && !planted!(RepairSkipped) {
+            if !store.0.heads.lock().covers(&log, &head) && !planted!(RepairSkipped) {
                 // If this process is appending or repairing, its result makes the repair unnecessary.
                 let _turn = store.0.locks.turn(Register::Head, &keys::log_name(&log)).await;
                 store.repair(&log, &head).await?;
@@ -96,14 +96,14 @@ impl CassandraStore {
             return Err(Register::Head.damaged(&name, "its version is not its tail"));
         }
         if applied.position == stored.version {
-            lock(&self.0.heads).insert(log, &head);
+            self.0.heads.lock().insert(log, &head);
         }
         Ok(Some(head))
     }
 
     /// Completes the append that wrote this head, unless it is known to be complete.
     async fn repair(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
-        if lock(&self.0.heads).covers(log, head) {
+        if self.0.heads.lock().covers(log, head) {
             return Ok(());
         }
         let (name, tail) = (keys::log_name(log), head.head.tail);
@@ -148,7 +148,7 @@ impl CassandraStore {
 
     /// Records that a head is settled: in this process at once, and in the database in the background.
     pub(super) fn mark_settled(&self, log: &LogId, head: &LogHead) {
-        lock(&self.0.heads).insert(log, head);
+        self.0.heads.lock().insert(log, head);
         let marker = self.write_marker(log, head);
         // Without the marker, the next reader only repeats the writes.
         self.0.host.spawn("database marker", async move { drop(marker.await) });

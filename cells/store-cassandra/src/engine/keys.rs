@@ -52,8 +52,10 @@ pub fn global(table: Table, part: impl Into<u64>) -> Partition {
 /// Returns the partition of a token: the first two hex digits of its hash. Any other text also maps to a partition, and
 /// a greater text never to a lower one.
 pub fn of_token(hash: &str) -> Partition {
-    let digit = |value: u64| b"0123456789abcdef"[value as usize % 16];
-    let reached = |prefix: &u64| [digit(prefix / 16), digit(*prefix)].as_slice() <= hash.as_bytes();
+    let reached = |prefix: &u64| {
+        let mut digits = [0; 2];
+        hex::encode_to_slice([*prefix as u8], &mut digits).is_ok() && digits.as_slice() <= hash.as_bytes()
+    };
     global(Table::Token, (1..TOKEN_PREFIXES).take_while(reached).last().unwrap_or(0))
 }
 
@@ -122,7 +124,7 @@ impl Partition {
     }
 
     pub(super) fn damaged(&self, key: &[u8], why: impl Display) -> StoreError {
-        let key: String = key.iter().map(|byte| format!("{byte:02x}")).collect();
+        let key = hex::encode(key);
         damaged(cql::layout(self.table).name, format_args!("('{}', {}, 0x{key})", self.scope, self.part), why)
     }
 

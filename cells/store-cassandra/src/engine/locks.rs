@@ -1,8 +1,9 @@
 //! Queues this process's writers of one register. Concurrent Paxos rounds on a row would abort each other.
 
 use crate::statement::Register;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::OwnedMutexGuard;
 
 type Key = (Register, String);
@@ -23,7 +24,7 @@ impl Locks {
     pub async fn turn(&self, register: Register, key: &str) -> Turn<'_> {
         let key = (register, key.to_owned());
         let lock = {
-            let mut locks = super::lock(&self.0);
+            let mut locks = self.0.lock();
             let (lock, users) = locks.entry(key.clone()).or_default();
             *users += 1;
             lock.clone()
@@ -37,7 +38,7 @@ impl Locks {
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let mut locks = super::lock(&self.locks.0);
+        let mut locks = self.locks.0.lock();
         let Some((_, users)) = locks.get_mut(&self.key) else { return };
         *users -= 1;
         if *users == 0 {

@@ -5,10 +5,10 @@ use crate::pending::Needs;
 use crate::tables::Tables;
 use crate::wal::{self, Position};
 use actors_store::LogId;
+use parking_lot::MutexGuard;
 use redb::{Database, WriteTransaction};
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{MutexGuard, PoisonError};
 
 /// Maximum number of logs in one step. Each changes about four pages.
 const STEP_LOGS_MAX: usize = 256;
@@ -36,7 +36,7 @@ pub(super) fn commit_durably(transaction: &mut WriteTransaction) {
 
 impl State {
     pub(super) fn lock_applying(&self) -> MutexGuard<'_, ()> {
-        self.applying.lock().unwrap_or_else(PoisonError::into_inner)
+        self.applying.lock()
     }
 
     /// Applies the needed appends, in a commit that is not written to the disk.
@@ -111,7 +111,7 @@ impl State {
 impl Engine {
     /// Returns whether [`Self::step`] has work. It does not wait for a database that is being replaced.
     pub fn has_step(&self) -> bool {
-        self.state.try_read().is_ok_and(|state| state.serves(true) && state.has_step())
+        self.state.try_read().is_some_and(|state| state.serves(true) && state.has_step())
     }
 
     /// Returns whether the write-ahead log holds appends that this engine wrote since it started the log, or
@@ -122,7 +122,7 @@ impl Engine {
         let has_erased = self.wal_has_erased.load(Relaxed);
         self.state
             .try_read()
-            .is_ok_and(|state| state.serves(true) && (has_erased || has_logged(&state.progress())))
+            .is_some_and(|state| state.serves(true) && (has_erased || has_logged(&state.progress())))
     }
 
     /// Runs the next step of a checkpoint. It may run beside the writer. Its failure loses nothing.

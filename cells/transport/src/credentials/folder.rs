@@ -73,7 +73,7 @@ pub fn create_ca(folder: &Path, now: Micros) -> Result<(), CredentialFileError> 
     // Write the key first, because a certificate is useless without it. After a failure, the next attempt names the
     // file that already exists.
     write(folder.join(AUTHORITY_KEY_FILE), &issued_ca.key, true)?;
-    let digits: String = cells_machine::secret()?.iter().map(|byte| format!("{byte:02x}")).collect();
+    let digits = hex::encode(cells_machine::secret()?);
     write(folder.join(GOSSIP_KEYS_FILE), &format!("{digits}\n"), true)?;
     write(folder.join(AUTHORITY_FILE), &issued_ca.certificate, false)
 }
@@ -158,13 +158,7 @@ pub fn modified_times(folder: &Path, node: &NodeId) -> ModifiedTimes {
 
 fn key(line: &str) -> Option<Key> {
     let mut key: Key = Default::default();
-    if line.len() != 2 * key.len() || !line.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return None;
-    }
-    for (at, byte) in key.iter_mut().enumerate() {
-        *byte = u8::from_str_radix(&line[2 * at..2 * at + 2], 16).ok()?;
-    }
-    Some(key)
+    hex::decode_to_slice(line, &mut key).ok().map(|()| key)
 }
 
 /// Returns the paths of the CA certificate, the node's certificate, and the node's key.

@@ -91,7 +91,7 @@ impl ContractCluster {
     async fn boot(&self, at: usize, boot: u64) {
         let presented = self.pki.credentials(&id(at), 0);
         let test_node = self.pki.start(incarnation(at, boot), &presented, self.config).await;
-        let mut nodes = self.nodes.lock().unwrap();
+        let mut nodes = self.nodes.lock();
         if at < nodes.len() {
             nodes[at].links.0.close();
             nodes[at] = test_node.clone();
@@ -104,7 +104,7 @@ impl ContractCluster {
         }
     }
     fn place(&self, at: usize) -> TestNode {
-        self.nodes.lock().unwrap()[at].clone()
+        self.nodes.lock()[at].clone()
     }
 }
 

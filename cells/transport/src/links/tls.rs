@@ -5,6 +5,7 @@ use super::{HandshakeError, PeerAuthError, PeerIdentity, PeerStream, PendingAcce
 use crate::credentials::{Credentials, NODES, cell_of, expires_us, micros, node_of, roles_of};
 use cluster::host::Host;
 use cluster::node::Node;
+use parking_lot::Mutex;
 use proto::ts::Micros;
 use rustls::{
     CertificateError, CommonState,
@@ -13,11 +14,7 @@ use rustls::{
     server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
     version::TLS13,
 };
-use std::{
-    io,
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
@@ -73,12 +70,12 @@ impl TlsTransport {
         }
         let now = UnixTime::since_unix_epoch(Duration::from_micros(self.host.now_us()));
         verifier(credentials)?.verify_client_cert(&credentials.chain()[0], &[], now)?;
-        *self.sides.lock().unwrap_or_else(PoisonError::into_inner) = sides;
+        *self.sides.lock() = sides;
         Ok(())
     }
 
     fn sides(&self) -> TlsEndpoints {
-        self.sides.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.sides.lock().clone()
     }
 }
 
@@ -179,12 +176,12 @@ impl StreamLinks<TlsTransport> {
 
     /// Records why the credential files are not in use, or with `None` that they are.
     pub fn set_rejection(&self, why: Option<String>) {
-        *self.0.transport.rejection.lock().unwrap_or_else(PoisonError::into_inner) = why;
+        *self.0.transport.rejection.lock() = why;
     }
 
     /// Returns the reason that [`Self::set_rejection`] has recorded.
     pub fn rejection(&self) -> Option<String> {
-        self.0.transport.rejection.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.transport.rejection.lock().clone()
     }
 
     /// Returns the expiry time of the certificate currently presented at an address. Returns `None` if no cluster node

@@ -1,8 +1,9 @@
 //! A coalescing notifier for slots whose actor has stopped or whose owner has changed.
 
 use super::Slot;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// A set of changed slots with many producers and one consumer. It holds each slot once, so it is bounded and loses no
@@ -19,13 +20,13 @@ struct Shared {
 impl ChangedSlots {
     /// Adds a slot and wakes the consumer.
     pub fn notify(&self, slot: Slot) {
-        self.0.slots.lock().unwrap_or_else(PoisonError::into_inner).insert(slot);
+        self.0.slots.lock().insert(slot);
         self.0.changed.notify_one();
     }
     /// Returns all slots added since the last call. Waits until there is at least one.
     pub async fn next(&self) -> BTreeSet<Slot> {
         loop {
-            let slots = std::mem::take(&mut *self.0.slots.lock().unwrap_or_else(PoisonError::into_inner));
+            let slots = std::mem::take(&mut *self.0.slots.lock());
             if !slots.is_empty() {
                 return slots;
             }

@@ -9,9 +9,10 @@ use crate::transport::link::state::LinkState;
 use crate::transport::link::{DownReason, LinkConfig, LinkError, LinkEvent, Links, Priority, hello};
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 use tokio::sync::Notify;
@@ -148,7 +149,7 @@ impl MemoryNetwork {
         network.connect(a, b);
     }
     fn lock(&self) -> MutexGuard<'_, Network> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -2,11 +2,8 @@
 //! behind it hangs, for example on a disk. Callers then fail immediately instead of piling up.
 
 use crate::node::NodeId;
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use parking_lot::{Mutex, MutexGuard};
+use std::{collections::BTreeMap, time::Duration};
 
 /// The number of consecutive timeouts that opens the breaker.
 pub const MISSES_MAX: u32 = 16;
@@ -72,7 +69,7 @@ impl Breakers {
     }
 
     fn states(&self) -> MutexGuard<'_, BTreeMap<ServiceKey, BreakerState>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

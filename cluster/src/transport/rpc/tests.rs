@@ -34,10 +34,10 @@ impl Service for Handle {
         })
     }
     fn notice(&self, from: &NodeId, body: Bytes) {
-        self.0.noticed.lock().unwrap().push((from.clone(), body));
+        self.0.noticed.lock().push((from.clone(), body));
     }
     fn peer(&self, peer: &NodeId, up: Option<LinkedPeer>) {
-        self.0.peers.lock().unwrap().push((peer.clone(), up.map(|linked| linked.boot)));
+        self.0.peers.lock().push((peer.clone(), up.map(|linked| linked.boot)));
     }
 }
 
@@ -56,7 +56,7 @@ async fn join(network: &MemoryNetwork, host: &Host, name: &str, boot: u64, peers
     let rpc = Rpc::start(host, Arc::new(network.join(node)));
     let echo = Arc::new(Echo::default());
     rpc.register(ECHO, Roles::ALL, Arc::new(Handle(echo.clone())));
-    while echo.peers.lock().unwrap().len() < peers {
+    while echo.peers.lock().len() < peers {
         host.sleep(Duration::from_millis(1)).await;
     }
     TestNode { rpc, echo }
@@ -77,7 +77,7 @@ async fn delivers_calls_and_one_way_messages_of_any_size() {
         let answer = a.call_echo("b", &body).await.unwrap();
         assert_eq!(answer, [&b"a:"[..], &body].concat());
         a.rpc.notify(&id("b"), Priority::Normal, ECHO, body.clone()).unwrap();
-        while b.echo.noticed.lock().unwrap().pop() != Some((id("a"), body.clone())) {
+        while b.echo.noticed.lock().pop() != Some((id("a"), body.clone())) {
             host.sleep(Duration::from_millis(1)).await;
         }
     }
@@ -177,10 +177,10 @@ async fn services_are_notified_of_peer_incarnations() {
     let a = join(&network, &host, "a", 1, 0).await;
     let _first = join(&network, &host, "b", 1, 1).await;
     let _second = join(&network, &host, "b", 2, 1).await;
-    while a.echo.peers.lock().unwrap().len() < 3 {
+    while a.echo.peers.lock().len() < 3 {
         host.sleep(Duration::from_millis(1)).await;
     }
-    let callers = a.echo.peers.lock().unwrap().clone();
+    let callers = a.echo.peers.lock().clone();
     assert_eq!(callers, [(id("b"), Some(BootId(1))), (id("b"), None), (id("b"), Some(BootId(2)))]);
 }
 
@@ -223,5 +223,5 @@ async fn serves_only_peers_with_an_allowed_role() {
         asks.notify(&id("b"), Priority::Normal, ECHO + number, Bytes::from_static(b"note")).unwrap();
     }
     host.sleep(CALL_TIMEOUT).await;
-    assert_eq!(echo.noticed.lock().unwrap().len(), 2, "one-way messages follow the same rule");
+    assert_eq!(echo.noticed.lock().len(), 2, "one-way messages follow the same rule");
 }

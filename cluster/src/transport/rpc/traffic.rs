@@ -2,8 +2,8 @@
 
 use crate::node::{CellId, NodeId};
 use metrics::Counter;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The kind of a service that was not classified.
 const DEFAULT_KIND: &str = "control";
@@ -29,7 +29,7 @@ struct PeerTraffic {
 
 impl CellTraffic {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Sets the `kind` label of these services' traffic.

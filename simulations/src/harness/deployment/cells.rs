@@ -1,6 +1,6 @@
 //! A deployment of several cells, and the balancer that can keep a tenant's clients in one of them.
 
-use super::{Deployment, lock};
+use super::Deployment;
 use crate::harness::endpoints::Endpoints;
 use crate::harness::node_slot::NodeSlot;
 use cluster::node::CellId;
@@ -31,19 +31,19 @@ impl Deployment {
 
     /// Returns the addresses to which a tenant's clients connect.
     pub fn endpoints_of(&self, tenant: usize) -> Endpoints {
-        lock(&self.restricted).get(&tenant).cloned().map_or_else(|| self.endpoints(), Endpoints::new)
+        self.restricted.lock().get(&tenant).cloned().map_or_else(|| self.endpoints(), Endpoints::new)
     }
 
     /// Lets a tenant's clients reach only one cell, until [`Self::open_all_endpoints`]. Call it before they start.
     pub fn restrict_endpoints(&self, tenant: usize, cell: &CellId) {
         let local: Vec<u32> = self.nodes_of(cell).map(|node| node.machine().0).collect();
         let addresses = local.iter().cycle().take(self.nodes().count());
-        lock(&self.restricted).insert(tenant, addresses.map(|at| Arc::new(AtomicU32::new(*at))).collect());
+        self.restricted.lock().insert(tenant, addresses.map(|at| Arc::new(AtomicU32::new(*at))).collect());
     }
 
     /// Lets all clients reach all nodes.
     pub fn open_all_endpoints(&self) {
-        for addresses in lock(&self.restricted).values() {
+        for addresses in self.restricted.lock().values() {
             addresses
                 .iter()
                 .zip(self.nodes())

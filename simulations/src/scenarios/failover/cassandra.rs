@@ -13,7 +13,6 @@ use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, retry_unt
 use super::{cassandra_reader as reader, cassandra_rivals as rivals};
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
-use crate::harness::deployment::lock;
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, deletion, durability, idempotency, liveness, log_integrity};
 use crate::invariants::{send_order, views};
@@ -26,9 +25,10 @@ use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
 use actors_store::{LogId, Store, StoreError};
 use cluster::host::{Entropy, FaultPoint};
+use parking_lot::Mutex;
 use proto::v1::{Content, Event};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Default duration, in virtual hours.
@@ -91,8 +91,8 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     clients.spawn("listens", async move { subscriber::run(&cluster, &received, 0).await });
     inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS)).await;
     database.set_condition(Condition::Healthy);
-    lock(&history).is_over = true;
-    wait_until(&world, "every command is acknowledged", || lock(&history).writers_done == USERS).await?;
+    history.lock().is_over = true;
+    wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS).await?;
     world.sleep(LATE_MAX).await;
     let store = database.engine(&clients, machine);
     for log in &logs {
@@ -148,7 +148,7 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId,
     // The user's top-level messages that are not deleted.
     let mut messages: Vec<(u64, String)> = Vec::new();
     let mut number = 0;
-    while !lock(history).is_over {
+    while !history.lock().is_over {
         world.sleep(Duration::from_millis(rng.below(COMMAND_GAP_MS_MAX))).await;
         number += 1;
         let (key, text) = (format!("key-{person}-{number}"), format!("text-{person}-{number}."));
@@ -156,7 +156,7 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId,
         let command = Command::by(&user(person), operation.clone()).keyed(key.clone());
         let AckedPost { seq, us, .. } = retry_until_acked(fixture, log, command, &key, &rng).await;
         world.count("messages", 1);
-        let mut history = lock(history);
+        let mut history = history.lock();
         history.acks.entry(log.clone()).or_default().push(Ack { person, key, seq, us });
         match operation {
             Operation::Post { thread_us: 0, .. } => {
@@ -170,7 +170,7 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId,
             _ => {}
         }
     }
-    lock(history).writers_done += 1;
+    history.lock().writers_done += 1;
 }
 
 /// Chooses a post, or a change to the user's newest message. Delayed writes of that message may still be in flight.
@@ -217,7 +217,7 @@ async fn check_log(
     logs.add(format!("{log:?}"), events.clone());
     log_integrity::check(&logs)?;
     deletion::check(&logs)?;
-    check_acks(log, &events, lock(history).acks.get(log).map_or(&[][..], Vec::as_slice))?;
+    check_acks(log, &events, history.lock().acks.get(log).map_or(&[][..], Vec::as_slice))?;
     let differs = |difference: String| views::INVARIANT.violation(format!("{log:?}: {difference}"));
     let (fold, rng) = (ConversationFold::of(&events).map_err(differs)?, world.entropy("views"));
     compare::conversation(store, log, &fold, &rng, Effort::Pass).await.map_err(differs)?;
@@ -243,7 +243,7 @@ fn check_acks(log: &LogId, events: &[Event], acks: &[Ack]) -> Result<(), Violati
 /// Checks that the database holds the texts of exactly those messages that were not deleted.
 fn check_stored_texts(database: &SimDatabase, history: &Mutex<History>) -> Result<(), Violation> {
     let dump = database.dump();
-    for (text, is_deleted) in &lock(history).texts {
+    for (text, is_deleted) in &history.lock().texts {
         match (*is_deleted, dump.contains(text.as_str())) {
             (true, true) => return Err(deletion::INVARIANT.violation(format!("a row still holds {text:?}"))),
             (false, false) => return Err(durability::INVARIANT.violation(format!("no row holds {text:?}"))),

@@ -2,15 +2,15 @@
 
 use super::cassandra::{History, read_log};
 use crate::fold::ConversationFold;
-use crate::harness::deployment::lock;
 use crate::invariants::{deletion, durability, log_integrity, views};
 use crate::oracle::logs::{content, is_redacted};
 use crate::world::World;
 use crate::world::report::Violation;
 use actors_store::{LogId, MessageRange, Store, StoreError};
 use cells_store_cassandra::CassandraStore;
+use parking_lot::Mutex;
 use proto::v1::{Event, MessageRow};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum delay between two rounds of reads.
@@ -28,9 +28,9 @@ pub(super) fn undamaged<T>(result: Result<T, StoreError>) -> Result<Option<T>, V
 
 pub(super) async fn run(world: World, store: CassandraStore, history: Arc<Mutex<History>>, log: LogId) {
     let rng = world.entropy(&format!("reader/{log:?}"));
-    while !lock(&history).is_over {
+    while !history.lock().is_over {
         world.sleep(Duration::from_millis(rng.below(GAP_MS_MAX))).await;
-        let acked = lock(&history).acks.get(&log).and_then(|acks| acks.last()).map_or(0, |ack| ack.seq);
+        let acked = history.lock().acks.get(&log).and_then(|acks| acks.last()).map_or(0, |ack| ack.seq);
         match check(&store, &log, acked).await {
             Ok(is_complete) => world.count("cassandra.tails_checked", u64::from(is_complete)),
             Err(violation) => return world.violate(violation),

@@ -4,7 +4,6 @@
 use super::cassandra::read_log;
 use super::cassandra_reader::undamaged;
 use super::fixture::workspace;
-use crate::harness::deployment::lock;
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
 use crate::invariants::{availability, durability, read_your_writes, refusal_not_applied, views};
 use crate::world::World;
@@ -14,10 +13,10 @@ use actors_channel::router::Router;
 use actors_store::{Append, Appended, BatchId, LogId, Store, StoreError};
 use cluster::host::Entropy;
 use futures::future::try_join4;
+use parking_lot::Mutex;
 use proto::id::ConversationId;
 use proto::v1::{Event, Posted, event::Body};
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 
 /// Number of times that each engine tries to append.
@@ -65,7 +64,7 @@ impl Rivals {
     }
 
     fn acked_tail(&self) -> u64 {
-        lock(&self.outcomes).applied.keys().next_back().copied().unwrap_or(0)
+        self.outcomes.lock().applied.keys().next_back().copied().unwrap_or(0)
     }
 
     /// Returns the log's tail, which must cover every append that was acknowledged before the call.
@@ -87,7 +86,7 @@ impl Rivals {
             let append = self.append_after(tail);
             let key = append.events[0].key.clone();
             let result = store.append(append).await;
-            let mut outcomes = lock(&self.outcomes);
+            let mut outcomes = self.outcomes.lock();
             let counter = match result {
                 Ok(Appended::Applied | Appended::Already) => {
                     let earlier = outcomes.applied.insert(tail + 1, key);
@@ -104,7 +103,7 @@ impl Rivals {
             };
             self.world.count(counter, 1);
         }
-        lock(&self.outcomes).appenders_done += 1;
+        self.outcomes.lock().appenders_done += 1;
         Ok(())
     }
 
@@ -120,7 +119,7 @@ impl Rivals {
 
     /// Reads until both engines have stopped appending. The engine reports a missing row below a tail as damage.
     async fn read(&self, store: &dyn Store) -> Result<(), Violation> {
-        while lock(&self.outcomes).appenders_done < 2 {
+        while self.outcomes.lock().appenders_done < 2 {
             self.sleep(READ_GAP_MS_MAX).await;
             if self.rng.chance(3, 4) {
                 undamaged(store.log(&self.log, self.acked_tail().saturating_sub(2), usize::MAX).await)?;
@@ -140,7 +139,7 @@ impl Rivals {
         let events = undamaged(read_log(store, &self.log).await)?;
         let events =
             events.ok_or_else(|| availability::INVARIANT.violation("cannot read the log of the rivals"))?;
-        let outcomes = lock(&self.outcomes);
+        let outcomes = self.outcomes.lock();
         for (seq, key) in &outcomes.applied {
             let is_stored = events.iter().any(|event| event.seq == *seq && event.key == *key);
             durability::INVARIANT.check(is_stored, || format!("{key} is not at seq {seq}"))?;

@@ -3,7 +3,6 @@
 
 use super::POLL_INTERVAL;
 use super::fixture::FailoverCluster;
-use crate::harness::deployment::lock;
 use crate::world::World;
 use actors_channel::consumer::broker::{self, Broker, Delivery, Record};
 use actors_channel::consumer::{Batch, ConsumerError, Scope, Sink, SinkFuture};
@@ -15,9 +14,10 @@ use actors_store::LogId;
 use actors_store::identity::{self, StoreIdentity};
 use cluster::host::{Entropy, Host};
 use futures::FutureExt;
+use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 
@@ -72,13 +72,13 @@ impl Services {
 
     /// Starts an outage of the index, the broker or both.
     pub(super) fn fail_for(&self, index: Option<Duration>, broker: Option<Duration>) {
-        let (mut state, now) = (lock(&self.state), self.world.now());
+        let (mut state, now) = (self.state.lock(), self.world.now());
         state.index_down_until = now + index.unwrap_or_default();
         state.broker_down_until = now + broker.unwrap_or_default();
     }
 
     pub(super) fn indexes(&self) -> BTreeMap<usize, Arc<MemoryIndex>> {
-        lock(&self.state).indexes.clone()
+        self.state.lock().indexes.clone()
     }
 
     /// Creates the nodes' indexes as a later history of the store has left them: with another mark, or none from an
@@ -90,7 +90,7 @@ impl Services {
             let cursors = fixture.logs().iter().map(|log| (log.clone(), 0, LOST_SEQ)).collect::<Vec<_>>();
             let cursors = cursors.into_iter().chain([(identity::log_id(), 0, mark)]).collect();
             index.apply(Vec::new(), cursors).await.expect("an index in memory does not fail");
-            lock(&self.state).indexes.insert(node, index);
+            self.state.lock().indexes.insert(node, index);
         }
     }
 
@@ -98,7 +98,7 @@ impl Services {
     pub(super) async fn keep_connected(&self, fixture: &FailoverCluster, number: usize) {
         let (key, new) =
             (if self.is_shared { 0 } else { number }, Arc::new(MemoryIndex::new(self.is_shared)));
-        let index = lock(&self.state).indexes.entry(key).or_insert(new).clone();
+        let index = self.state.lock().indexes.entry(key).or_insert(new).clone();
         loop {
             if let Some((_, node)) = fixture.node(number)
                 && Search::of(&node.context).indexing().is_none()
@@ -131,7 +131,7 @@ impl Client {
         let Services { world, rng, state, .. } = &self.services;
         let travel = move || async move {
             self.host.sleep(Duration::from_millis(rng.below(DELAY_MS_MAX))).await;
-            if world.now() < down_until(&lock(state)) && rng.chance(3, 4) {
+            if world.now() < down_until(&state.lock()) && rng.chance(3, 4) {
                 world.count("consumers.failed_requests", 1);
                 return Err(ConsumerError("the service is down".into()));
             }
@@ -156,7 +156,7 @@ impl Client {
         &'a self,
         request: impl FnOnce(&mut State) -> T + Send + 'a,
     ) -> SinkFuture<'a, T> {
-        let request = move || std::future::ready(Ok(request(&mut lock(&self.services.state)))).boxed();
+        let request = move || std::future::ready(Ok(request(&mut self.services.state.lock()))).boxed();
         self.call(|state| state.broker_down_until, request)
     }
 
@@ -236,7 +236,7 @@ impl Broker for Client {
     fn join(&self, purpose: &'static str, scope: Scope) -> mpsc::Receiver<Delivery> {
         let group = if scope == Scope::All { format!("{purpose}.{}", self.node) } else { purpose.to_owned() };
         let (deliveries, receiver) = mpsc::channel(1);
-        lock(&self.services.state).joins += 1;
+        self.services.state.lock().joins += 1;
         self.host.spawn("broker", self.clone().read(group, deliveries));
         receiver
     }

@@ -10,7 +10,6 @@ use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{
     CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, POST_GAP_MS_MAX, USERS, post, retry_until_acked,
 };
-use crate::harness::deployment::lock;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware};
@@ -22,11 +21,12 @@ use actors_search::service::{Search, Searchable};
 use actors_store::LogId;
 use actors_store::identity::StoreIdentity;
 use cluster::host::Entropy;
+use parking_lot::Mutex;
 use proto::ts::Micros;
 use proto::v1::Content;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 const CHECK: &str = "consumers";
@@ -79,11 +79,11 @@ async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity
     }
     for person in 0..USERS {
         let (fixture, history) = (fixture.clone(), history.clone());
-        lock(&history).writing += 1;
+        history.lock().writing += 1;
         clients.spawn("writes", async move { write(&fixture, &history, person).await });
     }
     inject_faults(&fixture, &services, settings.span_or(HOURS)).await;
-    lock(&history).is_over = true;
+    history.lock().is_over = true;
     let until = world.now() + CAUGHT_UP_WITHIN;
     loop {
         match check_indexes(&services, &history).await {
@@ -133,7 +133,7 @@ async fn reindex(fixture: &FailoverCluster) {
 
 async fn write(fixture: &FailoverCluster, history: &Mutex<History>, person: usize) {
     let (logs, rng) = (fixture.logs(), fixture.world.entropy(&format!("writer/{person}")));
-    for number in (0..).take_while(|_| !lock(history).is_over) {
+    for number in (0..).take_while(|_| !history.lock().is_over) {
         fixture.world.sleep(Duration::from_millis(rng.below(2 * POST_GAP_MS_MAX))).await;
         let (log, word) = (&logs[rng.below(logs.len() as u64) as usize], format!("w{person}x{number}"));
         let target_us = Box::pin(post(fixture, log, person, &word, &rng)).await.us;
@@ -156,9 +156,12 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, person: usiz
                 Box::pin(expect_matches(fixture, log, &word, 0, &rng)).await;
             }
         }
-        lock(history).messages.extend(is_edited.map(|edited| ((log.channel.to_string(), target_us), edited)));
+        history
+            .lock()
+            .messages
+            .extend(is_edited.map(|edited| ((log.channel.to_string(), target_us), edited)));
     }
-    lock(history).writing -= 1;
+    history.lock().writing -= 1;
 }
 
 /// Searches at any node. The search may fail, but it must not be wrong.
@@ -177,8 +180,8 @@ async fn expect_matches(fixture: &FailoverCluster, log: &LogId, word: &str, tota
 }
 
 async fn check_indexes(services: &Services, history: &Mutex<History>) -> Result<(), Violation> {
-    Violation::unless(lock(history).writing == 0, CHECK, || "a writer is still waiting".to_owned())?;
-    let messages = lock(history).messages.clone();
+    Violation::unless(history.lock().writing == 0, CHECK, || "a writer is still waiting".to_owned())?;
+    let messages = history.lock().messages.clone();
     for (name, index) in services.indexes() {
         let edited = Condition::Phrase(vec![EDITED.to_owned()]);
         for (condition, is_edited) in [(edited.clone(), true), (edited.negated(), false)] {

@@ -7,11 +7,12 @@ use actors_model::login::Login;
 use actors_model::scopes::Scopes;
 use actors_session::session::{self, Incoming};
 use cluster::host::Host;
+use parking_lot::{Mutex, MutexGuard};
 use proto::frame::{self, WireForm};
 use proto::v1::{
     Activity, ClientFrame, Hello, Watch, client_frame::Frame as Ask, server_frame::Frame as Say,
 };
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -72,7 +73,7 @@ impl Device {
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, DeviceState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     /// Runs one connection until it ends, or until the device is switched off or sent to another node.

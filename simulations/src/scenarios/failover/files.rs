@@ -8,7 +8,6 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL, text_of};
-use crate::harness::deployment::lock;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware};
@@ -24,11 +23,12 @@ use actors_files::{FileLimits, access};
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store};
 use cluster::host::{Entropy, Host};
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use proto::id::{self, FileId};
 use proto::v1::FileScan;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 const CHECK: &str = "files";
@@ -68,13 +68,13 @@ impl Scanner for SimScanner {
     fn scan(&self, content: BlobReader) -> BoxFuture<'static, Result<Verdict, ScanError>> {
         let (scenario, host, number) = (self.scenario.clone(), self.host.clone(), self.number);
         Box::pin(async move {
-            let (rng, is_calm) = (host.entropy().clone(), lock(&scenario.state).is_calm);
+            let (rng, is_calm) = (host.entropy().clone(), scenario.state.lock().is_calm);
             if !is_calm && rng.chance(1, 5) {
                 return Err(ScanError::Failed("the scanner is down".into()));
             }
-            lock(&scenario.state).scanning = Some(number);
+            scenario.state.lock().scanning = Some(number);
             host.sleep(Duration::from_millis(rng.below(if is_calm { 100 } else { 2500 }))).await;
-            lock(&scenario.state).scanning = None;
+            scenario.state.lock().scanning = None;
             let bytes = content.read_to_end().await.map_err(|error| ScanError::Failed(error.to_string()))?;
             Ok(if bytes == CONTENTS[0].as_bytes() {
                 Verdict::Infected("Test".into())
@@ -108,9 +108,9 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         clients.spawn("uploads", async move { Box::pin(uploader.run()).await });
     }
     inject_faults(&scenario, settings.span_or(HOURS)).await;
-    lock(&scenario.state).is_calm = true;
+    scenario.state.lock().is_calm = true;
     world.sleep(SETTLED_WITHIN).await;
-    let files = lock(&scenario.state).files.clone();
+    let files = scenario.state.lock().files.clone();
     for (id, (content, is_shared)) in files {
         let Some(owner) = users.iter().find(|owner| id.owner() == Some(user(owner.person))) else { continue };
         if is_shared {
@@ -149,7 +149,7 @@ async fn inject_faults(scenario: &Scenario, span: Duration) {
     while world.now() < until {
         world.sleep(Duration::from_millis(rng.below(5000))).await;
         if fixture.all_run() {
-            let scanning = lock(&scenario.state).scanning.take();
+            let scanning = scenario.state.lock().scanning.take();
             world.count("files.crashes_during_scans", u64::from(scanning.is_some()));
             let number = scanning.unwrap_or_else(|| rng.below(fixture.node_count() as u64) as usize);
             world.crash(fixture.machine(number), Crash::Process);
@@ -204,7 +204,7 @@ impl Uploader {
     async fn run(&self) {
         let (state, world) = (&self.scenario.state, &self.scenario.fixture.world);
         let mut own: Vec<(FileId, &str)> = Vec::new();
-        while !lock(state).is_calm {
+        while !state.lock().is_calm {
             let (content, owner) =
                 (CONTENTS[self.rng.below(CONTENTS.len() as u64) as usize], user(self.person));
             let name = format!("{:016x}.bin", self.rng.next_u64());
@@ -222,7 +222,7 @@ impl Uploader {
             let args =
                 json!({ "files": [{ "id": id.as_str() }], "channel_id": self.log.channel.to_string() });
             let is_shared = self.call("files.completeUploadExternal", args).await;
-            lock(state).files.insert(id.clone(), (content, is_shared));
+            state.lock().files.insert(id.clone(), (content, is_shared));
             own.extend(is_shared.then_some((id, content)));
             for (id, content) in &own {
                 if let Err(violation) = self.download(id, content).await {
@@ -233,7 +233,7 @@ impl Uploader {
             // Few files exist at a time, so contents often lose their last reference.
             while own.len() as u64 > 1 + self.rng.below(4) {
                 let (id, content) = own.swap_remove(self.rng.below(own.len() as u64) as usize);
-                lock(state).files.insert(id.clone(), (content, false));
+                state.lock().files.insert(id.clone(), (content, false));
                 self.call("files.delete", json!({ "file": id.as_str() })).await;
                 world.count("files.deleted", 1);
             }

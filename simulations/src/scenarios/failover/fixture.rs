@@ -20,6 +20,7 @@ use actors_store::{LogId, READ_ROWS_MAX, Store};
 use cluster::host::Entropy;
 use cluster::node::NodeId;
 use cluster::transport::link::roles::{Role, Roles};
+use parking_lot::{Mutex, MutexGuard};
 use proto::{
     id::{ConversationId, UserId, WorkspaceId},
     ts,
@@ -28,7 +29,7 @@ use proto::{
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -206,28 +207,28 @@ impl FailoverCluster {
         self.network.machines()
     }
     fn seats(&self) -> MutexGuard<'_, BTreeMap<usize, RunningNode>> {
-        self.seats.lock().unwrap_or_else(PoisonError::into_inner)
+        self.seats.lock()
     }
     /// Makes these nodes reboot immediately after a crash, and all others after a delay.
     pub(super) fn boot_at_once(&self, numbers: impl IntoIterator<Item = usize>) {
-        *self.restart_at_once.lock().unwrap_or_else(PoisonError::into_inner) = numbers.into_iter().collect();
+        *self.restart_at_once.lock() = numbers.into_iter().collect();
     }
     fn restarts_at_once(&self, number: usize) -> bool {
-        self.restart_at_once.lock().unwrap_or_else(PoisonError::into_inner).contains(&number)
+        self.restart_at_once.lock().contains(&number)
     }
     /// Sets the nodes affected by the current fault.
     pub(super) fn set_affected(&self, numbers: impl IntoIterator<Item = usize>) {
-        *self.affected.lock().unwrap_or_else(PoisonError::into_inner) = numbers.into_iter().collect();
+        *self.affected.lock() = numbers.into_iter().collect();
     }
     pub(super) fn affected(&self) -> BTreeSet<usize> {
-        self.affected.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.affected.lock().clone()
     }
     pub(super) fn is_affected(&self, number: usize) -> bool {
         self.affected().contains(&number)
     }
     /// Records the node to which a subscriber is connected, if any.
     pub(super) fn set_subscriber_node(&self, person: usize, at: Option<&NodeId>) {
-        let mut listens = self.subscriber_nodes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listens = self.subscriber_nodes.lock();
         match at {
             Some(node) => listens.insert(person, node.clone()),
             None => listens.remove(&person),
@@ -235,12 +236,12 @@ impl FailoverCluster {
     }
     /// Returns the nodes that have a subscriber.
     pub(super) fn subscribed_nodes(&self) -> BTreeSet<NodeId> {
-        self.subscriber_nodes.lock().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+        self.subscriber_nodes.lock().values().cloned().collect()
     }
     /// Records an acknowledged message.
     pub(super) fn acked(&self, log: &LogId, us: u64) {
         self.first.get_or_init(|| (log.clone(), us));
-        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = Some((log.clone(), us));
+        *self.latest.lock() = Some((log.clone(), us));
     }
 
     /// Reboots a node's machine whenever it has been down for long enough.
@@ -345,7 +346,7 @@ impl FailoverCluster {
                 format!("n{number} gave no reason for a placement: {placement}")
             })?;
         }
-        let latest = self.latest.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let latest = self.latest.lock().clone();
         let is_old = self.world.now() >= OLD_TRACE_AFTER;
         let first = self.first.get().filter(|_| is_old).cloned();
         for (message, counted) in [(latest, "company.traced"), (first, "company.traced_minutes_later")] {

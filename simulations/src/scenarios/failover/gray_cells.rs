@@ -15,9 +15,10 @@ use cluster::node::CellId;
 use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use proto::id::{UserId, WorkspaceId};
 use serde_json::Value;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The settings of the automatic drain.
@@ -62,7 +63,7 @@ impl AppendFaults {
     }
 
     fn active(&self) -> MutexGuard<'_, Option<(Trouble, CellId, Router)>> {
-        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+        self.active.lock()
     }
 }
 

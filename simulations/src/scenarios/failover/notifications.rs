@@ -9,7 +9,6 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{POLL_INTERVAL, post, retry_until_acked};
-use crate::harness::deployment::lock;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware, MachineIncarnation};
@@ -21,9 +20,10 @@ use actors_store::{LogId, READ_ROWS_MAX, Store};
 use cluster::host::{Entropy, Host};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
+use parking_lot::Mutex;
 use proto::id::UserId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 const CHECK: &str = "notifications";
@@ -66,7 +66,7 @@ struct SimulatedMailer {
 
 impl SimulatedMailer {
     fn accept(&self, mail: &Mail) -> Result<(), Violation> {
-        let (mut history, now) = (lock(&self.history), self.world.now());
+        let (mut history, now) = (self.history.lock(), self.world.now());
         for quote in mail.text.lines().filter_map(|line| line.strip_prefix("> @")) {
             let (name, text) = quote.split_once(' ').unwrap_or_default();
             let is_own = mail.address == format!("{name}@example.org");
@@ -90,7 +90,7 @@ impl SimulatedMailer {
 impl Mailer for SimulatedMailer {
     fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
         async move {
-            let is_calm = lock(&self.history).is_calm;
+            let is_calm = self.history.lock().is_calm;
             if !is_calm && self.host.entropy().chance(1, 3) {
                 self.world.count("notifications.refused", 1);
                 return Err(SendError::Refused("451 try again later".to_owned()));
@@ -98,7 +98,7 @@ impl Mailer for SimulatedMailer {
             if let Err(violation) = self.accept(&mail) {
                 self.world.violate(violation);
             }
-            lock(&self.history).sending = Some(self.incarnation);
+            self.history.lock().sending = Some(self.incarnation);
             self.world.count("notifications.mails", 1);
             self.host.sleep(REPLY_DELAY).await;
             Ok(())
@@ -131,7 +131,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     }
     work.push(inject_faults(&fixture, &history, span).boxed());
     join_all(work).await;
-    lock(&history).is_calm = true;
+    history.lock().is_calm = true;
     let until = world.now() + SENT_WITHIN;
     while let Some(problem) = unfinished(&fixture, &history).await {
         Violation::unless(world.now() < until, CHECK, || problem)?;
@@ -197,7 +197,7 @@ async fn write(
             deleted = Some(world.now());
             world.count("notifications.deleted", 1);
         }
-        lock(history).posted.insert(text, deleted);
+        history.lock().posted.insert(text, deleted);
         world.count("messages", 2);
     }
 }
@@ -218,7 +218,7 @@ async fn inject_faults(fixture: &FailoverCluster, history: &Mutex<History>, span
         let next = world.now() + Duration::from_secs(5) + random_span(&rng, 10_000);
         while world.now() < next {
             world.sleep(POLL_INTERVAL).await;
-            let sender = lock(history).sending.take();
+            let sender = history.lock().sending.take();
             if let Some(sender) = sender.filter(|_| !has_crashed_a_sender && fixture.all_run()) {
                 has_crashed_a_sender = true;
                 crash(sender.machine);
@@ -238,14 +238,14 @@ async fn inject_faults(fixture: &FailoverCluster, history: &Mutex<History>, span
             }
         }
         // An email that was accepted during this fault may have its reply by now.
-        lock(history).sending = None;
+        history.lock().sending = None;
     }
 }
 
 /// Describes a mention that is not mailed yet, or a queue that is not empty.
 async fn unfinished(fixture: &FailoverCluster, history: &Mutex<History>) -> Option<String> {
     let queues = fixture.store.all_due(None, READ_ROWS_MAX).await.expect("the in-memory store cannot fail");
-    let history = lock(history);
+    let history = history.lock();
     let mut kept = history.posted.iter().filter(|(_, deleted)| deleted.is_none());
     let lost = kept.find(|(text, _)| !history.mailed.contains_key(*text));
     let lost = lost.map(|(text, _)| format!("{text} was never mailed"));

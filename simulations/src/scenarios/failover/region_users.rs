@@ -5,8 +5,9 @@ use super::regions::{OWNERS, SETTLED_WITHIN, region_of};
 use super::{POLL_INTERVAL, SharedHistory, subscriber};
 use crate::world::report::Violation;
 use cluster::host::Host;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
@@ -32,10 +33,6 @@ impl Users {
         Self { fixture: fixture.clone(), history: history.clone(), gateways, reconnect }
     }
 
-    fn gateways(&self) -> MutexGuard<'_, BTreeMap<usize, usize>> {
-        self.gateways.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Connects all users. From then on, no user may see another as away.
     pub(super) async fn start(&self, clients: &Host) {
         for person in 0..USER_COUNT {
@@ -48,12 +45,13 @@ impl Users {
 
     /// Returns the node to which a user is connected.
     pub(super) fn gateway_of(&self, person: usize) -> Option<usize> {
-        self.gateways().get(&person).copied()
+        self.gateways.lock().get(&person).copied()
     }
 
     /// Returns the users that are connected in a region.
     pub(super) fn in_region(&self, region: usize) -> Vec<usize> {
-        self.gateways()
+        self.gateways
+            .lock()
             .iter()
             .filter(|(_, node)| region_of(**node) == region)
             .map(|(person, _)| *person)
@@ -90,13 +88,13 @@ impl Users {
             self.fixture.world.sleep(CONNECT_TIME).await;
             let Some(number) = self.choose_gateway(person) else { continue };
             let Some((incarnation, node)) = self.fixture.node(number) else { continue };
-            self.gateways().insert(person, number);
+            self.gateways.lock().insert(person, number);
             tokio::select! {
                 biased;
                 () = self.reconnect.notified() => {}
                 () = subscriber::run_session(&self.fixture, &self.history, person, incarnation, &node) => {}
             }
-            self.gateways().remove(&person);
+            self.gateways.lock().remove(&person);
         }
     }
 

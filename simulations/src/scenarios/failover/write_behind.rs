@@ -7,7 +7,6 @@
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::subscriber::{ChannelSocket, PING};
 use super::{CAUGHT_UP_WITHIN, CLIENT_TIMEOUT, POLL_INTERVAL, USERS, text_of};
-use crate::harness::deployment::lock;
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::disk::{POWER_LOSS_MODES, SimDisk};
@@ -19,13 +18,14 @@ use actors_session::session::{self, Incoming};
 use actors_store::LogId;
 use cells_store_redb::RedbJournal;
 use cluster::host::Entropy;
+use parking_lot::Mutex;
 use proto::frame::{self, WireForm};
 use proto::v1::{
     ClientFrame, Content, Hello, Post, UserRow, client_frame::Frame as Ask, server_frame::Frame as Say,
 };
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -71,7 +71,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         clients.spawn("writes", Writer { fixture, history, person, rng, unanswered, sent: 0 }.run());
     }
     inject_faults(&fixture, settings.span_or(HOURS)).await;
-    lock(&history).is_over = true;
+    history.lock().is_over = true;
     world.sleep(CAUGHT_UP_WITHIN).await;
     check(&fixture, &history, &logs).await
 }
@@ -84,10 +84,10 @@ async fn keep_journal_open(fixture: &FailoverCluster, number: usize) {
         if let Some((incarnation, node)) = fixture.node(number)
             && node.gateway.write_behind().is_none()
         {
-            let journal = RedbJournal::on_backend(node.context.host.clone(), lock(&disk).clone());
+            let journal = RedbJournal::on_backend(node.context.host.clone(), disk.lock().clone());
             let (disk, rng) = (disk.clone(), rng.clone());
             world.on_crash(fixture.machine(number), move |crash| {
-                let mut disk = lock(&disk);
+                let mut disk = disk.lock();
                 let tear = POWER_LOSS_MODES[rng.below(POWER_LOSS_MODES.len() as u64) as usize];
                 *disk = match crash {
                     Crash::Process => disk.after_process_kill(),
@@ -148,7 +148,7 @@ impl Writer {
     async fn run(mut self) {
         // The last nodes are gateways only, and the others also own slots.
         let number = self.fixture.node_count() - 1 - self.person;
-        while !lock(&self.history).is_over {
+        while !self.history.lock().is_over {
             if let Some((incarnation, node)) = self.fixture.node(number) {
                 self.run_session(incarnation, &node).await;
             }
@@ -171,7 +171,7 @@ impl Writer {
             to_server.try_send(Incoming::Binary(bytes.into())).ok()
         };
         send(0, Ask::Hello(Hello::default()))?;
-        while !lock(&self.history).is_over {
+        while !self.history.lock().is_over {
             if self.unanswered.is_empty() {
                 self.compose_burst(node.context.host.now_us());
             }
@@ -213,7 +213,7 @@ impl Writer {
 
     fn record(&mut self, id: u64, reply: &Say) {
         let text = self.unanswered[&id].content.clone().unwrap_or_default().text;
-        let (mut history, world) = (lock(&self.history), &self.fixture.world);
+        let (mut history, world) = (self.history.lock(), &self.fixture.world);
         if let Say::Refused(refused) = reply {
             world.count_refusal(&refused.code);
             history.refused.insert(text);
@@ -232,13 +232,13 @@ async fn check(fixture: &FailoverCluster, history: &Mutex<History>, logs: &[LogI
         for event in fixture.read_log(log).await.iter().filter(|event| !text_of(event).is_empty()) {
             let text = text_of(event);
             Violation::unless(stored.insert(text.clone()), CHECK, || format!("{text} was appended twice"))?;
-            if !lock(history).refused.contains(&text) {
+            if !history.lock().refused.contains(&text) {
                 let last = last_by_sender.insert(event.sender.clone(), text.clone()).unwrap_or_default();
                 Violation::unless(last < text, CHECK, || format!("{last} was appended before {text}"))?;
             }
         }
     }
-    let lost = lock(history).promised.difference(&stored).next().cloned();
+    let lost = history.lock().promised.difference(&stored).next().cloned();
     Violation::unless(lost.is_none(), CHECK, || {
         format!("{lost:?} was accepted or acknowledged, but is in no log")
     })?;

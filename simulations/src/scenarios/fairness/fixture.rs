@@ -1,6 +1,6 @@
 //! A node on a store of limited capacity, and open-loop load on it.
 
-use crate::harness::deployment::{lock, node_id};
+use crate::harness::deployment::node_id;
 use crate::harness::tenant::Tenant;
 use crate::plan;
 use crate::world::World;
@@ -16,12 +16,13 @@ use cluster::host::Host;
 use cluster::node::{BootId, CellId, Node as Me};
 use futures::FutureExt;
 use futures::future::BoxFuture;
+use parking_lot::Mutex;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Content, Posted};
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The events that the store writes per second.
@@ -46,7 +47,7 @@ impl StoreHook for LimitedCapacity {
         append: &Append,
         _: &Arc<dyn Store>,
     ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
-        let (now, mut busy_until) = (self.host.monotonic(), lock(&self.busy_until));
+        let (now, mut busy_until) = (self.host.monotonic(), self.busy_until.lock());
         *busy_until =
             now.max(*busy_until) + Duration::from_secs(append.events.len() as u64) / CAPACITY as u32;
         self.host.sleep(*busy_until - now + SYNC_TIME).map(|()| None).boxed()
@@ -69,25 +70,25 @@ impl Load {
     /// Returns the number of commands that were acknowledged within a period.
     pub(super) fn acked_in(&self, period: &Range<Duration>) -> u64 {
         let is_acked = |sent: &&Sent| matches!(&sent.answer, Some((at, Ok(_))) if period.contains(at));
-        lock(&self.0).iter().filter(is_acked).count() as u64
+        self.0.lock().iter().filter(is_acked).count() as u64
     }
 
     /// Returns the number of refused commands.
     pub(super) fn refused(&self) -> u64 {
-        lock(&self.0).iter().filter(|sent| matches!(sent.answer, Some((_, Err(_))))).count() as u64
+        self.0.lock().iter().filter(|sent| matches!(sent.answer, Some((_, Err(_))))).count() as u64
     }
 
     /// Returns the number of commands that were waiting for their answer at a time.
     pub(super) fn waiting_at(&self, time: Duration) -> u64 {
         let waits = |sent: &&Sent| sent.at <= time && sent.answer.as_ref().is_none_or(|(at, _)| *at > time);
-        lock(&self.0).iter().filter(waits).count() as u64
+        self.0.lock().iter().filter(waits).count() as u64
     }
 
     /// Returns a percentile of the acknowledged commands' latency.
     pub(super) fn latency(&self, percent: usize) -> Duration {
         let of =
             |sent: &Sent| sent.answer.as_ref().filter(|(_, seq)| seq.is_ok()).map(|(at, _)| *at - sent.at);
-        let mut all: Vec<Duration> = lock(&self.0).iter().filter_map(of).collect();
+        let mut all: Vec<Duration> = self.0.lock().iter().filter_map(of).collect();
         all.sort_unstable();
         all.get(all.len().saturating_sub(1) * percent / 100).copied().unwrap_or(Duration::MAX)
     }
@@ -96,7 +97,7 @@ impl Load {
     /// consecutive in sending order. A refused command that was applied would leave a gap.
     pub(super) fn check_answers(&self) -> Result<(), Violation> {
         let mut last = std::collections::BTreeMap::new();
-        lock(&self.0).iter().try_for_each(|Sent { at, channel, answer }| {
+        self.0.lock().iter().try_for_each(|Sent { at, channel, answer }| {
             let is_correct = match answer {
                 Some((_, Ok(seq))) => last.insert(*channel, *seq).is_none_or(|before| before + 1 == *seq),
                 Some((_, Err(refusal))) => matches!(refusal, Refusal::Busy { retry_after_ms: 1.. }),
@@ -116,7 +117,7 @@ struct RecordedReply {
 impl Reply for RecordedReply {
     fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>) {
         let answer = (self.world.now(), result.map(|done| done.seq));
-        lock(&self.load.0)[self.number].answer = Some(answer);
+        self.load.0.lock()[self.number].answer = Some(answer);
     }
     fn is_abandoned(&self) -> bool {
         false
@@ -177,8 +178,8 @@ impl SharedNode {
         let rng = world.entropy(&format!("load/{}/{}", tenant.number, until.as_millis()));
         self.node.context.host.spawn("load", async move {
             while world.now() < until {
-                let (channel, number) = (rng.below(logs.len() as u64) as usize, lock(&sent.0).len());
-                lock(&sent.0).push(Sent { at: world.now(), channel, answer: None });
+                let (channel, number) = (rng.below(logs.len() as u64) as usize, sent.0.lock().len());
+                sent.0.lock().push(Sent { at: world.now(), channel, answer: None });
                 let reply = RecordedReply { world: world.clone(), load: sent.clone(), number };
                 let command = Command::by(&user, verb(router.host().now_us()));
                 router.submit(&logs[channel], router.keyed(command), Box::new(reply));

@@ -1,18 +1,18 @@
 //! Two connected users who keep causing presence updates, typing indicators and read marks, and note what arrives.
 
 use super::fixture::{SharedNode, post};
-use crate::harness::deployment::lock;
 use crate::harness::tenant::Tenant;
 use crate::scenarios::failover::subscriber::{ChannelSocket, PING};
 use actors_channel::overload::Shed;
 use actors_model::command::Command;
 use actors_session::session::{self, Incoming};
+use parking_lot::Mutex;
 use proto::frame::{self, WireForm};
 use proto::v1::{
     ClientFrame, Hello, Mark, Typing, Watch, client_frame::Frame as Ask, server_frame::Frame as Say,
 };
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -52,7 +52,7 @@ impl Probe {
 
     /// Returns whether this kind of work was served within a period.
     pub(super) fn saw(&self, work: Shed, period: &Range<Duration>) -> bool {
-        lock(&self.0).iter().any(|(seen, at)| *seen == work && period.contains(at))
+        self.0.lock().iter().any(|(seen, at)| *seen == work && period.contains(at))
     }
 
     fn connect(&self, node: &SharedNode, token: &str) -> mpsc::Sender<Incoming> {
@@ -77,7 +77,7 @@ impl Probe {
                     Some(Say::Ack(_)) => Shed::Unread,
                     _ => continue,
                 };
-                lock(&probe.0).push((work, world.now()));
+                probe.0.lock().push((work, world.now()));
             }
         });
         to_server

@@ -7,9 +7,10 @@ use crate::world::machine::Crash;
 use crate::world::trace::TraceLevel;
 use cluster::membership::swim::SwimConfig;
 use cluster::node::NodeId;
+use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
@@ -89,11 +90,11 @@ pub fn measure(seed: u64, setting: MeasureOptions) -> DetectionStats {
     let shared_result = result.clone();
     let report = World::simulate(seed, TraceLevel::Silent, move |world| async move {
         let measured = watch(&world, setting).await;
-        *shared_result.lock().unwrap_or_else(PoisonError::into_inner) = measured;
+        *shared_result.lock() = measured;
         Ok(())
     });
     assert_eq!(report.violation, None, "a measurement violates no invariant");
-    result.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    result.lock().clone()
 }
 
 async fn watch(world: &World, setting: MeasureOptions) -> DetectionStats {

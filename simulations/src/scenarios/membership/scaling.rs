@@ -5,10 +5,8 @@ use crate::world::World;
 use crate::world::machine::Crash;
 use crate::world::trace::TraceLevel;
 use cluster::membership::swim::SwimConfig;
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use parking_lot::Mutex;
+use std::{sync::Arc, time::Duration};
 
 /// Time for all nodes to discover each other and for the join updates to stop circulating.
 const SETTLED_AFTER: Duration = Duration::from_secs(90);
@@ -34,11 +32,11 @@ pub fn measure_scaling(seed: u64, nodes: usize, watch: Duration) -> ScalingResul
     let shared_result = result.clone();
     let report = World::simulate(seed, TraceLevel::Silent, move |world| async move {
         let grown = run(&world, nodes, watch).await;
-        *shared_result.lock().unwrap_or_else(PoisonError::into_inner) = grown;
+        *shared_result.lock() = grown;
         Ok(())
     });
     assert_eq!(report.violation, None, "a measurement violates no invariant");
-    *result.lock().unwrap_or_else(PoisonError::into_inner)
+    *result.lock()
 }
 
 async fn run(world: &World, nodes: usize, watch: Duration) -> ScalingResult {

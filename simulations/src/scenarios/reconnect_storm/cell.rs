@@ -21,16 +21,13 @@ use actors_store::memory::MemoryStore;
 use cluster::node::NodeId;
 use cluster::transport::link::roles::{Role, Roles};
 use futures::{StreamExt, future::join_all, stream};
+use parking_lot::Mutex;
 use proto::{
     frame::WireForm,
     id::{ChannelId, ConversationId, UserId, WorkspaceId},
     v1::{Content, ConversationKind, TokenKind},
 };
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Number of nodes. Each serves clients and owns channels.
 pub(super) const NODES: usize = 3;
@@ -86,7 +83,7 @@ impl StormCell {
         while !nodes.iter().all(Node::knows_all_owners) {
             self.world.sleep(Duration::from_millis(100)).await;
         }
-        *self.nodes() = nodes;
+        *self.nodes.lock() = nodes;
     }
 
     /// Crashes and restarts all nodes. The store keeps running.
@@ -95,21 +92,17 @@ impl StormCell {
         machines.for_each(|machine| self.world.crash(machine, Crash::Process));
         self.start().await;
     }
-
-    fn nodes(&self) -> MutexGuard<'_, Vec<Node>> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
-    }
     fn context(&self, number: usize) -> Context {
-        self.nodes()[number % NODES].context.clone()
+        self.nodes.lock()[number % NODES].context.clone()
     }
     /// Returns the tail of each conversation.
     pub(super) fn tails(&self) -> BTreeMap<ChannelId, u64> {
-        self.tails.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.tails.lock().clone()
     }
 
     /// Connects a client to its assigned node.
     pub(super) fn connect(&self, storm_clients: &StormClients, storm_client: &Arc<StormClient>) {
-        let node = self.nodes()[storm_client.number % NODES].clone();
+        let node = self.nodes.lock()[storm_client.number % NODES].clone();
         if let Ok(permit) = node.gateway.try_admit() {
             let (shard, line) = (permit.shard(), storm_clients.open_socket(&self.world, storm_client));
             node.context.host.spawn_on(shard, "session", session::run(permit, line, WireForm::Proto, None));
@@ -133,7 +126,7 @@ impl StormCell {
             (log.channel, done.seq)
         });
         let posts: Vec<_> = posts.buffered(CONCURRENCY).collect().await;
-        self.tails.lock().unwrap_or_else(PoisonError::into_inner).extend(posts);
+        self.tails.lock().extend(posts);
     }
 
     /// Creates this many users, with their workspaces and conversations.

@@ -6,16 +6,13 @@ use actors_session::session::{FrameSocket, Incoming, SocketError};
 use actors_store::LogId;
 use bytes::Bytes;
 use futures::future::select;
+use parking_lot::{Mutex, MutexGuard};
 use proto::{
     frame::{self, WireForm},
     id::{ChannelId, UserId},
     v1::{ClientFrame, Cursor, Hello, client_frame::Frame as Ask, server_frame::Frame as Say},
 };
-use std::{
-    collections::BTreeMap,
-    pin::pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{collections::BTreeMap, pin::pin, sync::Arc};
 use tokio::sync::{
     oneshot::{self, error::TryRecvError},
     watch,
@@ -56,7 +53,7 @@ impl StormClient {
         Self { number, user, token, state: Mutex::default() }
     }
     fn state(&self) -> MutexGuard<'_, StormClientState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
     /// Returns whether the client has been accepted and is still connected.
     pub(super) fn is_connected(&self) -> bool {

@@ -6,9 +6,10 @@ use crate::serve::{text, waggle};
 use crate::up::wait_until_healthy;
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tests::harness::{
     LaunchMode, Node, ScratchDir, ServeOptions, StartingNode, http, send_signal, step, wait_for_exit,
 };
@@ -62,7 +63,7 @@ pub(crate) struct Frozen(pub(crate) Mutex<BTreeSet<u32>>);
 
 impl Drop for Frozen {
     fn drop(&mut self) {
-        for pid in self.0.get_mut().unwrap_or_else(PoisonError::into_inner).iter() {
+        for pid in self.0.get_mut().iter() {
             let _ = send_signal(*pid, libc::SIGCONT); // The test has already ended.
         }
     }
@@ -167,7 +168,7 @@ impl CellsFixture {
     /// Sends a signal to every process of a cell.
     pub(crate) fn signal(&self, cell: &str, signal: i32) -> Result<()> {
         for Member { pid, .. } in self.members_of(cell) {
-            let mut frozen = self.frozen.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut frozen = self.frozen.0.lock();
             _ = if signal == libc::SIGSTOP { frozen.insert(pid) } else { frozen.remove(&pid) };
             send_signal(pid, signal)?;
         }

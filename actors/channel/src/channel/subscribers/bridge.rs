@@ -9,9 +9,9 @@ use crate::peer_client::Peer;
 use crate::router::Router;
 use actors_store::LogId;
 use cluster::node::CellId;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A gateway that its bridge could not reach gets its events directly for this many beacon intervals.
 const DIRECT_BEACONS: u32 = 5;
@@ -36,7 +36,7 @@ impl BridgeState {
     }
 
     fn held_tails(&self) -> MutexGuard<'_, BTreeMap<LogId, u64>> {
-        self.held_tails.lock().unwrap_or_else(PoisonError::into_inner)
+        self.held_tails.lock()
     }
 }
 

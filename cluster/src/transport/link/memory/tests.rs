@@ -23,7 +23,7 @@ impl Rig {
         let (id, cell) = (NodeId::parse(&format!("n{at}")).unwrap(), CellId::parse("a").unwrap());
         let node = Node { id, boot: BootId(boot), cell };
         let endpoint: (Node, Arc<dyn Links>) = (node.clone(), Arc::new(self.network.join(node)));
-        let mut nodes = self.nodes.lock().unwrap();
+        let mut nodes = self.nodes.lock();
         if at < nodes.len() { nodes[at] = endpoint } else { nodes.push(endpoint) }
     }
 }
@@ -36,10 +36,10 @@ impl TestNetwork for Rig {
         paused::host()
     }
     fn node(&self, node: usize) -> Node {
-        self.nodes.lock().unwrap()[node].0.clone()
+        self.nodes.lock()[node].0.clone()
     }
     fn links(&self, node: usize) -> Arc<dyn Links> {
-        Arc::clone(&self.nodes.lock().unwrap()[node].1)
+        Arc::clone(&self.nodes.lock()[node].1)
     }
     fn cut(&self, a: usize, b: usize) -> BoxFuture<'_, ()> {
         self.network.cut(&self.node(a).id, &self.node(b).id);
