@@ -21,7 +21,7 @@ pub(crate) fn start(node: &Node, all: &cells_config::Config) -> Result<(), Strin
     }
     let index: Option<Arc<dyn Index>> = if !config.url.is_empty() {
         let index = OpenSearchIndex::new(&config.url, &config.index, credentials(config)?);
-        Some(Arc::new(index.map_err(|error| error.to_string())?))
+        Some(Arc::new(index.map_err(|error| error.to_string())?.with_breaker(node.context.host.clone())))
     } else if let Some(index) = node.home_index() {
         Some(index)
     } else if all.node.has_role("gateway") {

@@ -4,6 +4,7 @@
 //!
 //! This crate does not know what a channel or a user is. It hashes bytes to slots and moves bytes over links.
 
+pub mod breaker;
 pub mod charm;
 mod compat;
 pub mod gray;

@@ -9,6 +9,7 @@ use actors_files::cdn::Cdn;
 use actors_files::pipeline::PipelineOptions;
 use actors_files::scan::Scanner;
 use actors_files::text::TextExtractor;
+use cluster::breaker::ServiceBreaker;
 use cluster::host::Host;
 use std::{sync::Arc, time::Duration};
 
@@ -66,11 +67,14 @@ impl Config {
 
     /// Returns the pipeline that these settings describe.
     pub fn pipeline(&self, host: &Host) -> PipelineOptions {
-        let scanner: Arc<dyn Scanner> = Arc::new(clamd::Clamd { address: self.scanner.clone() });
+        let scanner = || -> Arc<dyn Scanner> {
+            let breaker = ServiceBreaker::new(host.clone(), "clamd");
+            Arc::new(clamd::Clamd { address: self.scanner.clone(), breaker })
+        };
         let extractor: Arc<dyn TextExtractor> = Arc::new(text::Extractor { host: host.clone() });
         let cdn = || Cdn::new(&self.cdn_url, &self.cdn_secret, self.cdn_url_seconds);
         PipelineOptions {
-            scanner: (!self.scanner.is_empty()).then_some(scanner),
+            scanner: (!self.scanner.is_empty()).then(scanner),
             scan_workers: self.scan_workers,
             scan_timeout: Duration::from_millis(self.scan_timeout_ms),
             slow_scan_timeout: Duration::from_millis(self.slow_scan_timeout_ms),

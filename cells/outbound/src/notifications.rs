@@ -69,7 +69,9 @@ pub fn start(
         push_delay: delay("push_delay_ms", config.push_delay_ms)?,
     };
     if !config.smtp_url.is_empty() {
-        settings.mailer = Some(Arc::new(smtp::SmtpMailer::new(config, public_url)?) as Arc<dyn Mailer>);
+        settings.mailer =
+            Some(Arc::new(smtp::SmtpMailer::new(node.context.host.clone(), config, public_url)?)
+                as Arc<dyn Mailer>);
     }
     if config.push {
         let pusher = push::WebPusher::new(node.context.host.clone(), outbound, public_url);

@@ -7,6 +7,8 @@ use actors_channel::consumer::{ConsumerError, SinkFuture};
 use actors_search::condition::Condition;
 use actors_search::index::{Change, Hit, Hits, Index, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
+use cluster::breaker::ServiceBreaker;
+use cluster::host::Host;
 use futures::FutureExt;
 use proto::id::{ConversationId, WorkspaceId};
 use reqwest::{Client, Method, StatusCode};
@@ -40,6 +42,7 @@ pub struct OpenSearchIndex {
     credentials: Option<(String, String)>,
     /// The size of bulk requests, in bytes. It shrinks if the server or a proxy has a lower limit.
     bulk_bytes_max: AtomicUsize,
+    breaker: Option<ServiceBreaker>,
 }
 
 impl OpenSearchIndex {
@@ -60,7 +63,19 @@ impl OpenSearchIndex {
         let client = client.connect_timeout(CONNECT_TIMEOUT).timeout(REQUEST_TIMEOUT).build();
         let client =
             client.map_err(|error| ConsumerError(format!("cannot create an HTTP client: {error}")))?;
-        Ok(Self { client, url, name: name.to_owned(), credentials, bulk_bytes_max: BULK_BYTES_MAX.into() })
+        Ok(Self {
+            client,
+            url,
+            name: name.to_owned(),
+            credentials,
+            bulk_bytes_max: BULK_BYTES_MAX.into(),
+            breaker: None,
+        })
+    }
+
+    /// Adds a circuit breaker, so that requests fail at once while the server is unreachable.
+    pub fn with_breaker(self, host: Host) -> Self {
+        Self { breaker: Some(ServiceBreaker::new(host, "opensearch")), ..self }
     }
 
     fn error(&self, why: impl std::fmt::Display) -> ConsumerError {
@@ -82,8 +97,13 @@ impl OpenSearchIndex {
             let first: &dyn std::error::Error = &error;
             self.error(std::iter::successors(Some(first), |error| error.source()).last().unwrap_or(first))
         };
-        let response =
-            request.header("content-type", "application/json").body(body).send().await.map_err(failed)?;
+        let sent = request.header("content-type", "application/json").body(body).send();
+        let response = match &self.breaker {
+            Some(breaker) => breaker.call(sent, |_| true).await,
+            None => Some(sent.await),
+        };
+        let down = || self.error("it is unreachable, and requests resume when it responds");
+        let response = response.ok_or_else(down)?.map_err(failed)?;
         let status = response.status();
         if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status) {
             return Err(self.error("access was denied; check search.username and search.password_file"));

@@ -6,13 +6,13 @@
 
 use crate::bridge_service::BRIDGE;
 use bytes::Bytes;
+use cluster::breaker::{Breaker, Recovery};
 use cluster::node::{CellId, NodeId};
 use cluster::transport::link::Priority;
 use cluster::transport::rpc::Rpc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 /// A probe without a response is repeated after this time.
@@ -21,41 +21,41 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The breaker that all gateways of one cell share. They also share the path between the regions.
 pub(super) struct BridgeBreaker {
     cell: CellId,
-    is_open: AtomicBool,
-    outage: Mutex<Option<Outage>>,
+    state: Mutex<State>,
 }
 
-/// The state of an open breaker.
-struct Outage {
+/// This breaker has no period, so it needs no clock.
+struct State {
+    breaker: Breaker,
     /// The gateway whose queue was full.
-    gateway: NodeId,
+    gateway: Option<NodeId>,
     /// The probe in flight. It yields whether the gateway responded.
     probe: Option<BoxFuture<'static, bool>>,
 }
 
 impl BridgeBreaker {
     pub(super) fn new(cell: CellId) -> Self {
-        let breaker = Self { cell, is_open: AtomicBool::new(false), outage: Mutex::default() };
-        breaker.set_open(false);
+        let state = State { breaker: Breaker::new(1, Recovery::OwnProbes), gateway: None, probe: None };
+        let breaker = Self { cell, state: Mutex::new(state) };
+        breaker.set_gauge(false);
         breaker
     }
 
-    fn set_open(&self, is_open: bool) {
-        self.is_open.store(is_open, Relaxed);
+    fn set_gauge(&self, is_open: bool) {
         metrics::gauge!("waggle_bridge_breaker_open", "to" => self.cell.to_string()).set(u8::from(is_open));
     }
 
     /// Returns whether events are withheld from the cell.
     pub(super) fn is_open(&self) -> bool {
-        self.is_open.load(Relaxed)
+        self.state.lock().breaker.is_open(Duration::ZERO)
     }
 
     /// Opens the breaker, because the queue to this gateway is full.
     pub(super) fn open(&self, gateway: &NodeId) {
-        let mut outage = self.outage.lock();
-        if outage.is_none() {
-            *outage = Some(Outage { gateway: gateway.clone(), probe: None });
-            self.set_open(true);
+        let mut state = self.state.lock();
+        if state.breaker.record_failures(Duration::ZERO, 1) {
+            state.gateway = Some(gateway.clone());
+            self.set_gauge(true);
             metrics::counter!("waggle_bridge_breaker_opened_total", "to" => self.cell.to_string())
                 .increment(1);
             tracing::warn!(cell = %self.cell, %gateway, "bridge breaker opened: the cell gets only positions");
@@ -64,8 +64,8 @@ impl BridgeBreaker {
 
     /// Sends a probe or examines the last one, if the breaker is open. It is called at each beacon.
     pub(super) fn probe(&self, rpc: &Rpc) {
-        let mut outage = self.outage.lock();
-        let Some(Outage { gateway, probe }) = outage.as_mut() else { return };
+        let mut state = self.state.lock();
+        let State { breaker, gateway: Some(gateway), probe } = &mut *state else { return };
         let sent = probe.get_or_insert_with(|| {
             rpc.call(gateway, Priority::Normal, BRIDGE, Bytes::new(), PROBE_TIMEOUT)
                 .map(|end| end.is_ok())
@@ -74,9 +74,9 @@ impl BridgeBreaker {
         let Some(has_responded) = sent.now_or_never() else { return };
         *probe = None;
         // A backlog also ends with its link.
-        if has_responded || rpc.traffic().other_cell(gateway).is_none() {
-            *outage = None;
-            self.set_open(false);
+        if (has_responded || rpc.traffic().other_cell(gateway).is_none()) && breaker.record_success() {
+            state.gateway = None;
+            self.set_gauge(false);
             tracing::info!(cell = %self.cell, "bridge breaker closed: the cell gets events again");
         }
     }

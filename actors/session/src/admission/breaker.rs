@@ -1,6 +1,7 @@
 //! The circuit breaker for connection storms. While it is open, connections are refused before they are
 //! authenticated, which is much cheaper. It is pure.
 
+use cluster::breaker::{self, Recovery};
 use std::time::Duration;
 
 /// Attempts are counted over this period, and the breaker stays open for as long. The clients that wait for the
@@ -10,46 +11,34 @@ pub const PERIOD: Duration = Duration::from_secs(1);
 const REFUSAL_WEIGHT: u64 = 10;
 
 /// The breaker's state.
-#[derive(Debug, Default)]
-pub struct Breaker {
-    attempts_max: u64,
-    period_ends: Duration,
-    attempts: u64,
-    open_until: Duration,
+#[derive(Debug)]
+pub struct Breaker(breaker::Breaker);
+
+impl Default for Breaker {
+    fn default() -> Self {
+        Self::new(0)
+    }
 }
 
 impl Breaker {
     /// Creates a closed breaker that opens above this many attempts per second. With 0 it never opens.
     pub fn new(attempts_max: u64) -> Self {
-        Self { attempts_max, ..Self::default() }
+        let limit = if attempts_max == 0 { u64::MAX } else { attempts_max.saturating_add(1) };
+        Self(breaker::Breaker::new(limit, Recovery::Period(PERIOD)))
     }
 
     /// Returns whether connections are refused.
     pub fn is_open(&self, now: Duration) -> bool {
-        now < self.open_until
+        self.0.is_open(now)
     }
 
     /// Counts a connection attempt. Returns whether that opened the breaker.
     pub fn record_attempt(&mut self, now: Duration) -> bool {
-        self.record(now, 1)
+        self.0.record_failures(now, 1)
     }
 
     /// Counts a client that exceeded the subscription budget. Returns whether that opened the breaker.
     pub fn record_refusal(&mut self, now: Duration) -> bool {
-        self.record(now, REFUSAL_WEIGHT)
-    }
-
-    fn record(&mut self, now: Duration, weight: u64) -> bool {
-        if self.attempts_max == 0 || self.is_open(now) {
-            return false;
-        }
-        if now >= self.period_ends {
-            (self.period_ends, self.attempts) = (now + PERIOD, 0);
-        }
-        self.attempts += weight;
-        if self.attempts > self.attempts_max {
-            self.open_until = now + PERIOD;
-        }
-        self.is_open(now)
+        self.0.record_failures(now, REFUSAL_WEIGHT)
     }
 }

@@ -9,6 +9,7 @@ pub use diagnosis::{BucketError, Cause};
 use super::Config;
 use actors_files::blobs::{BlobError, BlobFuture, BlobReader, BlobStore, BlobWriter};
 use bytes::Bytes;
+use cluster::breaker::ServiceBreaker;
 use cluster::host::Host;
 use diagnosis::blob_error;
 use futures::{FutureExt, StreamExt, TryStreamExt, future::ready, stream};
@@ -27,6 +28,7 @@ pub struct S3Blobs {
     store: Arc<dyn ObjectStore>,
     /// The bucket and its service, for messages.
     location: String,
+    breaker: ServiceBreaker,
 }
 
 impl S3Blobs {
@@ -38,7 +40,17 @@ impl S3Blobs {
             cause: Cause::Settings,
             detail,
         })?;
-        Ok(Self { host, store: Arc::new(PrefixStore::new(bucket, prefix)), location })
+        let breaker = ServiceBreaker::new(host.clone(), "s3");
+        Ok(Self { host, store: Arc::new(PrefixStore::new(bucket, prefix)), location, breaker })
+    }
+
+    /// Passes the requests of one operation through the circuit breaker.
+    fn guarded<T: Send, F>(&self, requests: F) -> BlobFuture<T>
+    where
+        F: Future<Output = Result<T, BlobError>> + Send + 'static,
+    {
+        let (breaker, down) = (self.breaker.clone(), BlobError::Broken(Cause::Unavailable.to_string()));
+        async move { breaker.call(requests, |error| *error == down).await.unwrap_or(Err(down)) }.boxed()
     }
 
     /// Checks that the bucket exists and allows every operation that files need, with an object of its own.
@@ -79,7 +91,7 @@ fn none_if_missing<T>(result: Result<T, Error>) -> Result<Option<T>, BlobError> 
 impl BlobStore for S3Blobs {
     fn keep(&self, name: &str, bytes: Bytes) -> BlobFuture<bool> {
         let (store, name) = (self.store.clone(), Name::from(name));
-        async move {
+        self.guarded(async move {
             match store.put_opts(&name, bytes.clone().into(), PutMode::Create.into()).await {
                 Ok(_) => Ok(true),
                 // The client retries a write whose response was lost, and then finds its own object.
@@ -90,8 +102,7 @@ impl BlobStore for S3Blobs {
                 }
                 Err(error) => Err(blob_error(error)),
             }
-        }
-        .boxed()
+        })
     }
     fn write(&self, name: &str) -> BlobFuture<Box<dyn BlobWriter>> {
         let upload = upload::S3Upload::new(self.clone(), Name::from(name));
@@ -99,7 +110,7 @@ impl BlobStore for S3Blobs {
     }
     fn read(&self, name: &str, range: Option<Range<u64>>) -> BlobFuture<Option<BlobReader>> {
         let (store, name) = (self.store.clone(), Name::from(name));
-        async move {
+        self.guarded(async move {
             // HTTP cannot express an empty range.
             if range.as_ref().is_some_and(Range::is_empty) {
                 let there = none_if_missing(store.head(&name).await)?;
@@ -113,32 +124,29 @@ impl BlobStore for S3Blobs {
                 size: there.meta.size,
                 pieces: there.into_stream().map_err(blob_error).boxed(),
             }))
-        }
-        .boxed()
+        })
     }
     fn rename(&self, from: &str, to: &str) -> BlobFuture<bool> {
         let (store, from, to) = (self.store.clone(), Name::from(from), Name::from(to));
-        async move { Ok(none_if_missing(store.rename(&from, &to).await)?.is_some()) }.boxed()
+        self.guarded(async move { Ok(none_if_missing(store.rename(&from, &to).await)?.is_some()) })
     }
     fn remove(&self, name: &str) -> BlobFuture<()> {
         let (store, name) = (self.store.clone(), Name::from(name));
-        async move {
+        self.guarded(async move {
             let mut inside = store.list(Some(&name));
             while let Some(object) = inside.try_next().await.map_err(blob_error)? {
                 none_if_missing(store.delete(&object.location).await)?;
             }
             none_if_missing(store.delete(&name).await).map(drop)
-        }
-        .boxed()
+        })
     }
     fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
         let (store, folder) = (self.store.clone(), Name::from(folder));
-        async move {
+        self.guarded(async move {
             let listed = store.list_with_delimiter(Some(&folder)).await.map_err(blob_error)?;
             let names =
                 listed.objects.into_iter().map(|object| object.location).chain(listed.common_prefixes);
             Ok(names.filter_map(|name| name.filename().map(str::to_owned)).collect())
-        }
-        .boxed()
+        })
     }
 }

@@ -6,6 +6,7 @@
 use super::encrypted_zip::EncryptedZip;
 use actors_files::blobs::BlobReader;
 use actors_files::scan::{ScanError, Scanner, Verdict};
+use cluster::breaker::ServiceBreaker;
 use futures::{FutureExt, StreamExt, future::BoxFuture};
 use std::io;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
@@ -21,24 +22,32 @@ const UNSCANNABLE_ALERTS: [&str; 2] = ["Heuristics.Limits.Exceeded", "Heuristics
 pub(super) struct Clamd {
     /// `HOST:PORT`, or the path of a socket.
     pub(super) address: String,
+    pub(super) breaker: ServiceBreaker,
 }
 
 impl Scanner for Clamd {
     fn scan(&self, content: BlobReader) -> BoxFuture<'static, Result<Verdict, ScanError>> {
-        let address = self.address.clone();
+        let (address, breaker) = (self.address.clone(), self.breaker.clone());
         async move {
-            let scanned = connect_and_scan(&address, content).await;
+            let scanned = connect_and_scan(&address, &breaker, content).await;
             scanned.map_err(|error| ScanError::Failed(format!("clamd at {address} (files.scanner): {error}")))
         }
         .boxed()
     }
 }
 
-async fn connect_and_scan(address: &str, content: BlobReader) -> io::Result<Verdict> {
+/// Only connecting passes the breaker, because a later failure may be due to the file or its storage.
+async fn connect_and_scan(
+    address: &str,
+    breaker: &ServiceBreaker,
+    content: BlobReader,
+) -> io::Result<Verdict> {
+    let down = || io::Error::other("it is unreachable, and scans resume when it responds");
     if address.starts_with('/') {
-        return scan(UnixStream::connect(address).await?, content).await;
+        return scan(breaker.call(UnixStream::connect(address), |_| true).await.ok_or_else(down)??, content)
+            .await;
     }
-    let stream = TcpStream::connect(address).await?;
+    let stream = breaker.call(TcpStream::connect(address), |_| true).await.ok_or_else(down)??;
     stream.set_nodelay(true)?;
     scan(stream, content).await
 }

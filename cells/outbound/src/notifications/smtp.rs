@@ -2,6 +2,7 @@
 
 use super::Config;
 use actors_notifications::transport::{Mail, Mailer, SendError};
+use cluster::breaker::ServiceBreaker;
 use futures::{FutureExt, future::BoxFuture};
 use lettre::message::Mailbox;
 use lettre::message::header::{ContentType, HeaderName, HeaderValue};
@@ -17,11 +18,12 @@ const LOGIN_REFUSALS: [u16; 4] = [530, 534, 535, 538];
 pub(super) struct SmtpMailer {
     transport: AsyncSmtpTransport<Tokio1Executor>,
     from: Mailbox,
+    breaker: ServiceBreaker,
 }
 
 impl SmtpMailer {
     /// The error names an invalid setting. It does not quote the URL, which may contain a password.
-    pub(super) fn new(config: &Config, public_url: &str) -> Result<Self, String> {
+    pub(super) fn new(host: cluster::host::Host, config: &Config, public_url: &str) -> Result<Self, String> {
         let invalid = |error: &dyn std::fmt::Display| {
             format!(
                 "notifications.smtp_url is not smtps://HOST, smtp://HOST?tls=required or smtp://HOST: {error}"
@@ -55,7 +57,11 @@ impl SmtpMailer {
         if url.path().trim_matches('/').is_empty() {
             builder = builder.hello_name(ClientId::Domain(hello_name(public_url, from.email.domain())));
         }
-        Ok(Self { transport: builder.build::<Tokio1Executor>(), from })
+        Ok(Self {
+            transport: builder.build::<Tokio1Executor>(),
+            from,
+            breaker: ServiceBreaker::new(host, "smtp"),
+        })
     }
 
     fn message(&self, mail: Mail) -> Result<Message, SendError> {
@@ -90,7 +96,14 @@ impl Mailer for SmtpMailer {
         async move {
             let is_ascii = mail.address.is_ascii();
             let message = self.message(mail)?;
-            self.transport.send(message).await.map(drop).map_err(|error| classify(&error, is_ascii))
+            let sent = async {
+                self.transport.send(message).await.map(drop).map_err(|error| classify(&error, is_ascii))
+            };
+            let down = || SendError::Unreachable("cannot use the mail server: it is unreachable".to_owned());
+            self.breaker
+                .call(sent, |error| matches!(error, SendError::Unreachable(_)))
+                .await
+                .ok_or_else(down)?
         }
         .boxed()
     }

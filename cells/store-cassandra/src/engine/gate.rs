@@ -3,6 +3,7 @@
 use super::Limits;
 use crate::statement::{Get, ReadMode, Register, StatementError, StatementFuture, Statements};
 use actors_store::StoreError;
+use cluster::breaker::{Breaker, Recovery};
 use cluster::host::Host;
 use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
@@ -10,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 
 /// The breaker opens after this many statements have failed while no other statement succeeded.
-const FAILURES_MAX: u32 = 3;
+const FAILURES_MAX: u64 = 3;
 /// While the breaker is open, a probe starts at this interval.
 const PROBE_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of statements that may wait for each one that may run.
@@ -34,14 +35,12 @@ impl From<Failure> for StoreError {
     }
 }
 
-#[derive(Default)]
-struct Breaker {
+struct Health {
+    breaker: Breaker,
     /// The number of statements that have succeeded.
     successes: u64,
-    /// The number of statements that were sent since the last success, and have failed.
-    failures: u32,
-    /// The last failure, if the breaker is open.
-    open: Option<StatementError>,
+    /// The last failure.
+    cause: String,
     /// Whether the task that sends probes is running.
     is_probing: bool,
 }
@@ -53,7 +52,7 @@ pub struct Gate {
     running: Semaphore,
     /// Counts the statements that run or wait.
     admitted: Semaphore,
-    breaker: Mutex<Breaker>,
+    health: Mutex<Health>,
 }
 
 impl Gate {
@@ -65,7 +64,12 @@ impl Gate {
             timeout: limits.timeout,
             running: Semaphore::new(limits.statements_max),
             admitted: Semaphore::new(limits.statements_max * (1 + WAITING_PER_RUNNING)),
-            breaker: Mutex::default(),
+            health: Mutex::new(Health {
+                breaker: Breaker::new(FAILURES_MAX, Recovery::OwnProbes),
+                successes: 0,
+                cause: String::new(),
+                is_probing: false,
+            }),
         })
     }
 
@@ -86,7 +90,7 @@ impl Gate {
                 permit.ok().and_then(Result::ok).ok_or_else(busy)?
             }
         };
-        let successes = self.breaker.lock().successes;
+        let successes = self.health.lock().successes;
         metrics::counter!("waggle_cassandra_statements_total", "kind" => kind).increment(1);
         let result = self.host.timeout(self.timeout, send(&*self.statements)).await.unwrap_or_else(|_| {
             let waited = self.timeout.as_millis();
@@ -105,18 +109,18 @@ impl Gate {
 
     /// Fails if the breaker is open.
     pub fn check_closed(&self) -> Result<(), Failure> {
-        match &self.breaker.lock().open {
-            None => Ok(()),
-            Some(cause) => Err(Failure::NotSent(StoreError::Unavailable(format!(
-                "the database is down, and requests resume when it responds ({cause})"
-            )))),
+        let Health { breaker, cause, .. } = &*self.health.lock();
+        if !breaker.is_open(self.host.monotonic()) {
+            return Ok(());
         }
+        let why = format!("the database is down, and requests resume when it responds ({cause})");
+        Err(Failure::NotSent(StoreError::Unavailable(why)))
     }
 
     fn succeeded(&self) {
-        let mut breaker = self.breaker.lock();
-        (breaker.successes, breaker.failures) = (breaker.successes + 1, 0);
-        if breaker.open.take().is_some() {
+        let mut health = self.health.lock();
+        health.successes += 1;
+        if health.breaker.record_success() {
             metrics::gauge!("waggle_cassandra_breaker_open").set(0.0);
             tracing::info!("the database responds again");
         }
@@ -124,18 +128,18 @@ impl Gate {
 
     /// Records a failure. It does not count if another statement succeeded meanwhile, as when only one replica fails.
     fn failed(self: &Arc<Self>, error: &StatementError, successes_at_start: u64) {
-        let mut breaker = self.breaker.lock();
-        if breaker.successes != successes_at_start || matches!(error, StatementError::Rejected(_)) {
+        let mut health = self.health.lock();
+        if health.successes != successes_at_start || matches!(error, StatementError::Rejected(_)) {
             return;
         }
-        breaker.failures = breaker.failures.saturating_add(1);
-        if breaker.failures < FAILURES_MAX || breaker.open.replace(error.clone()).is_some() {
+        health.cause = error.to_string();
+        if !health.breaker.record_failures(self.host.monotonic(), 1) {
             return;
         }
         metrics::gauge!("waggle_cassandra_breaker_open").set(1.0);
         tracing::warn!(%error, "the database is not responding; refusing requests until it does");
-        if !std::mem::replace(&mut breaker.is_probing, true) {
-            drop(breaker);
+        if !std::mem::replace(&mut health.is_probing, true) {
+            drop(health);
             self.host.spawn("database probes", probe_until_closed(Arc::downgrade(self), self.host.clone()));
         }
     }
@@ -147,9 +151,9 @@ async fn probe_until_closed(gate: Weak<Gate>, host: Host) {
         host.sleep(PROBE_INTERVAL).await;
         let Some(gate) = gate.upgrade() else { return };
         {
-            let mut breaker = gate.breaker.lock();
-            if breaker.open.is_none() {
-                breaker.is_probing = false;
+            let mut health = gate.health.lock();
+            if !health.breaker.is_open(host.monotonic()) {
+                health.is_probing = false;
                 return;
             }
         }

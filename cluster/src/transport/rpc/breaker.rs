@@ -1,8 +1,9 @@
-//! A circuit breaker for each service of each peer (Nygard, "Release It!"). A link can be healthy while the service
+//! A circuit breaker for each service of each peer. A link can be healthy while the service
 //! behind it hangs, for example on a disk. Callers then fail immediately instead of piling up.
 
+use crate::breaker::{Breaker, Recovery};
 use crate::node::NodeId;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::{collections::BTreeMap, time::Duration};
 
 /// The number of consecutive timeouts that opens the breaker.
@@ -10,43 +11,26 @@ pub const MISSES_MAX: u32 = 16;
 /// While the breaker is open, one call per interval is let through as a probe.
 pub const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
+const CLOSED: Breaker = Breaker::new(MISSES_MAX as u64, Recovery::Probe(PROBE_INTERVAL));
+
 type ServiceKey = (NodeId, u32);
 
 /// The breakers of services whose calls have timed out. The map is usually empty.
 #[derive(Debug, Default)]
-pub struct Breakers(Mutex<BTreeMap<ServiceKey, BreakerState>>);
-
-#[derive(Debug, Default)]
-struct BreakerState {
-    timeouts: u32,
-    next_probe: Duration,
-}
+pub struct Breakers(Mutex<BTreeMap<ServiceKey, Breaker>>);
 
 impl Breakers {
     /// Returns whether a call to this service of the peer may be sent at `now`.
     pub fn allows(&self, peer: &NodeId, service: u32, now: Duration) -> bool {
-        let mut states = self.states();
-        if states.is_empty() {
-            return true;
-        }
-        match states.get_mut(&(peer.clone(), service)) {
-            Some(state) if state.timeouts >= MISSES_MAX => {
-                let is_probe = now >= state.next_probe;
-                if is_probe {
-                    state.next_probe = now + PROBE_INTERVAL;
-                }
-                is_probe
-            }
-            _ => true,
-        }
+        let mut states = self.0.lock();
+        states.is_empty() || states.get_mut(&(peer.clone(), service)).is_none_or(|state| state.allows(now))
     }
 
     /// Records a response, which closes the breaker.
     pub fn record_response(&self, peer: &NodeId, service: u32) {
-        let mut states = self.states();
+        let mut states = self.0.lock();
         if !states.is_empty()
-            && let Some(state) = states.remove(&(peer.clone(), service))
-            && state.timeouts >= MISSES_MAX
+            && states.remove(&(peer.clone(), service)).is_some_and(|mut state| state.record_success())
         {
             tracing::info!(%peer, service, "circuit breaker closed: the service responds again");
         }
@@ -54,10 +38,10 @@ impl Breakers {
 
     /// Records a timeout.
     pub fn record_timeout(&self, peer: &NodeId, service: u32) {
-        let mut states = self.states();
-        let state = states.entry((peer.clone(), service)).or_default();
-        state.timeouts += 1;
-        if state.timeouts == MISSES_MAX {
+        let mut states = self.0.lock();
+        let state = states.entry((peer.clone(), service)).or_insert(CLOSED);
+        // Only a breaker with a period reads the time of a failure.
+        if state.record_failures(Duration::ZERO, 1) {
             metrics::counter!("waggle_breakers_opened_total", "service" => service.to_string()).increment(1);
             tracing::warn!(%peer, service, "circuit breaker opened: calls fail until the service responds");
         }
@@ -65,11 +49,7 @@ impl Breakers {
 
     /// Resets the breakers of a peer whose link went down.
     pub fn forget(&self, peer: &NodeId) {
-        self.states().retain(|(of, _), _| of != peer);
-    }
-
-    fn states(&self) -> MutexGuard<'_, BTreeMap<ServiceKey, BreakerState>> {
-        self.0.lock()
+        self.0.lock().retain(|(of, _), _| of != peer);
     }
 }
 

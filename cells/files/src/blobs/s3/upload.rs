@@ -49,7 +49,7 @@ impl BlobWriter for S3Upload {
         .boxed()
     }
     fn finish(mut self: Box<Self>) -> BlobFuture<()> {
-        async move {
+        self.blobs.clone().guarded(async move {
             let last = std::mem::take(&mut self.part).into();
             let Some(parts) = &mut self.parts else {
                 return self.blobs.store.put(&self.name, last).await.map(drop).map_err(blob_error);
@@ -58,8 +58,7 @@ impl BlobWriter for S3Upload {
             parts.complete().await.map_err(blob_error)?;
             self.parts = None;
             Ok(())
-        }
-        .boxed()
+        })
     }
 }
 
