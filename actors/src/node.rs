@@ -188,7 +188,7 @@ impl Node {
             handles.start(charm, &context, peers, relay.clone(), &appender.claims)
         });
         let (leave, others) = started.unzip();
-        host.spawn_critical("timers", timers::run(gateway.clone()));
+        host.spawn("timers", timers::run(gateway.clone()));
         if leave.is_none() {
             take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
         }

@@ -11,8 +11,10 @@ pub(crate) mod paused;
 pub use entropy::Entropy;
 pub use fault_point::{FaultPoint, FenceRule};
 
+use crate::jobs::Registry;
 use futures::future::{BoxFuture, Either, FutureExt, select};
 use proto::ts::Micros;
+use proto::v1::JobStatus;
 use std::{fmt, future::Future, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 #[doc(hidden)]
@@ -71,6 +73,7 @@ pub trait Machine: Send + Sync + 'static {
 pub struct Host {
     machine: Arc<dyn Machine>,
     entropy: Entropy,
+    jobs: Arc<Registry>,
 }
 
 /// The time limit expired. The future was dropped, but work that it started may still take effect.
@@ -81,7 +84,7 @@ pub struct TimedOut;
 impl Host {
     /// Creates a host on `machine` that draws its randomness from `entropy`.
     pub fn new(machine: Arc<dyn Machine>, entropy: Entropy) -> Self {
-        Self { machine, entropy }
+        Self { machine, entropy, jobs: Arc::default() }
     }
     /// Returns the wall clock in microseconds since 1970.
     pub fn now_us(&self) -> Micros {
@@ -169,6 +172,13 @@ impl Host {
     /// Returns this host's random stream. Each consumer should fork it with its own label.
     pub fn entropy(&self) -> &Entropy {
         &self.entropy
+    }
+    /// Returns the status of this host's background [jobs](crate::jobs), by name.
+    pub fn jobs(&self) -> Vec<JobStatus> {
+        self.jobs.list()
+    }
+    pub(crate) fn job_registry(&self) -> &Registry {
+        &self.jobs
     }
     /// Passes a named fault point. Has no effect in production.
     pub fn fault(&self, point: FaultPoint) {

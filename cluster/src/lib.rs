@@ -1,6 +1,7 @@
 //! Clustering: how nodes communicate ([`transport`]), which nodes are up ([`membership`]), which node owns each slot
 //! ([`ownership`]) and when slots move ([`charm`]). Also defines [`host::Host`], the source of time, randomness and
-//! tasks for all other code.
+//! tasks for all other code, and two mechanisms that all later crates share: background [`jobs`] and the circuit
+//! [`breaker`].
 //!
 //! This crate does not know what a channel or a user is. It hashes bytes to slots and moves bytes over links.
 
@@ -9,6 +10,7 @@ pub mod charm;
 mod compat;
 pub mod gray;
 pub mod host;
+pub mod jobs;
 pub mod membership;
 pub mod node;
 pub mod overview;

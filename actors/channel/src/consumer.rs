@@ -10,7 +10,9 @@ pub mod broker;
 pub mod changes;
 mod sweep;
 
-use crate::router::{Router, back_off};
+use crate::router::Router;
+use cluster::jobs::{Job, JobError, Next, Work};
+
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 pub use backlog::Backlog;
 use futures::future::BoxFuture;
@@ -34,6 +36,8 @@ const ROUND_PAGES: usize = 8;
 const READS_MAX: usize = 8;
 /// Minimum interval between deliveries while the consumer keeps up. It lets the sink work in batches.
 const ROUND_INTERVAL: Duration = Duration::from_millis(300);
+/// The longest pause after a failed delivery.
+const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
 /// The reason why a sink or the store failed. The consumer retries from the sink's cursors.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -148,6 +152,20 @@ struct Shared {
 #[derive(Clone)]
 pub struct Consumer(Arc<Shared>);
 
+/// The job that delivers the backlog.
+struct Rounds(Consumer);
+
+impl Work for Rounds {
+    async fn wait_for_work(&mut self) {
+        self.0.publish_gauges();
+        self.0.backlog().wait_for_logs().await;
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        Ok(Next::After(self.0.record(self.0.run_round().await)?))
+    }
+}
+
 impl Consumer {
     /// Starts a consumer. `purpose` labels its metrics and log records.
     pub fn start(
@@ -158,7 +176,7 @@ impl Consumer {
         sink: Arc<dyn Sink>,
     ) -> Self {
         let this = Self::start_on_store(purpose, scope, router, store, sink);
-        this.0.router.host().spawn_critical("consumer group", this.clone().follow_broker());
+        this.0.router.host().spawn("consumer group", this.clone().follow_broker());
         this
     }
 
@@ -185,8 +203,8 @@ impl Consumer {
             round,
             error,
         }));
-        host.spawn_critical("consumer", this.clone().run());
-        host.spawn_critical("consumer sweep", sweep::run(this.clone()));
+        this.job("consumer").spawn(&host, Rounds(this.clone()));
+        sweep::start(&this);
         this
     }
 
@@ -236,36 +254,21 @@ impl Consumer {
         self.0.scope == Scope::All || self.0.router.is_local(Router::slot(log))
     }
 
-    async fn run(self) {
-        let (host, mut failures) = (self.0.router.host().clone(), 0);
-        loop {
-            self.publish_gauges();
-            self.0.backlog.wait_for_logs().await;
-            let result = Box::pin(self.run_round()).await;
-            self.0.error.send_replace(result.clone().err());
-            match result {
-                Ok(wait) => {
-                    failures = 0;
-                    if !wait.is_zero() {
-                        self.publish_gauges();
-                        host.sleep(wait).await;
-                    }
-                }
-                Err(error) => self.wait_after_failure(&error, &mut failures).await,
-            }
-        }
+    /// Describes one of the consumer's jobs.
+    fn job(&self, kind: &str) -> Job {
+        Job::on_demand(format!("{} {kind}", self.0.purpose)).backoff(ROUND_INTERVAL, BACKOFF_MAX)
     }
 
-    async fn wait_after_failure(&self, error: &ConsumerError, failures: &mut u32) {
-        let purpose = self.0.purpose;
-        metrics::counter!("waggle_consumer_failures_total", "consumer" => purpose).increment(1);
-        // The sink may have lost its cursors.
-        self.0.backlog.request_sweep();
-        if *failures == 0 {
-            tracing::warn!(purpose, %error, "a log consumer failed; it retries and will catch up");
+    /// Records how a delivery has ended.
+    fn record<T>(&self, result: Result<T, ConsumerError>) -> Result<T, ConsumerError> {
+        self.0.error.send_replace(result.as_ref().err().cloned());
+        if result.is_err() {
+            metrics::counter!("waggle_consumer_failures_total", "consumer" => self.0.purpose).increment(1);
+            // The sink may have lost its cursors.
+            self.0.backlog.request_sweep();
         }
-        self.0.router.host().sleep(back_off(*failures).max(ROUND_INTERVAL)).await;
-        *failures = failures.saturating_add(1);
+        self.publish_gauges();
+        result
     }
 
     /// Passes batches to the sink. `source` labels the metric.

@@ -35,11 +35,17 @@ struct Shared {
     queues: Mutex<TimerQueues>,
     /// Notified when the earliest timer changes.
     changed: Notify,
+    /// Notified when the schedules must be read from the store.
+    outdated: Notify,
 }
 
 impl Default for Timers {
     fn default() -> Self {
-        Self(Arc::new(Shared { queues: Mutex::new(TimerQueues::new(LOGS_MAX)), changed: Notify::new() }))
+        Self(Arc::new(Shared {
+            queues: Mutex::new(TimerQueues::new(LOGS_MAX)),
+            changed: Notify::new(),
+            outdated: Notify::new(),
+        }))
     }
 }
 
@@ -60,6 +66,16 @@ impl Timers {
     /// Completes when a timer is added in front of the earliest one.
     pub async fn changed(&self) {
         self.0.changed.notified().await;
+    }
+
+    /// Asks for the schedules to be read from the store. Requests that arrive during a read share the next one.
+    pub fn request_reload(&self) {
+        self.0.outdated.notify_one();
+    }
+
+    /// Completes when a reload is requested.
+    pub async fn reload_requested(&self) {
+        self.0.outdated.notified().await;
     }
 
     /// Sets timers for a log.

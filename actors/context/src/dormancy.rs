@@ -8,6 +8,7 @@
 
 use crate::Context;
 use cluster::host::Host;
+use cluster::jobs::{Job, JobError, Next, Work};
 use parking_lot::{Mutex, RwLock};
 use proto::id::WorkspaceId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,6 +59,28 @@ struct Shared {
     listeners: Mutex<Vec<Listener>>,
 }
 
+/// The job that makes workspaces dormant.
+struct Sweep {
+    dormancy: Dormancy,
+    /// Whether a workspace without connections is awake.
+    has_candidates: bool,
+}
+
+impl Work for Sweep {
+    async fn wait_for_work(&mut self) {
+        if !self.has_candidates {
+            self.dormancy.0.changed.notified().await;
+        }
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let wait = self.dormancy.sweep();
+        self.has_candidates = wait.is_some();
+        // A workspace that becomes a candidate meanwhile is due later.
+        Ok(wait.map_or(Next::AsScheduled, |wait| Next::After(wait.max(self.dormancy.0.after / SWEEPS_MAX))))
+    }
+}
+
 /// A node's awake workspaces. Cheap to clone.
 #[derive(Clone)]
 pub struct Dormancy(Arc<Shared>);
@@ -83,7 +106,8 @@ impl Dormancy {
         });
         context.router.extensions().insert(this.clone());
         if !after.is_zero() {
-            context.host.spawn_critical("dormancy", this.clone().run());
+            Job::on_demand("dormancy")
+                .spawn(&context.host, Sweep { dormancy: this.clone(), has_candidates: true });
         }
         this
     }
@@ -122,16 +146,6 @@ impl Dormancy {
         metrics::gauge!("waggle_workspaces_awake").set(awake.len() as f64);
         changed.notify_one();
         result
-    }
-
-    async fn run(self) {
-        loop {
-            match self.sweep() {
-                // A workspace that becomes a candidate meanwhile is due later.
-                Some(wait) => self.0.host.sleep(wait.max(self.0.after / SWEEPS_MAX)).await,
-                None => self.0.changed.notified().await,
-            }
-        }
     }
 
     /// Makes the workspaces that are due dormant. Returns the time until the next one is due.

@@ -32,7 +32,6 @@ use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
 
 /// Starts the sweep for abandoned uploads, and resumes the unfinished scans of any node.
 pub fn start_jobs(context: &Context, store: &FileStore) {
-    let (host, context, store) = (&context.host, context.clone(), store.clone());
-    host.spawn("file recovery", pipeline::recover_periodically(context.clone(), store.clone()));
-    host.spawn("file sweep", sweep::run_periodically(context, store));
+    pipeline::start_recovery(context, store);
+    sweep::start(context, store);
 }

@@ -16,6 +16,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
+use cluster::jobs::{self, JobError, Next, Work};
 use job::Job;
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::{FileId, WorkspaceId};
@@ -211,23 +212,31 @@ async fn run(mut job: Job) {
 
 /// Resumes all recorded jobs at startup, and later those that are older than the interval. Without a scanner no
 /// download waits for a job, so the interval is that of the sweep.
-pub(super) async fn recover_periodically(context: Context, store: FileStore) {
+pub(super) fn start_recovery(context: &Context, store: &FileStore) {
     let interval = match store.options().scanner {
         Some(_) => store.options().scan_timeout,
         None => Duration::from_millis(store.limits.upload_ms),
     };
-    let (interval, mut age_min) = (interval.max(Duration::from_secs(1)), Duration::ZERO);
-    loop {
-        match recover(&context, &store, age_min).await {
-            Ok(()) => {
-                age_min = interval;
-                context.host.sleep(interval).await;
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot read the waiting file jobs; will retry");
-                context.host.sleep(interval.min(BACKOFF_MAX)).await;
-            }
-        }
+    let interval = interval.max(Duration::from_secs(1));
+    let recovery =
+        Recovery { context: context.clone(), store: store.clone(), interval, age_min: Duration::ZERO };
+    let job = jobs::Job::every("file recovery", interval).backoff(BACKOFF_MIN, interval.min(BACKOFF_MAX));
+    job.spawn(&context.host, recovery);
+}
+
+struct Recovery {
+    context: Context,
+    store: FileStore,
+    interval: Duration,
+    /// A younger job is left to the gateway that recorded it.
+    age_min: Duration,
+}
+
+impl Work for Recovery {
+    async fn run(&mut self) -> Result<Next, JobError> {
+        recover(&self.context, &self.store, self.age_min).await?;
+        self.age_min = self.interval;
+        Ok(Next::AsScheduled)
     }
 }
 

@@ -4,6 +4,7 @@ use super::blobs::BlobError;
 use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content};
 use actors_context::Context;
 use actors_store::StoreError;
+use cluster::jobs::{Job, JobError, Next, Work};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -22,14 +23,20 @@ pub enum SweepError {
 }
 
 /// Sweeps at startup and then once per upload timeout.
-pub(super) async fn run_periodically(context: Context, store: FileStore) {
-    loop {
-        match sweep(&context, &store).await {
-            Ok(0) => {}
-            Ok(files) => tracing::info!(files, "removed abandoned uploads"),
-            Err(error) => tracing::warn!(%error, "failed to remove abandoned uploads; will retry"),
+pub(super) fn start(context: &Context, store: &FileStore) {
+    let interval = Duration::from_millis(store.limits.upload_ms.max(1000));
+    Job::every("file sweep", interval).spawn(&context.host, Sweep(context.clone(), store.clone()));
+}
+
+struct Sweep(Context, FileStore);
+
+impl Work for Sweep {
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let files = sweep(&self.0, &self.1).await?;
+        if files > 0 {
+            tracing::info!(files, "removed abandoned uploads");
         }
-        context.host.sleep(Duration::from_millis(store.limits.upload_ms.max(1000))).await;
+        Ok(Next::AsScheduled)
     }
 }
 

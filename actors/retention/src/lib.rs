@@ -15,6 +15,7 @@ use actors_files::blobs::BlobError;
 use actors_files::{BlobNames, FileStore, access, content};
 use actors_model::command::{Command, Operation};
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, StoreError};
+use cluster::jobs::{Job, JobError, Next, Work};
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -47,13 +48,9 @@ enum PassError {
 /// Runs a pass at every `retention_interval_ms`, for the lifetime of the node.
 pub async fn run_periodically(context: Context) {
     let interval = Duration::from_millis(context.config.retention_interval_ms).max(INTERVAL_MIN);
-    let host = context.host.clone();
-    let mut retention = Retention::new(context);
-    host.sleep(interval.min(FIRST_DELAY_MAX)).await;
-    loop {
-        Box::pin(retention.pass()).await;
-        host.sleep(interval).await;
-    }
+    // A failure does not shorten the interval, for which an import must have been still.
+    let job = Job::every("retention", interval).first_after(interval.min(FIRST_DELAY_MAX));
+    job.backoff(interval, interval).run(context.host.clone(), Retention::new(context)).await;
 }
 
 /// One node's retention work.
@@ -61,21 +58,40 @@ pub struct Retention {
     context: Context,
     /// The tails that the previous pass found in conversations whose last event was imported.
     imported: BTreeMap<LogId, u64>,
+    /// The last failure of the current pass.
+    failure: Option<PassError>,
+}
+
+impl Work for Retention {
+    async fn run(&mut self) -> Result<Next, JobError> {
+        self.pass().await;
+        self.failure.take().map_or(Ok(Next::AsScheduled), |error| Err(error.into()))
+    }
 }
 
 impl Retention {
     /// Creates the state before the first pass.
     pub fn new(context: Context) -> Self {
-        Self { context, imported: BTreeMap::new() }
+        Self { context, imported: BTreeMap::new(), failure: None }
     }
 
     /// Deletes what has expired in all workspaces. Logs failures, and continues with the next conversation or user.
     pub async fn pass(&mut self) {
         let imported = std::mem::take(&mut self.imported);
         let workspaces = self.context.store.workspaces().await;
-        for (workspace, _) in report(&"all", workspaces.map_err(PassError::from)).unwrap_or_default() {
-            report(&workspace, Box::pin(self.expire_workspace(&workspace, &imported)).await);
+        for (workspace, _) in self.report(&"all", workspaces.map_err(PassError::from)).unwrap_or_default() {
+            let expired = Box::pin(self.expire_workspace(&workspace, &imported)).await;
+            self.report(&workspace, expired);
         }
+    }
+
+    fn report<T>(&mut self, subject: &impl std::fmt::Debug, result: Result<T, PassError>) -> Option<T> {
+        let record = |error: PassError| {
+            metrics::counter!("waggle_retention_failures_total").increment(1);
+            tracing::warn!(?subject, %error, "cannot delete expired data; the next pass will retry");
+            self.failure = Some(error);
+        };
+        result.map_err(record).ok()
     }
 
     async fn expire_workspace(
@@ -90,15 +106,15 @@ impl Retention {
             let log = Context::conversation(workspace, &channel);
             if context.router.is_local(Router::slot(&log)) {
                 let expired =
-                    Box::pin(self.expire_conversation(&log, before_us, imported.get(&log).copied()));
-                report(&log, expired.await);
+                    Box::pin(self.expire_conversation(&log, before_us, imported.get(&log).copied())).await;
+                self.report(&log, expired);
             }
         }
         // Only gateways reach the file storage, and they need not own any log. Each of them checks all files.
         let Some(files) = context.files.store() else { return Ok(()) };
         before_us = cutoff(&context, workspace).await?.unwrap_or(0).min(before_us);
         for (user, _) in all_pages(|after| store.users(workspace, after, READ_ROWS_MAX)).await? {
-            report(&user, Box::pin(expire_files(&context, files, workspace, &user, before_us)).await);
+            self.report(&user, Box::pin(expire_files(&context, files, workspace, &user, before_us)).await);
         }
         Ok(())
     }
@@ -147,14 +163,6 @@ impl Retention {
 async fn cutoff(context: &Context, workspace: &WorkspaceId) -> Result<Option<Micros>, StoreError> {
     let seconds = Period::of(context, workspace).await?.seconds(context.config.retention_hours);
     Ok(seconds.map(|seconds| context.host.now_us().saturating_sub(seconds.saturating_mul(1_000_000))))
-}
-
-fn report<T>(subject: &impl std::fmt::Debug, result: Result<T, PassError>) -> Option<T> {
-    let warn = |error: &PassError| {
-        metrics::counter!("waggle_retention_failures_total").increment(1);
-        tracing::warn!(?subject, %error, "cannot delete expired data; the next pass will retry");
-    };
-    result.inspect_err(warn).ok()
 }
 
 fn oldest(from_us: Micros, before_us: Micros) -> MessageRange {

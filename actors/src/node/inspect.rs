@@ -135,6 +135,7 @@ impl NodeStats {
                 .iter()
                 .flat_map(|gateway| gateway.context().placement.next_regions())
                 .collect(),
+            jobs: self.host.jobs(),
             now_us: self.host.now_us(),
             disk_full: self.store.is_disk_full(),
             journal_percent: queues.map_or(0, WriteBehind::percent_full),

@@ -2,7 +2,9 @@
 
 use actors_access::deactivation;
 use actors_apps::AppDispatchers;
-use actors_channel::router::{Router, back_off};
+use actors_channel::router::Router;
+use cluster::jobs::{Job, JobError, Next, Work};
+
 use actors_channel::timers::timer_queue::{FireTime, TimerAction};
 use actors_channel::timers::{KEEP_ACTIVE_INTERVAL, RETRY_DELAY, fire_times};
 use actors_context::Context;
@@ -21,26 +23,50 @@ const CONCURRENCY_MAX: usize = 32;
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delays before rereading schedules that a previous owner may still write. A store request ends within seconds.
 const LATE_READS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5), Duration::from_secs(10)];
+/// The first and the longest pause after the schedules could not be read.
+const LOAD_BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(5));
 
 /// Fires timers when they are due, for the lifetime of the node.
 pub async fn run(gateway: Gateway) {
-    let context = gateway.context().clone();
-    let (host, timers) = (context.host.clone(), context.router.timers().clone());
-    let permits = Arc::new(Semaphore::new(CONCURRENCY_MAX));
-    loop {
-        let Ok(permit) = permits.clone().acquire_owned().await else { return };
-        let now = host.now_us();
-        let next = timers.next(now, host.monotonic());
-        match next {
-            TimerAction::Fire(log) => host.spawn("ring", fire(gateway.clone(), log, permit)),
-            TimerAction::Reload => load_schedules(&context).await,
-            TimerAction::WaitUntil(at_us) => {
-                let wait = Duration::from_micros(at_us.saturating_sub(now)).min(CLOCK_CHECK_INTERVAL);
-                // Check the queue again after either the timeout or a change.
-                let _ = host.timeout(wait, timers.changed()).await;
+    let (context, permits) = (gateway.context().clone(), Arc::new(Semaphore::new(CONCURRENCY_MAX)));
+    let loader = Job::on_demand("timer loader").backoff(LOAD_BACKOFF.0, LOAD_BACKOFF.1);
+    loader.spawn(&context.host, Loader { context: context.clone(), after: None });
+    Job::on_demand("timers").run(context.host, Firing { gateway, permits, due: None }).await;
+}
+
+/// The job that fires timers. Each run starts one firing.
+struct Firing {
+    gateway: Gateway,
+    permits: Arc<Semaphore>,
+    due: Option<(LogId, OwnedSemaphorePermit)>,
+}
+
+impl Work for Firing {
+    async fn wait_for_work(&mut self) {
+        let (host, timers) = (&self.gateway.context().host, self.gateway.context().router.timers());
+        // The semaphore is never closed.
+        let permit = self.permits.clone().acquire_owned().await.ok();
+        let log = loop {
+            let now = host.now_us();
+            match timers.next(now, host.monotonic()) {
+                TimerAction::Fire(log) => break log,
+                TimerAction::Reload => timers.request_reload(),
+                TimerAction::WaitUntil(at_us) => {
+                    let wait = Duration::from_micros(at_us.saturating_sub(now)).min(CLOCK_CHECK_INTERVAL);
+                    // Check the queue again after either the timeout or a change.
+                    let _ = host.timeout(wait, timers.changed()).await;
+                }
+                TimerAction::Idle => timers.changed().await,
             }
-            TimerAction::Idle => timers.changed().await,
+        };
+        self.due = Some(log).zip(permit);
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        if let Some((log, permit)) = self.due.take() {
+            self.gateway.context().host.spawn("ring", fire(self.gateway.clone(), log, permit));
         }
+        Ok(Next::AsScheduled)
     }
 }
 
@@ -91,38 +117,42 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
 /// Loads the schedules after this node has acquired slots. If another node may have owned them, reloads the schedules
 /// several times.
 pub async fn take_over(context: Context, exclusive: bool) {
-    load_schedules(&context).await;
+    context.router.timers().request_reload();
     let waits = if exclusive { &[] } else { &LATE_READS[..] };
     for wait in waits {
         context.host.sleep(*wait).await;
-        load_schedules(&context).await;
+        context.router.timers().request_reload();
     }
 }
 
-/// Loads the schedules of all logs that this node owns, retrying with backoff.
-async fn load_schedules(context: &Context) {
-    let (mut after, mut failures) = (None, 0);
-    loop {
-        match context.store.all_due(after.clone(), READ_ROWS_MAX).await {
-            Ok(ListPage { rows, more }) => {
-                failures = 0;
-                for (log, at_us) in &rows {
-                    if context.router.is_local(Router::slot(log)) {
-                        context.router.timers().schedule(log, [FireTime::At(*at_us)], &context.host);
-                    }
-                }
-                after = rows.into_iter().next_back().map(|(log, _)| log);
-                if !more || after.is_none() {
-                    return;
-                }
+/// The job that loads the schedules of all logs that this node owns.
+struct Loader {
+    context: Context,
+    /// The last log that was loaded, so that a retry continues there.
+    after: Option<LogId>,
+}
+
+impl Work for Loader {
+    async fn wait_for_work(&mut self) {
+        self.context.router.timers().reload_requested().await;
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let Context { store, router, host, .. } = &self.context;
+        loop {
+            let page = store.all_due(self.after.clone(), READ_ROWS_MAX).await;
+            if let Err(error @ StoreError::Damaged(_)) = &page {
+                tracing::error!(%error, "failed to load the schedules; scheduled work will not run");
+                self.after = None;
+                return Ok(Next::AsScheduled);
             }
-            Err(error @ StoreError::Damaged(_)) => {
-                return tracing::error!(%error, "failed to load the schedules; scheduled work will not run");
+            let ListPage { rows, more } = page?;
+            for (log, at_us) in rows.iter().filter(|(log, _)| router.is_local(Router::slot(log))) {
+                router.timers().schedule(log, [FireTime::At(*at_us)], host);
             }
-            Err(error) => {
-                tracing::warn!(%error, "failed to load the schedules; retrying");
-                context.host.sleep(back_off(failures)).await;
-                failures += 1;
+            self.after = rows.into_iter().next_back().map(|(log, _)| log).filter(|_| more);
+            if self.after.is_none() {
+                return Ok(Next::AsScheduled);
             }
         }
     }

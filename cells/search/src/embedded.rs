@@ -13,6 +13,7 @@ use actors_search::condition::Condition;
 use actors_search::index::{Change, Hits, Index, Request};
 use actors_store::LogId;
 use cluster::host::Host;
+use cluster::jobs::{Job, JobError, Next, Work};
 use folder::OpenFolder;
 use futures::FutureExt;
 use parking_lot::{Mutex, MutexGuard};
@@ -38,6 +39,19 @@ pub struct EmbeddedIndex {
     open: Arc<Mutex<Option<Arc<OpenFolder>>>>,
 }
 
+struct Expunge {
+    index: EmbeddedIndex,
+    /// The pause after a run that left work undone.
+    delay: Duration,
+}
+
+impl Work for Expunge {
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let is_complete = self.index.run(OpenFolder::expunge).await?;
+        Ok(if is_complete { Next::AsScheduled } else { Next::After(self.delay) })
+    }
+}
+
 impl EmbeddedIndex {
     /// Uses this folder, which is opened or created in the background at the first use.
     pub fn new(host: Host, path: PathBuf) -> Self {
@@ -46,13 +60,10 @@ impl EmbeddedIndex {
 
     /// Removes the words of edited and deleted messages from the index's files, once per interval.
     pub async fn expunge_periodically(self, interval: Duration) {
-        let (interval, mut is_complete) = (interval.max(EXPUNGE_INTERVAL_MIN), false);
-        loop {
-            self.host.sleep(if is_complete { interval } else { interval.min(EXPUNGE_DELAY_MAX) }).await;
-            let warn =
-                |error: &ConsumerError| tracing::warn!(%error, "cannot remove deleted words; will retry");
-            is_complete = self.run(OpenFolder::expunge).await.inspect_err(warn).unwrap_or(false);
-        }
+        let interval = interval.max(EXPUNGE_INTERVAL_MIN);
+        let delay = interval.min(EXPUNGE_DELAY_MAX);
+        let job = Job::every("search expunge", interval).first_after(delay).backoff(delay, delay);
+        job.run(self.host.clone(), Expunge { index: self, delay }).await;
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Arc<OpenFolder>>> {

@@ -114,7 +114,7 @@ impl RedbStore {
         }
         self.host.spawn("store.space", space::watch(host.clone(), engine.clone()));
         let rewriter = Rewriter { host, engine, counts: self.writer.counts().clone(), path: path.to_owned() };
-        self.host.spawn("store.rewrite", rewriter.run(interval));
+        rewriter.start(interval);
     }
 }
 

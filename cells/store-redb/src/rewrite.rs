@@ -13,6 +13,7 @@ use crate::tables::{Tables, defs, read_table};
 use crate::writer::{CommitStats, WriteOp, WriteResults};
 use actors_store::StoreError;
 use cluster::host::Host;
+use cluster::jobs::{Job, JobError, Next, Work};
 use proto::ts::Micros;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -114,44 +115,56 @@ pub struct Rewriter {
     pub path: PathBuf,
 }
 
+/// The job that rewrites the file.
+struct Rewrites {
+    rewriter: Rewriter,
+    interval: Duration,
+    /// The number of commits at the start of the last rewrite.
+    commits: Option<u64>,
+    /// Whether the job has read the time of the last rewrite, and waited for the rest of its interval.
+    has_started: bool,
+}
+
+impl Rewrites {
+    async fn rewrite_if_changed(&mut self) -> Result<Next, StoreError> {
+        let (rewriter, commits) = (&self.rewriter, Some(self.rewriter.counts.commits.load(Relaxed)));
+        if commits == self.commits {
+            return Ok(Next::AsScheduled);
+        }
+        let last_us = rewriter.step(|engine| rewritten_us(engine)).await?;
+        match (last_us, std::mem::replace(&mut self.has_started, true)) {
+            (Some(last_us), false) => {
+                let age = Duration::from_micros(rewriter.host.now_us().saturating_sub(last_us));
+                return Ok(Next::After(self.interval.saturating_sub(age)));
+            }
+            (Some(_), true) => {}
+            (None, _) => rewriter.erase_old_versions().await?,
+        }
+        let started = rewriter.host.monotonic();
+        rewriter.rewrite().await?;
+        self.commits = commits;
+        metrics::counter!("waggle_store_rewrites_total").increment(1);
+        Ok(Next::After(self.interval.saturating_sub(rewriter.host.monotonic().saturating_sub(started))))
+    }
+}
+
+impl Work for Rewrites {
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let result = self.rewrite_if_changed().await;
+        if self.rewriter.engine.upgrade().is_none_or(|engine| engine.is_closed()) {
+            return Ok(Next::Stop);
+        }
+        Ok(result.inspect_err(|_| metrics::counter!("waggle_store_rewrite_failures_total").increment(1))?)
+    }
+}
+
 impl Rewriter {
     /// Rewrites the file once per interval if it has changed, until the store closes.
-    pub async fn run(self, interval: Duration) {
-        let interval = interval.max(INTERVAL_MIN);
-        let (mut commits, mut has_old_versions) = (None, true);
-        while self.engine.upgrade().is_some_and(|engine| !engine.is_closed()) {
-            let last_us = self.step(|engine| rewritten_us(engine)).await;
-            if let Ok(Some(last_us)) = last_us {
-                let age = Duration::from_micros(self.host.now_us().saturating_sub(last_us));
-                let is_changed = commits != Some(self.counts.commits.load(Relaxed));
-                self.host.sleep(if is_changed { interval.saturating_sub(age) } else { interval }).await;
-                has_old_versions = false;
-            }
-            let now = Some(self.counts.commits.load(Relaxed));
-            if now == commits {
-                continue;
-            }
-            let rewritten = async {
-                last_us?;
-                if has_old_versions {
-                    self.erase_old_versions().await?;
-                    has_old_versions = false;
-                }
-                self.rewrite().await
-            };
-            match Box::pin(rewritten).await {
-                Ok(()) => {
-                    commits = now;
-                    metrics::counter!("waggle_store_rewrites_total").increment(1);
-                }
-                Err(_) if self.engine.upgrade().is_none_or(|engine| engine.is_closed()) => return,
-                Err(error) => {
-                    metrics::counter!("waggle_store_rewrite_failures_total").increment(1);
-                    tracing::warn!(%error, "cannot rewrite the store to remove erased text; will retry");
-                    self.host.sleep(interval.min(RETRY_DELAY)).await;
-                }
-            }
-        }
+    pub fn start(self, interval: Duration) {
+        let (host, interval) = (self.host.clone(), interval.max(INTERVAL_MIN));
+        let job = Job::every("store rewrite", interval)
+            .backoff(interval.min(RETRY_DELAY), interval.min(RETRY_DELAY));
+        job.spawn(&host, Rewrites { rewriter: self, interval, commits: None, has_started: false });
     }
 
     /// Runs a step on a blocking thread.

@@ -7,6 +7,7 @@
 use super::{Batch, Consumer, ConsumerError, ROUND_INTERVAL, Scope, Sink};
 use crate::router::Router;
 use actors_store::{LogId, Store};
+use cluster::jobs::{JobError, Next, Work};
 use proto::ts::Micros;
 use proto::v1::Event;
 use std::collections::BTreeMap;
@@ -74,37 +75,54 @@ pub fn connect(router: &Router, store: Arc<dyn Store>, publisher: Arc<dyn Sink>,
     router.changes().set_broker(broker);
 }
 
+/// The job that passes the broker's deliveries to the sink.
+struct Reader {
+    consumer: Consumer,
+    deliveries: mpsc::Receiver<Delivery>,
+    /// The delivery that the sink has yet to accept.
+    current: Option<Delivery>,
+}
+
+impl Work for Reader {
+    async fn wait_for_work(&mut self) {
+        if self.current.is_some() {
+            return;
+        }
+        self.current = self.consumer.next_delivery(&mut self.deliveries).await;
+        let (Some(delivery), shared) = (&self.current, &*self.consumer.0) else { return };
+        // A member that left may have had logs in its backlog.
+        if delivery.is_reassigned && shared.scope == Scope::Owned {
+            shared.backlog.request_sweep();
+        }
+        shared.undelivered_since_us.store(delivery.published_us, Ordering::Release);
+        self.consumer.publish_gauges();
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let (Some(delivery), consumer) = (&self.current, &self.consumer) else { return Ok(Next::Stop) };
+        if !consumer.record(consumer.deliver_records(&delivery.records).await)? {
+            return Ok(Next::After(ROUND_INTERVAL));
+        }
+        consumer.0.undelivered_since_us.store(0, Ordering::Release);
+        consumer.publish_gauges();
+        if !delivery.has_more {
+            // The broker collects the next batch until this one is done.
+            consumer.0.router.host().sleep(ROUND_INTERVAL).await;
+        }
+        self.current.take().map(|delivery| delivery.done.send(()));
+        Ok(Next::AsScheduled)
+    }
+}
+
 impl Consumer {
     /// Waits until the node has a broker, and then reads from it for the lifetime of the node.
     pub(super) async fn follow_broker(self) {
         let (shared, host) = (&*self.0, self.0.router.host());
         let broker = shared.router.changes().wait_for_broker().await;
         shared.router.changes().unsubscribe(&shared.backlog);
-        let mut deliveries = shared.broker.get_or_init(|| broker).join(shared.purpose, shared.scope);
-        while let Some(delivery) = self.next_delivery(&mut deliveries).await {
-            // A member that left may have had logs in its backlog.
-            if delivery.is_reassigned && shared.scope == Scope::Owned {
-                shared.backlog.request_sweep();
-            }
-            shared.undelivered_since_us.store(delivery.published_us, Ordering::Release);
-            let mut failures = 0;
-            loop {
-                self.publish_gauges();
-                let result = Box::pin(self.deliver_records(&delivery.records)).await;
-                shared.error.send_replace(result.clone().err());
-                match result {
-                    Ok(true) => break,
-                    Ok(false) => host.sleep(ROUND_INTERVAL).await,
-                    Err(error) => self.wait_after_failure(&error, &mut failures).await,
-                }
-            }
-            shared.undelivered_since_us.store(0, Ordering::Release);
-            self.publish_gauges();
-            if !delivery.has_more {
-                host.sleep(ROUND_INTERVAL).await;
-            }
-            let _ = delivery.done.send(());
-        }
+        let deliveries = shared.broker.get_or_init(|| broker).join(shared.purpose, shared.scope);
+        let reader = Reader { consumer: self.clone(), deliveries, current: None };
+        self.job("reader").run(host.clone(), reader).await;
     }
 
     async fn next_delivery(&self, deliveries: &mut mpsc::Receiver<Delivery>) -> Option<Delivery> {

@@ -2,8 +2,9 @@
 //! that predates the consumer, and changes whose notices were lost.
 
 use super::backlog::LOGS_MAX;
-use super::{Consumer, ConsumerError};
+use super::{BACKOFF_MAX, Consumer, ConsumerError};
 use actors_store::{LogId, READ_ROWS_MAX};
+use cluster::jobs::{JobError, Next, Work};
 use proto::id::WorkspaceId;
 use std::time::Duration;
 
@@ -15,21 +16,33 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAGE: usize = READ_ROWS_MAX / 4;
 
 /// Sweeps at the start, on request and periodically, for the lifetime of the node.
-pub(super) async fn run(consumer: Consumer) {
-    let (host, backlog) = (consumer.0.router.host(), consumer.backlog());
-    loop {
-        let _ = host.timeout(INTERVAL, backlog.wait_for_sweep_request()).await;
+pub(super) fn start(consumer: &Consumer) {
+    let job = consumer.job("sweep").backoff(PAUSE_MIN, BACKOFF_MAX);
+    job.spawn(consumer.0.router.host(), Sweep(consumer.clone()));
+}
+
+struct Sweep(Consumer);
+
+impl Work for Sweep {
+    async fn wait_for_work(&mut self) {
+        let _ = self.0.0.router.host().timeout(INTERVAL, self.0.backlog().wait_for_sweep_request()).await;
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        let Self(consumer) = self;
+        let (host, backlog) = (consumer.0.router.host(), consumer.backlog());
         backlog.set_sweep_running(true);
         let started = host.monotonic();
-        if let Err(error) = sweep(&consumer).await {
-            tracing::debug!(purpose = consumer.0.purpose, %error, "a sweep failed; retrying");
-            consumer.0.error.send_replace(Some(error));
+        let result = sweep(consumer).await;
+        if let Err(error) = &result {
+            consumer.0.error.send_replace(Some(error.clone()));
             backlog.request_sweep();
         } else if backlog.size_and_lag().0 == 0 {
             consumer.0.error.send_replace(None);
         }
         backlog.set_sweep_running(false);
-        host.sleep(host.monotonic().saturating_sub(started).max(PAUSE_MIN)).await;
+        result?;
+        Ok(Next::After(host.monotonic().saturating_sub(started).max(PAUSE_MIN)))
     }
 }
 

@@ -1,0 +1,65 @@
+use super::*;
+use crate::host::paused;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use tokio::sync::Notify;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Ends each run as the next letter says, and records the second at which it began.
+struct Script {
+    host: Host,
+    letters: std::str::Chars<'static>,
+    starts: Arc<Mutex<Vec<u64>>>,
+    work: Option<Arc<Notify>>,
+}
+
+impl Work for Script {
+    async fn wait_for_work(&mut self) {
+        if let Some(work) = &self.work {
+            work.notified().await;
+        }
+    }
+
+    async fn run(&mut self) -> Result<Next, JobError> {
+        self.starts.lock().push(self.host.monotonic().as_secs());
+        match self.letters.next() {
+            Some('.') => Ok(Next::AsScheduled),
+            Some('3') => Ok(Next::After(3 * SECOND)),
+            Some('f') => Err("the store is down".into()),
+            Some(_) => panic!("a bug"),
+            None => Ok(Next::Stop),
+        }
+    }
+}
+
+fn start(job: Job, letters: &'static str, work: Option<Arc<Notify>>) -> (Host, Arc<Mutex<Vec<u64>>>) {
+    let (host, starts) = (paused::host(), Arc::<Mutex<Vec<u64>>>::default());
+    job.spawn(&host, Script { host: host.clone(), letters: letters.chars(), starts: starts.clone(), work });
+    (host, starts)
+}
+
+#[tokio::test(start_paused = true)]
+async fn failures_and_panics_back_off_until_a_success_restores_the_schedule() {
+    let job = Job::every("test", 100 * SECOND).first_after(5 * SECOND).backoff(SECOND, 4 * SECOND);
+    let (host, starts) = start(job, ".fpff.f3", None);
+    host.sleep(1000 * SECOND).await;
+    assert_eq!(*starts.lock(), [5, 105, 106, 108, 112, 116, 216, 217, 220]);
+    assert_eq!(host.jobs(), [], "a job that has stopped is not listed");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_job_waits_for_work_except_for_a_retry_and_reports_its_error() {
+    let work = Arc::new(Notify::new());
+    let (host, starts) =
+        start(Job::on_demand("test").backoff(10 * SECOND, 10 * SECOND), "f.", Some(work.clone()));
+    let status =
+        || host.jobs().into_iter().map(|job| (job.runs, job.failures, job.error)).collect::<Vec<_>>();
+    host.sleep(50 * SECOND).await;
+    assert_eq!(status(), [(0, 0, String::new())]);
+    work.notify_one();
+    host.sleep(SECOND).await;
+    assert_eq!(status(), [(1, 1, "the store is down".to_owned())]);
+    host.sleep(1000 * SECOND).await;
+    assert_eq!((status(), starts.lock().clone()), (vec![(2, 1, String::new())], vec![50, 60]));
+}
