@@ -9,6 +9,7 @@
 mod activity;
 mod clock;
 pub mod clustered;
+pub mod commands;
 mod drain;
 mod gateway_drain;
 mod gauges;

@@ -1,6 +1,7 @@
-//! Admin commands for apps. An app consists of a bot, event subscriptions, commands and tokens.
+//! The commands for apps. An app consists of a bot, event subscriptions, commands and tokens.
 
-use crate::{AdminError, AdminRequest, find};
+use crate::command::{Arguments, Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find};
 use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
@@ -14,94 +15,243 @@ use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
 use proto::id::UserId;
 use proto::v1::{App, SlashCommand, TokenKind};
+use serde::Serialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Number of random bytes in a secret.
 const SECRET_BYTES: usize = 16;
+const BOT_TOKEN: &str = "SLACK_BOT_TOKEN";
 
-/// Creates an app from its manifest. The tokens are shown only once.
-pub(super) async fn create(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (context, workspace, plan) = (admin.context, admin.workspace().await?, plan(admin)?);
-    let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
-    let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
-    let (name, scopes, uses_oauth) = (plan.name.clone(), plan.scopes.clone(), !plan.redirect_urls.is_empty());
-    let (bot_id, real_name) = (context.mint('B'), plan.real_name.clone());
-    let (app, commands) = settings_and_commands(plan, &bot, signing_secret.clone(), client_secret.clone());
-    let warnings = event_scopes::warnings(&app);
-    let installation =
-        Installation { bot: bot.clone(), bot_id, name: name.clone(), real_name, app, commands };
-    installation.put(context, &workspace).await?;
-    let bot_token = issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?;
-    let of_app = Scopes::default_for(TokenKind::App).to_vec();
-    let app_token = issue_token(context, &workspace, &bot, TokenKind::App, of_app).await?;
-    let row = context.store.user(&workspace, &bot).await?.unwrap_or_default();
-    let mut environment = json!({
-        "SLACK_BOT_TOKEN": bot_token,
-        "SLACK_APP_TOKEN": app_token,
-        "SLACK_SIGNING_SECRET": signing_secret,
-        "SLACK_API_URL": format!("{}api/", actors_api::account::base_url(context)),
-    });
-    if uses_oauth {
-        // Include these only for OAuth apps, because Bolt ignores the bot token when they are set.
-        environment["SLACK_CLIENT_ID"] = oauth::client_id(&workspace, &bot).into();
-        environment["SLACK_CLIENT_SECRET"] = client_secret.into();
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Create>(), define::<Change>(), define::<Install>(), define::<List>()];
+
+arguments! {
+    /// Create an app and print its credentials as environment variables.
+    struct Create {
+        /// The app's name, if no manifest is given.
+        #[arg(required_unless_present = "manifest", conflicts_with = "manifest")]
+        name: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Slack app manifest, in YAML or JSON, with the app's name, scopes, events and slash commands.
+        #[arg(long, value_name = "FILE")]
+        manifest: Option<Value>,
     }
-    let result = json!({
-        "environment": environment,
-        "app_id": login::app_id(&row),
-        "user": bot.as_str(),
-        "name": name,
-    });
-    Ok(with_warnings(result, warnings))
 }
 
-/// Installs an app from another workspace. Returns the bot token that the app needs in this workspace.
-pub(super) async fn install(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (context, workspace, name) = (admin.context, admin.workspace().await?, admin.required("client_id")?);
-    let found = oauth::OauthClient::find(context, &name).await;
-    let client = found.map_err(|_| AdminError::NotFound { kind: "app", name })?;
-    client.install(context, &workspace).await?;
-    let scopes = client.app.scopes.clone();
-    let bot_token = issue_token(context, &workspace, &client.bot, TokenKind::Bot, scopes).await?;
-    let result = json!({ "environment": { "SLACK_BOT_TOKEN": bot_token }, "user": client.bot.as_str() });
-    Ok(with_warnings(result, event_scopes::warnings(&client.app)))
-}
+impl Command for Create {
+    const VERB: &'static str = "app.create";
+    const WORDS: &'static str = "app create";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Changed;
 
-/// Updates an app from a new manifest. The bot keeps its name, and existing tokens and secrets stay valid. If the bot's
-/// scopes change, returns a new token that has them. Installations in other workspaces keep their settings.
-pub(super) async fn change(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (context, workspace, plan) = (admin.context, admin.workspace().await?, plan(admin)?);
-    let name = admin.required("user")?;
-    let bot = find::user(context, &workspace, &name).await?;
-    let existing = app_settings(context, &Context::user(&workspace, &bot)).await?;
-    let existing = existing.ok_or(AdminError::NotFound { kind: "app", name })?;
-    let scopes = plan.scopes.clone();
-    let (app, commands) = settings_and_commands(plan, &bot, existing.signing_secret, existing.client_secret);
-    let warnings = event_scopes::warnings(&app);
-    install::change(context, &workspace, &bot, app, commands).await?;
-    let mut result = json!({ "id": bot.as_str() });
-    if scopes != existing.scopes {
+    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let plan = plan(self.manifest.unwrap_or_default())?;
+        let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
+        let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
+        let (name, scopes, uses_oauth) =
+            (plan.name.clone(), plan.scopes.clone(), !plan.redirect_urls.is_empty());
+        let (bot_id, real_name) = (context.mint('B'), plan.real_name.clone());
+        let (app, commands) =
+            settings_and_commands(plan, &bot, signing_secret.clone(), client_secret.clone());
+        let warnings = event_scopes::warnings(&app);
+        let installation =
+            Installation { bot: bot.clone(), bot_id, name: name.clone(), real_name, app, commands };
+        installation.put(context, &workspace).await?;
         let bot_token = issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?;
-        result["environment"] = json!({ "SLACK_BOT_TOKEN": bot_token });
+        let of_app = Scopes::default_for(TokenKind::App).to_vec();
+        let app_token = issue_token(context, &workspace, &bot, TokenKind::App, of_app).await?;
+        let row = context.store.user(&workspace, &bot).await?.unwrap_or_default();
+        let mut environment = BTreeMap::from([
+            (BOT_TOKEN, bot_token),
+            ("SLACK_APP_TOKEN", app_token),
+            ("SLACK_SIGNING_SECRET", signing_secret),
+            ("SLACK_API_URL", format!("{}api/", actors_api::account::base_url(context))),
+        ]);
+        if uses_oauth {
+            // Include these only for OAuth apps, because Bolt ignores the bot token when they are set.
+            environment.insert("SLACK_CLIENT_ID", oauth::client_id(&workspace, &bot));
+            environment.insert("SLACK_CLIENT_SECRET", client_secret);
+        }
+        let app = AppIds::Created { app_id: login::app_id(&row), user: bot.to_string(), name };
+        Ok(Changed { app, environment, warnings })
     }
-    Ok(with_warnings(result, warnings))
+
+    fn request(&self) -> (&'static str, Value) {
+        let named = || json!({ "display_information": { "name": self.name } });
+        let manifest = Some(self.manifest.clone().unwrap_or_else(named));
+        (Self::VERB, Self { name: None, workspace: self.workspace.clone(), manifest }.to_json())
+    }
 }
 
-/// Adds the field `warnings` to a result, if there are any.
-fn with_warnings(mut result: Value, warnings: Vec<String>) -> Value {
-    if !warnings.is_empty() {
-        result["warnings"] = warnings.into();
+arguments! {
+    /// Update an app from a manifest. Its tokens and secrets stay valid. Prints a new bot token if the bot's scopes
+    /// change.
+    struct Change {
+        /// Name or id of the app's bot.
+        user: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Slack app manifest, in YAML or JSON.
+        #[arg(long, value_name = "FILE")]
+        manifest: Value,
     }
-    result
 }
 
-fn plan(admin: &AdminRequest<'_>) -> Result<AppPlan, AdminError> {
-    let Value::Object(manifest) = &admin.args["manifest"] else {
+impl Command for Change {
+    const VERB: &'static str = "app.change";
+    const WORDS: &'static str = "app change";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let plan = plan(self.manifest)?;
+        let bot = find::user(context, &workspace, &self.user).await?;
+        let existing = app_settings(context, &Context::user(&workspace, &bot)).await?;
+        let existing = existing.ok_or(AdminError::NotFound { kind: "app", name: self.user })?;
+        let scopes = plan.scopes.clone();
+        let (app, commands) =
+            settings_and_commands(plan, &bot, existing.signing_secret, existing.client_secret);
+        let (warnings, mut environment) = (event_scopes::warnings(&app), BTreeMap::new());
+        // The bot keeps its name, and installations in other workspaces keep their settings.
+        install::change(context, &workspace, &bot, app, commands).await?;
+        if scopes != existing.scopes {
+            environment
+                .insert(BOT_TOKEN, issue_token(context, &workspace, &bot, TokenKind::Bot, scopes).await?);
+        }
+        Ok(Changed { app: AppIds::Changed { id: bot.to_string() }, environment, warnings })
+    }
+}
+
+arguments! {
+    /// Install an app from another workspace and print its bot token for this one.
+    struct Install {
+        /// The app's client id, as shown by `list` in the workspace that created it.
+        client_id: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Install {
+    const VERB: &'static str = "app.install";
+    const WORDS: &'static str = "app install";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let found = oauth::OauthClient::find(context, &self.client_id).await;
+        let client = found.map_err(|_| AdminError::NotFound { kind: "app", name: self.client_id })?;
+        client.install(context, &workspace).await?;
+        let scopes = client.app.scopes.clone();
+        let bot_token = issue_token(context, &workspace, &client.bot, TokenKind::Bot, scopes).await?;
+        let (app, warnings) =
+            (AppIds::Installed { user: client.bot.to_string() }, event_scopes::warnings(&client.app));
+        Ok(Changed { app, environment: [(BOT_TOKEN, bot_token)].into(), warnings })
+    }
+}
+
+#[derive(Serialize)]
+struct Changed {
+    #[serde(flatten)]
+    app: AppIds,
+    /// The new credentials, by the name of their environment variable. They are shown only once.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    environment: BTreeMap<&'static str, String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum AppIds {
+    Created { app_id: String, user: String, name: String },
+    Changed { id: String },
+    Installed { user: String },
+}
+
+arguments! {
+    /// List the apps of a workspace.
+    struct List {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for List {
+    const VERB: &'static str = "app.list";
+    const WORDS: &'static str = "app list";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Apps;
+
+    async fn run(self, context: &Context) -> Result<Apps, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let mut bots: Vec<_> = edge_cache::current(context, &workspace)
+            .await?
+            .read(|directory| directory.bots().map(|(id, row)| (id.clone(), row.clone())).collect());
+        bots.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let mut apps = Vec::new();
+        for (bot, row) in bots {
+            let log = Context::user(&workspace, &bot);
+            let Some(app) = app_settings(context, &log).await? else { continue };
+            // Scripts may compare these values. `waggle admin app list` rewords them for its table.
+            let told = match &app.request_url {
+                url if !url.is_empty() => url,
+                _ if uses_http(&app) => "what is wanted of it alone",
+                _ => "by its connections",
+            };
+            apps.push(Listed {
+                id: login::app_id(&row),
+                name: row.name,
+                user: bot.to_string(),
+                told: told.to_owned(),
+                client_id: oauth::client_id(&workspace, &bot),
+                installed: !is_uninstalled(context, &log).await?,
+            });
+        }
+        Ok(Apps { apps })
+    }
+}
+
+#[derive(Serialize)]
+struct Apps {
+    apps: Vec<Listed>,
+}
+
+#[derive(Serialize)]
+struct Listed {
+    name: String,
+    id: String,
+    user: String,
+    /// How events are delivered.
+    told: String,
+    client_id: String,
+    installed: bool,
+}
+
+fn plan(manifest: Value) -> Result<AppPlan, AdminError> {
+    let Value::Object(manifest) = manifest else {
         return Err(AdminError::Usage(
             "the manifest is empty, or is not an object in Slack's app manifest format".to_owned(),
         ));
     };
-    Manifest::parse(manifest.clone()).and_then(Manifest::plan).map_err(AdminError::Usage)
+    Manifest::parse(manifest).and_then(Manifest::plan).map_err(AdminError::Usage)
 }
 
 /// Converts a plan into the app's stored settings, slash commands and shortcuts.
@@ -126,31 +276,4 @@ fn settings_and_commands(
     };
     let commands = plan.commands.into_iter().map(|known| command(bot, known));
     (app, commands.chain(plan.shortcuts.into_iter().map(|known| shortcut(bot, known))).collect())
-}
-
-/// Lists a workspace's apps, without their secrets.
-pub(super) async fn list(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let workspace = admin.workspace().await?;
-    let mut bots: Vec<_> = edge_cache::current(admin.context, &workspace)
-        .await?
-        .read(|directory| directory.bots().map(|(id, row)| (id.clone(), row.clone())).collect());
-    bots.sort_by(|(one, _), (other, _)| one.cmp(other));
-    let mut apps = Vec::new();
-    for (bot, row) in bots {
-        let Some(app) = app_settings(admin.context, &Context::user(&workspace, &bot)).await? else {
-            continue;
-        };
-        // Scripts may compare these values. `waggle admin app list` rewords them for its table.
-        let delivery = match &app.request_url {
-            url if !url.is_empty() => url,
-            _ if uses_http(&app) => "what is wanted of it alone",
-            _ => "by its connections",
-        };
-        apps.push(json!({
-            "name": row.name, "id": login::app_id(&row), "user": bot.as_str(), "told": delivery,
-            "client_id": oauth::client_id(&workspace, &bot),
-            "installed": !is_uninstalled(admin.context, &Context::user(&workspace, &bot)).await?,
-        }));
-    }
-    Ok(json!({ "apps": apps }))
 }

@@ -3,6 +3,7 @@
 //!
 //! Archive content is untrusted. Entries that cannot be imported are counted by reason, and the import continues.
 
+pub mod commands;
 mod conversations;
 mod export;
 mod files;
@@ -10,7 +11,7 @@ mod message;
 mod messages;
 mod users;
 
-use crate::{AdminError, AdminRequest};
+use crate::{AdminError, find};
 use actors_channel::router::back_off;
 use actors_context::Context;
 use actors_model::archive::time;
@@ -35,29 +36,6 @@ const SECONDS_MAX: f64 = 1e11;
 enum Mode {
     Write,
     Check,
-}
-
-/// Runs an import or export command. Returns `None` for any other command.
-pub(super) async fn run(admin: &AdminRequest<'_>, verb: &str) -> Option<Result<Value, AdminError>> {
-    // Checks have their own verbs rather than a flag, because an older node would ignore the flag and write.
-    let mode = if verb.starts_with("archive.check_") { Mode::Check } else { Mode::Write };
-    Some(match verb {
-        "archive.users" | "archive.check_users" => users::import_users(admin, mode).await,
-        "archive.conversation" | "archive.check_conversation" => {
-            conversations::import_conversation(admin, mode).await
-        }
-        "archive.messages" | "archive.check_messages" => messages::import_messages(admin, mode).await,
-        "archive.reactions" | "archive.check_reactions" => messages::import_reactions(admin, mode).await,
-        "archive.check_files" => files::check(admin),
-        "archive.files" => Box::pin(files::import_files(admin)).await,
-        "archive.file_content" => Box::pin(files::receive(admin)).await,
-        "archive.settle" => conversations::finalize(admin).await,
-        "archive.list_users" => export::users(admin).await,
-        "archive.list" => export::conversations(admin).await,
-        "archive.members" => export::members(admin).await,
-        "archive.history" => export::history(admin).await,
-        _ => return None,
-    })
 }
 
 /// Converts an archive's message as an import with the default limits does, for the fuzz targets and property tests.
@@ -136,10 +114,10 @@ struct UserLookup<'a> {
 
 impl<'a> UserLookup<'a> {
     /// Treats the request's `pending_users` as existing. A dry run lists there the users that it would have created.
-    fn new(admin: &AdminRequest<'a>, workspace: &'a WorkspaceId) -> Self {
-        let pending = items(&admin.args["pending_users"]).iter().filter_map(Value::as_str);
+    fn new(context: &'a Context, workspace: &'a WorkspaceId, pending_users: &Value) -> Self {
+        let pending = items(pending_users).iter().filter_map(Value::as_str);
         let known = pending.map(|id| (id.to_owned(), UserId::parse(id).ok())).collect();
-        Self { context: admin.context, workspace, known }
+        Self { context, workspace, known }
     }
     /// Returns the user with this id, if there is one.
     async fn find(&mut self, id: &str) -> Result<Option<UserId>, AdminError> {
@@ -164,9 +142,13 @@ impl<'a> UserLookup<'a> {
 }
 
 /// Returns the conversation that a request targets.
-async fn target(admin: &AdminRequest<'_>) -> Result<(WorkspaceId, ConversationId, LogId), AdminError> {
-    let workspace = admin.workspace().await?;
-    let channel = ConversationId::parse(&admin.required("channel")?);
+async fn target(
+    context: &Context,
+    workspace: &str,
+    channel: &str,
+) -> Result<(WorkspaceId, ConversationId, LogId), AdminError> {
+    let workspace = find::workspace(context, workspace).await?;
+    let channel = ConversationId::parse(channel);
     let channel = channel.map_err(|error| AdminError::Usage(error.to_string()))?;
     let log = Context::conversation(&workspace, &channel);
     Ok((workspace, channel, log))

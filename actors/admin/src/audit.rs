@@ -14,7 +14,9 @@ pub mod policy;
 pub use action::{Action, Caller, Outcome};
 pub use actors_store::audit_log::log_id;
 
-use crate::{AdminError, AdminRequest};
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments};
+use actors_context::Context;
 use actors_store::{MessageRange, Store, StoreError};
 use appender::{Appender, Write};
 use cluster::host::Host;
@@ -25,6 +27,8 @@ use std::sync::Arc;
 
 /// Maximum number of entries in one page. A full page fits an operator response.
 pub const PAGE_ENTRIES_MAX: u64 = 100;
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<List>(), define::<console::Revoke>()];
 
 /// Writes to the audit log. Concurrent writes through one instance and its clones share appends.
 #[derive(Clone)]
@@ -90,18 +94,33 @@ pub async fn page(store: &dyn Store, before: Option<Micros>, limit: usize) -> Re
     Ok(page)
 }
 
-/// Handles the request `audit.list`.
-pub(crate) async fn list(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let limit = match &admin.args["limit"] {
-        Value::Null => Some(PAGE_ENTRIES_MAX),
-        limit => limit.as_u64().filter(|limit| (1..=PAGE_ENTRIES_MAX).contains(limit)),
-    };
-    let limit =
-        limit.ok_or_else(|| AdminError::Usage(format!("limit must be between 1 and {PAGE_ENTRIES_MAX}")))?;
-    let invalid = |_| AdminError::Usage("before must be the `next` of the previous page".to_owned());
-    let before = match admin.optional("before")?.as_str() {
-        "" => None,
-        cursor => Some(cursor.parse().map_err(invalid)?),
-    };
-    Ok(page(&*admin.context.store, before, limit as usize).await?)
+arguments! {
+    /// List the changes that operators have made, newest first.
+    pub struct List {
+        /// Number of entries per page.
+        #[arg(long, value_name = "N", default_value = "100",
+              value_parser = clap::value_parser!(u64).range(1..=PAGE_ENTRIES_MAX))]
+        limit: Option<u64>,
+        /// Continue with older entries, from the cursor that the previous page printed.
+        #[arg(long, value_name = "CURSOR")]
+        before: Option<String>,
+    }
+}
+
+impl Command for List {
+    const VERB: &'static str = "audit.list";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let limit = self.limit.unwrap_or(PAGE_ENTRIES_MAX);
+        if !(1..=PAGE_ENTRIES_MAX).contains(&limit) {
+            return Err(AdminError::Usage(format!("limit must be between 1 and {PAGE_ENTRIES_MAX}")));
+        }
+        let invalid = |_| AdminError::Usage("before must be the `next` of the previous page".to_owned());
+        let before = self.before.map(|cursor| cursor.parse().map_err(invalid)).transpose()?;
+        Ok(page(&*context.store, before, limit as usize).await?)
+    }
 }

@@ -1,6 +1,9 @@
 //! Creates the initial workspace in an empty store.
 
-use crate::{AdminError, NewUser, create_channel, create_user, create_workspace, find};
+use crate::channels::create_channel;
+use crate::users::{NewUser, create_user};
+use crate::workspaces::create_workspace;
+use crate::{AdminError, find};
 use actors_context::Context;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;

@@ -5,7 +5,8 @@ use actors_api::provision::find_channel;
 use actors_context::Context;
 use actors_context::workspaces;
 use actors_edge::edge_cache;
-use proto::id::{ConversationId, UserId, WorkspaceId};
+use actors_store::LogId;
+use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 
 /// Finds a workspace by id, name or domain.
 pub(super) async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
@@ -48,6 +49,27 @@ pub(super) async fn channel(
     name: &str,
 ) -> Result<ConversationId, AdminError> {
     find_channel(context, workspace, name).await?.ok_or_else(|| unknown("channel", name))
+}
+
+/// Finds a conversation's log, a user's log (`user:U…`) or the workspace's log. The workspace may be left out if there
+/// is only one.
+pub async fn log(
+    context: &Context,
+    within: Option<&str>,
+    name: &str,
+) -> Result<(WorkspaceId, LogId), AdminError> {
+    let workspace = match within {
+        Some(within) => workspace(context, within).await?,
+        None => match &context.store.workspaces().await?[..] {
+            [(only, _)] => only.clone(),
+            _ => return Err(AdminError::Usage("workspace is missing".to_owned())),
+        },
+    };
+    if let Ok(own @ (ChannelId::User(_) | ChannelId::Workspace(_))) = ChannelId::parse(name) {
+        return Ok((workspace.clone(), LogId::new(workspace, own)));
+    }
+    let channel = channel(context, &workspace, name).await?;
+    Ok((workspace.clone(), Context::conversation(&workspace, &channel)))
 }
 
 fn unknown(kind: &'static str, name: &str) -> AdminError {

@@ -1,40 +1,122 @@
-//! The admin commands that read and change a workspace's rate limits.
+//! The commands that read and change a workspace's rate limits.
 
-use crate::{AdminError, AdminRequest};
+use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find, settings};
 use actors_channel::fairness::limits::{ITEM_ID, Overrides, default_rates};
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
 use proto::id::WorkspaceId;
-use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, Preference};
+use proto::v1::ItemKind;
+use serde::Serialize;
 use serde_json::{Value, json};
 
 /// The highest rate. It is exact as a JSON number.
 const RATE_MAX: u64 = 1_000_000_000_000;
 
-/// Returns the limits.
-pub(super) async fn show(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let workspace = admin.workspace().await?;
-    Ok(describe(admin.context, &workspace, read(admin.context, &workspace).await?))
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+
+arguments! {
+    /// Show the limits.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
 }
 
-/// Changes the limits that the request names, and keeps the others.
-pub(super) async fn set(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (context, workspace) = (admin.context, admin.workspace().await?);
-    let before = read(context, &workspace).await?;
-    let overrides = Overrides {
-        messages_per_s: rate(admin, "messages", before.messages_per_s)?,
-        bytes_per_s: rate(admin, "bytes", before.bytes_per_s)?,
-        fan_out_per_s: rate(admin, "fan_out", before.fan_out_per_s)?,
-    };
-    let what = Some(What::Preference(Preference { value: json!(overrides).to_string() }));
-    let item = ItemRow { what, ..ItemRow::default() };
-    let keep = Operation::Keep { id: ITEM_ID.to_owned(), item, when: PutCondition::Either };
-    let stored = context.execute(Context::workspace(&workspace), Command::system("", keep)).await?;
-    // The other nodes read the item while the workspace writes.
-    context.router.fairness().limiter.set_overrides(&workspace, overrides, stored.us);
-    Ok(describe(context, &workspace, overrides))
+impl Command for Show {
+    const VERB: &'static str = "limits.show";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Limits;
+
+    async fn run(self, context: &Context) -> Result<Limits, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        Ok(describe(context, &workspace, read(context, &workspace).await?))
+    }
+}
+
+arguments! {
+    /// Show or change a workspace's rate limits. A RATE is a number per second and node, `unlimited` or `default`. A
+    /// limit that you set always applies; a default applies only while another workspace is waiting.
+    struct Set {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Posts, edits, reactions and other commands.
+        #[arg(long, value_name = "RATE")]
+        messages: Option<Rate>,
+        /// Bytes of message content.
+        #[arg(long, value_name = "RATE")]
+        bytes: Option<Rate>,
+        /// Deliveries. A command counts once for each member of its conversation.
+        #[arg(long, value_name = "RATE")]
+        fan_out: Option<Rate>,
+    }
+}
+
+impl Command for Set {
+    const VERB: &'static str = "limits.set";
+    const WORDS: &'static str = "workspace limit";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Limits;
+
+    async fn run(self, context: &Context) -> Result<Limits, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let before = read(context, &workspace).await?;
+        let overrides = Overrides {
+            messages_per_s: rate("messages", self.messages, before.messages_per_s)?,
+            bytes_per_s: rate("bytes", self.bytes, before.bytes_per_s)?,
+            fan_out_per_s: rate("fan-out", self.fan_out, before.fan_out_per_s)?,
+        };
+        let stored = settings::put(context, &workspace, ITEM_ID, json!(overrides)).await?;
+        // The other nodes read the item while the workspace writes.
+        context.router.fairness().limiter.set_overrides(&workspace, overrides, stored.us);
+        Ok(describe(context, &workspace, overrides))
+    }
+
+    fn request(&self) -> (&'static str, Value) {
+        (
+            if self.messages.is_some() || self.bytes.is_some() || self.fan_out.is_some() {
+                Self::VERB
+            } else {
+                Show::VERB
+            },
+            self.to_json(),
+        )
+    }
+}
+
+#[derive(Serialize)]
+struct Limits {
+    workspace: String,
+    messages_per_s: Rate,
+    bytes_per_s: Rate,
+    fan_out_per_s: Rate,
+    default_messages_per_s: Rate,
+    default_bytes_per_s: Rate,
+    default_fan_out_per_s: Rate,
+}
+
+/// A number per second, `unlimited` or `default`.
+#[derive(Debug, Clone, Serialize)]
+struct Rate(Value);
+
+impl From<String> for Rate {
+    fn from(text: String) -> Self {
+        Self(text.into())
+    }
+}
+
+impl Argument for Rate {
+    fn read(_: &str, value: &Value) -> Result<Self, AdminError> {
+        Ok(Self(value.clone()))
+    }
+    fn write(&self) -> Value {
+        self.0.clone()
+    }
 }
 
 async fn read(context: &Context, workspace: &WorkspaceId) -> Result<Overrides, AdminError> {
@@ -43,8 +125,8 @@ async fn read(context: &Context, workspace: &WorkspaceId) -> Result<Overrides, A
 }
 
 /// Parses one rate. If the request does not name it, it stays as `before`.
-fn rate(admin: &AdminRequest<'_>, name: &str, before: Option<u64>) -> Result<Option<u64>, AdminError> {
-    let number = match &admin.args[name] {
+fn rate(name: &str, given: Option<Rate>, before: Option<u64>) -> Result<Option<u64>, AdminError> {
+    let number = match given.write() {
         Value::Null => return Ok(before),
         Value::String(word) if word == "default" => return Ok(None),
         Value::String(word) if word == "unlimited" => return Ok(Some(0)),
@@ -53,21 +135,27 @@ fn rate(admin: &AdminRequest<'_>, name: &str, before: Option<u64>) -> Result<Opt
     };
     number.filter(|number| (1..=RATE_MAX).contains(number)).map(Some).ok_or_else(|| {
         AdminError::Usage(format!(
-            "{} must be a rate per second from 1 to {RATE_MAX}, `unlimited` or `default`; no limit was changed",
-            name.replace('_', "-")
+            "{name} must be a rate per second from 1 to {RATE_MAX}, `unlimited` or `default`; no limit was changed"
         ))
     })
 }
 
-fn describe(context: &Context, workspace: &WorkspaceId, overrides: Overrides) -> Value {
-    let mut result = json!({ "workspace": workspace.as_str() });
-    let names = ["messages_per_s", "bytes_per_s", "fan_out_per_s"];
-    for ((name, rate), default) in
-        names.into_iter().zip(overrides.rates()).zip(default_rates(&context.config))
-    {
-        let shown = |rate: u64| if rate == 0 { json!("unlimited") } else { json!(rate) };
-        result[name] = rate.map_or(json!("default"), shown);
-        result[format!("default_{name}")] = shown(default);
+fn describe(context: &Context, workspace: &WorkspaceId, overrides: Overrides) -> Limits {
+    let shown = |rate: Option<u64>| match rate {
+        None => Rate("default".into()),
+        Some(0) => Rate("unlimited".into()),
+        Some(rate) => Rate(rate.into()),
+    };
+    let [messages_per_s, bytes_per_s, fan_out_per_s] = overrides.rates().map(shown);
+    let [default_messages_per_s, default_bytes_per_s, default_fan_out_per_s] =
+        default_rates(&context.config).map(Some).map(shown);
+    Limits {
+        workspace: workspace.to_string(),
+        messages_per_s,
+        bytes_per_s,
+        fan_out_per_s,
+        default_messages_per_s,
+        default_bytes_per_s,
+        default_fan_out_per_s,
     }
-    result
 }

@@ -1,40 +1,87 @@
-//! The admin commands that read and change how long a workspace keeps messages and files.
+//! The commands that read and change how long a workspace keeps messages and files.
 
-use crate::{AdminError, AdminRequest};
+use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find, settings};
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
 use actors_retention::{ITEM_ID, Period};
 use proto::id::WorkspaceId;
-use proto::v1::item_row::What;
-use proto::v1::{ItemRow, Preference};
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
-/// Returns the setting, and the period that results from it.
-pub(super) async fn show(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let workspace = admin.workspace().await?;
-    Ok(describe(admin.context, &workspace, Period::of(admin.context, &workspace).await?))
-}
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
 
-/// Changes the setting. The nodes apply it in their next pass.
-pub(super) async fn set(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let workspace = admin.workspace().await?;
-    let period = admin.required("period")?.parse::<Period>();
-    let period = period.map_err(|error| AdminError::Usage(error.to_string()))?;
-    let what = Some(What::Preference(Preference { value: format!("\"{period}\"") }));
-    let item = ItemRow { what, ..ItemRow::default() };
-    let keep = Operation::Keep { id: ITEM_ID.to_owned(), item, when: PutCondition::Either };
-    admin.context.execute(Context::workspace(&workspace), Command::system("", keep)).await?;
-    let mut result = describe(admin.context, &workspace, period);
-    if let Some(seconds) = period.seconds(admin.context.config.retention_hours) {
-        let age = Period::Seconds(seconds);
-        result["warnings"] =
-            json!([format!("messages and files older than {age} will be deleted permanently")]);
+arguments! {
+    /// Show the setting, and the period that results from it.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
     }
-    Ok(result)
 }
 
-fn describe(context: &Context, workspace: &WorkspaceId, period: Period) -> Value {
-    let in_force = period.seconds(context.config.retention_hours).map_or(Period::Forever, Period::Seconds);
-    json!({ "workspace": workspace.as_str(), "retention": period.to_string(), "in_force": in_force.to_string() })
+impl Command for Show {
+    const VERB: &'static str = "retention.show";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Setting;
+
+    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        Ok(describe(context, &workspace, Period::of(context, &workspace).await?))
+    }
+}
+
+arguments! {
+    /// Show or change how long messages and files are kept. Older ones are deleted permanently.
+    struct Set {
+        /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
+        period: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Set {
+    const VERB: &'static str = "retention.set";
+    const WORDS: &'static str = "workspace retention";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Setting;
+
+    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let period = String::read("period", &self.period.write())?.parse::<Period>();
+        let period = period.map_err(|error| AdminError::Usage(error.to_string()))?;
+        // The nodes apply it in their next pass.
+        settings::put(context, &workspace, ITEM_ID, period.to_string().into()).await?;
+        let warning = |age| [format!("messages and files older than {age} will be deleted permanently")];
+        let warnings = period.seconds(context.config.retention_hours).map(Period::Seconds).map(warning);
+        Ok(Setting { warnings, ..describe(context, &workspace, period) })
+    }
+
+    fn request(&self) -> (&'static str, Value) {
+        (if self.period.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
+    }
+}
+
+#[derive(Serialize)]
+struct Setting {
+    workspace: String,
+    retention: String,
+    in_force: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<[String; 1]>,
+}
+
+fn describe(context: &Context, workspace: &WorkspaceId, period: Period) -> Setting {
+    let (retention, in_force) = (period.to_string(), in_force(context, period));
+    Setting { workspace: workspace.to_string(), retention, in_force, warnings: None }
+}
+
+/// Returns the period that results from a setting.
+pub(crate) fn in_force(context: &Context, period: Period) -> String {
+    period.seconds(context.config.retention_hours).map_or(Period::Forever, Period::Seconds).to_string()
 }

@@ -1,29 +1,58 @@
 //! Creates one-time sign-in links, for an operator's command and for the first start.
 
 use crate::bootstrap::{ADMIN, NAME};
-use crate::{AdminError, AdminRequest, find};
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find};
 use actors_accounts::{links, passwords, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
-use serde_json::{Value, json};
+use serde::Serialize;
 
-/// `user.link`.
-pub(super) async fn link(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (context, workspace, name) = (admin.context, admin.workspace().await?, admin.required("user")?);
-    let user = find::user(context, &workspace, &name).await?;
-    let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
-    if row.bot {
-        return Err(AdminError::Usage(format!("{name:?} is a bot and cannot sign in; use `token create`")));
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Create>()];
+
+arguments! {
+    /// Print a link that signs a user in to the web client. It works once, within 24 hours.
+    struct Create {
+        /// User name or id.
+        user: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
     }
-    if row.deactivated {
-        return Err(AdminError::Usage(format!("{name:?} is deactivated; run `user reactivate` first")));
+}
+
+impl Command for Create {
+    const VERB: &'static str = "user.link";
+    const WORDS: &'static str = "user link";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Link;
+
+    async fn run(self, context: &Context) -> Result<Link, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let user = find::user(context, &workspace, &self.user).await?;
+        let (row, name) = (context.store.user(&workspace, &user).await?.unwrap_or_default(), self.user);
+        if row.bot {
+            return Err(AdminError::Usage(format!(
+                "{name:?} is a bot and cannot sign in; use `token create`"
+            )));
+        }
+        if row.deactivated {
+            return Err(AdminError::Usage(format!("{name:?} is deactivated; run `user reactivate` first")));
+        }
+        let (url, expires_in) = (links::create(context, &workspace, &user).await?, links::LINK_TTL.as_secs());
+        Ok(Link { url, user: user.to_string(), workspace: workspace.to_string(), expires_in })
     }
-    let url = links::create(context, &workspace, &user).await?;
-    let expires_in = links::LINK_TTL.as_secs();
-    Ok(
-        json!({ "url": url, "user": user.as_str(), "workspace": workspace.as_str(), "expires_in": expires_in }),
-    )
+}
+
+#[derive(Serialize)]
+struct Link {
+    url: String,
+    user: String,
+    workspace: String,
+    expires_in: u64,
 }
 
 /// Returns a link for the administrator of the initial workspace, or `None` if that user has a password or a session,

@@ -1,28 +1,80 @@
-//! The admin commands that read and change a workspace's write-behind setting.
+//! The commands that read and change a workspace's write-behind setting.
 
-use crate::{AdminError, AdminRequest};
+use crate::command::{Arguments, Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find, settings};
 use actors_context::Context;
-use actors_model::command::{Command, Operation};
-use actors_model::item_table::PutCondition;
 use actors_session::write_behind::setting::{ITEM_ID, is_on};
-use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow, Preference};
-use serde_json::{Value, json};
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use proto::id::WorkspaceId;
+use proto::v1::ItemKind;
+use serde::Serialize;
+use serde_json::Value;
 
-/// Returns the setting.
-pub(super) async fn show(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let workspace = admin.workspace().await?;
-    let item =
-        admin.context.store.item(&Context::workspace(&workspace), ItemKind::Preference, ITEM_ID).await?;
-    Ok(json!({ "workspace": workspace.as_str(), "write_behind": item.as_ref().is_some_and(is_on) }))
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+
+arguments! {
+    /// Show the setting.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
 }
 
-/// Turns write-behind on or off. Posts that are already in a journal are appended in either case.
-pub(super) async fn set(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (workspace, on) = (admin.workspace().await?, admin.flag("on")?);
-    let what = Some(What::Preference(Preference { value: on.to_string() }));
-    let item = ItemRow { what, ..ItemRow::default() };
-    let keep = Operation::Keep { id: ITEM_ID.to_owned(), item, when: PutCondition::Either };
-    admin.context.execute(Context::workspace(&workspace), Command::system("", keep)).await?;
-    Ok(json!({ "workspace": workspace.as_str(), "write_behind": on }))
+impl Command for Show {
+    const VERB: &'static str = "write_behind.show";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Setting;
+
+    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        Ok(Setting { write_behind: read(context, &workspace).await?, workspace: workspace.to_string() })
+    }
+}
+
+arguments! {
+    /// Show or change whether gateways accept native clients' posts while the store is slow or down. Such a post is
+    /// lost if its gateway's disk is lost before the store returns.
+    struct Set {
+        /// The new setting.
+        #[arg(value_name = "SETTING", value_parser = PossibleValuesParser::new(["on", "off"]).map(|on| on == "on"))]
+        on: Option<bool>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Set {
+    const VERB: &'static str = "write_behind.set";
+    const WORDS: &'static str = "workspace write-behind";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Setting;
+
+    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        // Posts that are already in a journal are appended in either case.
+        let write_behind = self.on == Some(true);
+        settings::put(context, &workspace, ITEM_ID, write_behind.into()).await?;
+        Ok(Setting { workspace: workspace.to_string(), write_behind })
+    }
+
+    fn request(&self) -> (&'static str, Value) {
+        (if self.on.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
+    }
+}
+
+#[derive(Serialize)]
+struct Setting {
+    workspace: String,
+    write_behind: bool,
+}
+
+pub(crate) async fn read(context: &Context, workspace: &WorkspaceId) -> Result<bool, AdminError> {
+    let item = context.store.item(&Context::workspace(workspace), ItemKind::Preference, ITEM_ID).await?;
+    Ok(item.as_ref().is_some_and(is_on))
 }

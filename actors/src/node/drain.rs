@@ -6,7 +6,7 @@ use actors_admin::AdminError;
 use cluster::charm::CellViewHandle;
 use cluster::node::NodeId;
 use cluster::ownership::cluster_view::ClusterView;
-use cluster::ownership::layout::{DrainOrigin, DrainTarget, Order, OrderError, OrderRefused};
+use cluster::ownership::layout::{DrainTarget, Order, OrderError, OrderRefused};
 use cluster::transport::link::roles::Role;
 use proto::refusal::Refusal;
 use serde_json::{Value, json};
@@ -36,10 +36,9 @@ impl Node {
         self.cluster.as_ref().map(|access| &access.view).ok_or_else(standalone)
     }
 
-    /// Stores an order, or only checks it if the argument `dry_run` is set. Returns the moves that follow from it.
-    pub(super) async fn order(&self, verb: &str, args: &Value) -> Result<Value, AdminError> {
+    /// Stores an order, or only checks it in a dry run. Returns the moves that follow from it.
+    pub(super) async fn order(&self, order: Order, is_dry_run: bool) -> Result<Value, AdminError> {
         let view = self.view()?;
-        let order = self.parse_order(verb, args, &view.cluster())?;
         let preview = Arc::new(view.preview(&order).map_err(rejected)?);
         let (target, is_drain) = match &order {
             Order::Drain { target, .. } => (Some(target.clone()), true),
@@ -54,7 +53,6 @@ impl Node {
         if let Some(target) = &target {
             self.describe_region_order(target, &preview, &mut answer).await;
         }
-        let is_dry_run = args["dry_run"] == true;
         let cluster = if is_dry_run { preview } else { self.store_order(view, order).await? };
         answer["dry_run"] = is_dry_run.into();
         answer["version"] = (!is_dry_run).then(|| cluster.layout().version()).into();
@@ -63,26 +61,9 @@ impl Node {
         Ok(answer)
     }
 
-    fn parse_order(&self, verb: &str, args: &Value, cluster: &ClusterView) -> Result<Order, AdminError> {
-        let usage = |text: &str| AdminError::Usage(format!("{text}; nothing was changed"));
-        if !matches!(args["dry_run"], Value::Null | Value::Bool(_)) {
-            return Err(usage("dry_run must be true or false"));
-        }
-        if verb == "cluster.rebalance" {
-            return Ok(Order::Rebalance);
-        }
-        let name =
-            args["target"].as_str().ok_or_else(|| usage("target must name a region, a cell or a node"))?;
-        let (target, origin) = (cluster.target(name).map_err(rejected)?, DrainOrigin::Operator);
-        if verb == "cluster.undrain" {
-            return Ok(Order::Undrain { target, origin });
-        }
-        let percent = match &args["percent"] {
-            Value::Null => Some(100),
-            given => given.as_u64().and_then(|percent| u32::try_from(percent).ok()),
-        };
-        let percent = percent.ok_or_else(|| usage("percent must be a whole number from 1 to 100"))?;
-        Ok(Order::Drain { target, percent, origin, by: format!("an operator, through {}", self.me.id) })
+    /// Finds the region, cell or node with this name.
+    pub(super) fn drain_target(&self, name: &str) -> Result<DrainTarget, AdminError> {
+        self.view()?.cluster().target(name).map_err(rejected)
     }
 
     /// Refuses a drain after which no running gateway would accept clients.
@@ -135,10 +116,9 @@ impl Node {
     }
 
     /// Returns the work that still has to move: away from the drained `target`, or else to its place on the ring.
-    pub(super) async fn moves_left(&self, args: &Value) -> Result<Value, AdminError> {
+    pub(super) async fn moves_left(&self, target: Option<&str>) -> Result<Value, AdminError> {
         let (cluster, table) = (self.view()?.cluster(), self.context.router.table().now().clone());
-        let target =
-            args["target"].as_str().map(|name| cluster.target(name)).transpose().map_err(rejected)?;
+        let target = target.map(|name| cluster.target(name)).transpose().map_err(rejected)?;
         let slots = match &target {
             Some(target) => cluster.slots_left(target, &table),
             None => cluster.planned_moves(&table).len(),

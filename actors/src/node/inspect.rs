@@ -3,11 +3,9 @@
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
 use actors_admin::AdminError;
-use actors_channel::router::Router;
 use actors_session::gateway::Gateway;
 use actors_session::write_behind::{self, WriteBehind};
 use actors_store::Store;
-use actors_store::identity::StoreIdentity;
 use bytes::Bytes;
 use cluster::charm::CellViewHandle;
 use cluster::host::Host;
@@ -22,10 +20,10 @@ use cluster::transport::link::Priority;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::rpc::{Rpc, Service};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join, join_all, ready};
+use futures::future::{BoxFuture, join_all, ready};
 use prost::Message;
 use proto::refusal::Refusal;
-use proto::v1::{FactsAnswer, FactsCall};
+use proto::v1::{FactsAnswer, FactsCall, JobStatus};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -47,7 +45,7 @@ pub(super) struct ClusterAccess {
 
 impl ClusterAccess {
     /// Removes a permanently dead node from the cluster, so that it no longer counts towards a majority.
-    async fn forget(&self, name: &str) -> Result<Value, AdminError> {
+    pub(super) async fn forget(&self, name: &str) -> Result<Value, AdminError> {
         let cell = self.view.now();
         let node = NodeId::parse(name).ok().filter(|node| cell.members.contains(node));
         let node = node.ok_or_else(|| AdminError::NotFound { kind: "member", name: name.to_owned() })?;
@@ -147,6 +145,16 @@ impl NodeStats {
     }
 }
 
+/// Describes a background job. `now_us` is its node's time.
+fn job_row(job: &JobStatus, now_us: u64) -> Value {
+    let JobStatus { name, interval_ms, is_running, runs, failures, finished_us, error } = job;
+    json!({
+        "name": name, "interval_ms": Some(interval_ms).filter(|ms| **ms > 0), "is_running": is_running,
+        "runs": runs, "failures": failures, "error": Some(error).filter(|error| !error.is_empty()),
+        "finished_ms_ago": (*runs > 0).then(|| now_us.saturating_sub(*finished_us) / 1000),
+    })
+}
+
 /// Returns the sentence about a node whose store has a full disk.
 pub(super) fn disk_full_issue(node: &NodeId) -> String {
     format!(
@@ -164,65 +172,7 @@ impl Service for NodeStats {
 }
 
 impl Node {
-    /// Handles an operator's request. Verbs that start with `cluster.` concern the cluster; all others go to
-    /// [`actors_admin::run`].
-    pub async fn operate(&self, verb: &str, args: &Value) -> Result<Value, AdminError> {
-        let asked = || json!({ "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str() });
-        let with = |key: &str, value: Value| {
-            let mut answer = asked();
-            let overview = self.overview();
-            answer["cells"] = json!(overview.cells());
-            answer["region"] = json!(overview.region());
-            answer["regions"] = json!(overview.regions());
-            answer[key] = value;
-            answer
-        };
-        match verb {
-            "cluster.status" => {
-                let mut answer = with("nodes", self.status().await);
-                let store = self.context.router.extensions().get::<StoreIdentity>();
-                answer["store"] = store.map(|store| store.to_string()).into();
-                Ok(answer)
-            }
-            "cluster.ring" => Ok(with("nodes", json!(self.overview().ring()))),
-            "cluster.health" => {
-                let gray = super::gray::gray_cells(&self.context, self.cluster.as_ref());
-                let (mut troubles, gray) = Box::pin(join(self.health_issues(), gray)).await;
-                self.add_obstacles(&mut troubles);
-                troubles.extend(gray.iter().map(ToString::to_string));
-                let mut answer = with("troubles", json!(troubles));
-                answer["gray_cells"] = json!(gray);
-                Ok(answer)
-            }
-            "cluster.placement" => {
-                let (workspace, log) = actors_admin::log_of(&self.context, args).await?;
-                let mut answer = with("placement", json!(self.overview().slot(Router::slot(&log))));
-                answer["workspace"] = workspace.as_str().into();
-                answer["channel"] = log.channel.to_string().into();
-                Ok(answer)
-            }
-            "cluster.drain" | "cluster.undrain" | "cluster.rebalance" => {
-                Ok(with("order", Box::pin(self.order(verb, args)).await?))
-            }
-            "cluster.moves" => Ok(with("left", Box::pin(self.moves_left(args)).await?)),
-            "cluster.forget" => match &self.cluster {
-                Some(access) => {
-                    let member = args["member"].as_str().unwrap_or_default();
-                    Ok(with("members", access.forget(member).await?))
-                }
-                None => Err(AdminError::Usage("cannot forget a member: this node is standalone".to_owned())),
-            },
-            "cluster.latency" => Ok(Box::pin(self.latencies()).await),
-            "cluster.slots" => Ok(self.slot_owners()),
-            "cluster.trace" => Ok(with("trace", self.trace(args).await?)),
-            "search.status" | "search.pause" | "search.resume" | "search.reindex" => {
-                Box::pin(self.operate_search(verb)).await
-            }
-            verb => Box::pin(actors_admin::run(&self.context, verb, args)).await,
-        }
-    }
-
-    fn overview(&self) -> ClusterOverview {
+    pub(super) fn overview(&self) -> ClusterOverview {
         let access = self.cluster.as_ref();
         let seats = access.map(|access| {
             let view = access.gossip.view();
@@ -266,7 +216,7 @@ impl Node {
     }
 
     /// Returns the cluster's health issues, one sentence each.
-    async fn health_issues(&self) -> Vec<String> {
+    pub(super) async fn health_issues(&self) -> Vec<String> {
         let (stats, me) = (self.collect_stats().await, self.me.id.as_str());
         let clocks = stats.iter().filter_map(|(node, (_, clock))| clock.health_issue(node.as_str(), me));
         let disks =
@@ -279,7 +229,7 @@ impl Node {
     }
 
     /// Returns the nodes, each with its statistics.
-    async fn status(&self) -> Value {
+    pub(super) async fn status(&self) -> Value {
         let stats = self.collect_stats().await;
         let row = |row: InCell<NodeSummary>| {
             let stats = stats.get(&row.row.node);
@@ -292,6 +242,7 @@ impl Node {
                 row["slowness"] = stats.slowness.into();
                 row["ordered"] = stats.ordered.into();
                 row["handed"] = stats.handed.into();
+                row["jobs"] = stats.jobs.iter().map(|job| job_row(job, stats.now_us)).collect();
             }
             row
         };

@@ -1,7 +1,8 @@
-//! Connects a node to its search index.
+//! Connects a node to its search index, and defines the operator commands for it.
 
 use super::Node;
-use actors_admin::AdminError;
+use actors_admin::command::{Command, Definition, Effect, Right, define};
+use actors_admin::{AdminError, arguments};
 use actors_search::control::Control;
 use actors_search::history_check::CheckedIndex;
 use actors_search::home_index::HomeIndex;
@@ -9,6 +10,9 @@ use actors_search::index::Index;
 use actors_search::service::Search;
 use serde_json::{Value, json};
 use std::sync::Arc;
+
+pub(crate) const COMMANDS: &[Definition<Node>] =
+    &[define::<Status>(), define::<Pause>(), define::<Resume>(), define::<Reindex>()];
 
 impl Node {
     /// Starts indexing, and notifies other nodes of this node's new events. Call it at most once. A node without an
@@ -37,10 +41,82 @@ impl Node {
         Some(Arc::new(HomeIndex::new(self.me.id.clone(), access.rpc.clone())))
     }
 
-    /// Handles `search.status`, `search.pause`, `search.resume` and `search.reindex`.
-    pub(super) async fn operate_search(&self, verb: &str) -> Result<Value, AdminError> {
+    /// Runs a step of the search control on all nodes.
+    async fn operate_search(&self, step: &str) -> Result<Value, AdminError> {
         let control = self.context.router.extensions().get::<Control>();
         let control = control.ok_or_else(|| AdminError::Usage("search is off on this node".into()))?;
-        Ok(json!({ "nodes": control.run(verb.trim_start_matches("search.")).await }))
+        Ok(json!({ "nodes": control.run(step).await }))
+    }
+}
+
+arguments! {
+    /// Show how far each node's indexing has got.
+    struct Status {}
+}
+
+impl Command for Status {
+    const VERB: &'static str = "search.status";
+    const WORDS: &'static str = "search status";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("status").await
+    }
+}
+
+arguments! {
+    /// Stop indexing until `resume`, or until a node restarts. Searches read newer messages from the store.
+    struct Pause {}
+}
+
+impl Command for Pause {
+    const VERB: &'static str = "search.pause";
+    const WORDS: &'static str = "search pause";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("pause").await
+    }
+}
+
+arguments! {
+    /// Continue indexing.
+    struct Resume {}
+}
+
+impl Command for Resume {
+    const VERB: &'static str = "search.resume";
+    const WORDS: &'static str = "search resume";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("resume").await
+    }
+}
+
+arguments! {
+    /// Empty the index and rebuild it in the background. Searches may be partial until then.
+    struct Reindex {}
+}
+
+impl Command for Reindex {
+    const VERB: &'static str = "search.reindex";
+    const WORDS: &'static str = "search reindex";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("reindex").await
     }
 }

@@ -132,15 +132,12 @@ impl NodeTrace {
 
 impl Node {
     /// Returns a message's spans from all reachable nodes.
-    pub(super) async fn trace(&self, args: &Value) -> Result<Value, AdminError> {
-        let message = args["message"].as_str().unwrap_or_default();
+    pub(super) async fn trace(&self, workspace: Option<&str>, message: &str) -> Result<Value, AdminError> {
         let Some(MessageRef { channel, us }) = parse(message) else {
             let how = "expected CHANNEL/TS (general/1767225600.000100) or the message's permalink";
             return Err(AdminError::Usage(format!("{message:?} is not a valid message reference: {how}")));
         };
-        let mut log_args = args.clone();
-        log_args["channel"] = channel.into();
-        let (workspace, log) = actors_admin::log_of(&self.context, &log_args).await?;
+        let (workspace, log) = actors_admin::log(&self.context, workspace, &channel).await?;
         let (collected, silent) = self.collect_traces(&log, us).await;
         let mut hops: Vec<Value> = collected.iter().flat_map(NodeTrace::json_spans).collect();
         if hops.is_empty() {

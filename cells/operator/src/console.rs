@@ -1,10 +1,12 @@
-//! The operator console's requests: signing in and out, and a fixed set of operator verbs under the operator's name.
+//! The operator console's requests: signing in and out, and running commands under the operator's name.
 
 use super::dispatcher::Dispatcher;
 use super::{OperatorService, Request};
+use actors::node::commands::describe;
 use actors_admin::audit::Caller;
 use actors_admin::audit::console::{ConsoleAccess, Grant, SESSION_TTL, caller};
-use actors_admin::audit::policy::{Recording, recording};
+use actors_admin::audit::policy::Recording;
+use actors_admin::command::Right;
 use actors_store::StoreError;
 use cells_http::{Console, ConsoleRequest, ConsoleResponse};
 use cluster::host::Host;
@@ -15,23 +17,9 @@ use serde_json::{Value, json};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, oneshot};
 
-/// The verbs that the page sends by itself to stay current, and plain lists.
-const QUERIES: &[&str] = &[
-    "audit.list",
-    "channel.list",
-    "cluster.health",
-    "cluster.latency",
-    "cluster.moves",
-    "cluster.placement",
-    "cluster.slots",
-    "cluster.status",
-    "user.list",
-    "workspace.list",
-];
-/// The verbs that an operator chooses. They are recorded even if they change nothing. No verb of the console issues a
-/// credential, so a stolen session cannot outlast its end.
-const ACTIONS: &[&str] =
-    &["channel.show", "cluster.drain", "cluster.trace", "cluster.undrain", "user.show", "workspace.show"];
+/// The rights of a console session. No command with one of them issues a credential, so a stolen session cannot outlast
+/// its end.
+const RIGHTS: [Right; 3] = [Right::Observe, Right::Inspect, Right::Drain];
 /// Maximum number of concurrent requests from operators, and separately from callers that are not yet known.
 const REQUESTS_MAX: usize = 32;
 /// A request's outcome is reported as unknown after this time.
@@ -129,15 +117,15 @@ impl Server {
 
     async fn run(&self, caller: &Caller, body: &Value) -> ConsoleResponse {
         let verb = body["verb"].as_str().unwrap_or_default();
-        let is_action = ACTIONS.contains(&verb);
-        if !is_action && !QUERIES.contains(&verb) {
+        let Some(command) = describe(verb).filter(|command| RIGHTS.contains(&command.right)) else {
             let why = "the console cannot run this request; use `waggle admin` or `waggle cluster`";
             return ConsoleResponse::Refused(StatusCode::FORBIDDEN, "not_allowed", why.to_owned());
-        }
+        };
         let args = body["args"].as_object().cloned().unwrap_or_default().into();
         let request = Request { verb: verb.to_owned(), args };
         let reply = self.dispatcher.dispatch(caller, &request).await;
-        if is_action && recording(verb, &request.args) == Recording::Never {
+        // The page observes by itself. What an operator chooses is recorded even if it changes nothing.
+        if command.right != Right::Observe && command.recording(&request.args) == Recording::Never {
             // A read must work while the log cannot be written, so its reply waits for the entry only briefly.
             let _ =
                 self.host.timeout(CHECK_TIMEOUT, self.dispatcher.record_read(caller, &request, &reply)).await;

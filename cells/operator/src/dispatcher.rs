@@ -1,16 +1,18 @@
 //! The one entry for local and remote operator requests. It records each change in the audit log before it runs.
 
 use super::{OperatorErrorKind, OperatorService, Reply, Request, failure, run};
-use actors_admin::audit::console::ConsoleAccess;
-use actors_admin::audit::policy::{Recording, recording};
+use actors::node::commands::{Health, Status, describe};
+use actors_admin::audit::console::{ConsoleAccess, Link};
+use actors_admin::audit::policy::Recording;
 use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
+use actors_admin::command::{Command, define};
 use actors_store::StoreError;
 use cluster::host::Host;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-/// One entry stands for the successful requests of a series for this long.
+/// One entry covers the successful requests of a series for this long.
 const SERIES_SPAN: Duration = Duration::from_secs(60);
 /// Maximum number of remembered series. A forgotten one gets its next entry early.
 const SERIES_MAX: usize = 64;
@@ -41,9 +43,10 @@ impl Dispatcher {
 
     /// Runs a request for a caller.
     pub(super) async fn dispatch(&self, caller: &Caller, request: &Request) -> Reply {
-        match recording(&request.verb, &request.args) {
+        // A request for an unknown command is recorded too.
+        match describe(&request.verb).map_or(Recording::Always, |command| command.recording(&request.args)) {
             Recording::Never => self.query(request).await,
-            Recording::Always if request.verb == "console.link" => Box::pin(self.link(caller, request)).await,
+            Recording::Always if request.verb == Link::VERB => Box::pin(self.link(caller, request)).await,
             Recording::Always => self.change(caller, request).await,
             Recording::PerSeries => self.change_in_series(caller, request).await,
         }
@@ -51,7 +54,8 @@ impl Dispatcher {
 
     /// Creates a sign-in link for the console. The link is itself an audit entry.
     async fn link(&self, caller: &Caller, request: &Request) -> Reply {
-        match ConsoleAccess::new(self.service.node.context.clone()).link(caller, &request.args).await {
+        let target = (ConsoleAccess::new(self.service.node.context.clone()), caller.clone());
+        match (define::<Link>().run)(&target, &request.args).await {
             Ok(result) => Reply { ok: true, result: Some(result), error: None, kind: None },
             Err(error) => failure(&error),
         }
@@ -70,8 +74,8 @@ impl Dispatcher {
 
     /// Runs a read-only request. Hot spots are collected at the same time, so a silent node delays the reply only once.
     async fn query(&self, request: &Request) -> Reply {
-        let wants_hot_spots = request.verb == "cluster.health"
-            || (request.verb == "cluster.status" && request.args["hot_spots"] == true);
+        let wants_hot_spots = request.verb == Health::VERB
+            || (request.verb == Status::VERB && request.args["hot_spots"] == true);
         if !wants_hot_spots {
             return self.run(request).await;
         }
@@ -118,7 +122,7 @@ impl Dispatcher {
         reply
     }
 
-    /// Returns the series whose entry still stands for new requests, with room for one more.
+    /// Returns the series whose entry still covers new requests, with room for one more.
     fn recent_series(&self) -> MutexGuard<'_, VecDeque<(Series, Duration)>> {
         let (mut series, now) = (self.series.lock(), self.host.monotonic());
         while series.len() >= SERIES_MAX || series.front().is_some_and(|(_, at)| *at + SERIES_SPAN <= now) {
@@ -128,7 +132,11 @@ impl Dispatcher {
     }
 
     fn action(&self, caller: &Caller, request: &Request) -> Action {
-        Action::new(caller.clone(), self.service.node.me.id.as_str(), &request.verb, &request.args)
+        let (caller, node) = (caller.clone(), self.service.node.me.id.as_str());
+        match describe(&request.verb) {
+            Some(command) => Action::of(caller, node, &command, &request.args),
+            None => Action::new(caller, node, &request.verb, &request.args),
+        }
     }
 }
 

@@ -14,7 +14,9 @@ mod remote;
 pub use remote::address;
 
 use actors::node::Node;
+use actors::node::commands;
 use actors_admin::AdminError;
+use actors_admin::command::{Command, Effect};
 use actors_context::changes;
 use certificates::CertificateChecker;
 use cluster::host::Host;
@@ -62,6 +64,14 @@ pub struct Request {
     /// The arguments, as a JSON object.
     #[serde(default)]
     pub args: Value,
+}
+
+impl Request {
+    /// Returns the request for a command.
+    pub fn of(command: &impl Command) -> Self {
+        let (verb, args) = command.request();
+        Self { verb: verb.to_owned(), args }
+    }
 }
 
 /// The response to an operator request.
@@ -169,7 +179,7 @@ pub async fn serve(listener: UnixListener, host: Host, service: OperatorService)
     }
 }
 
-/// Tells a connection that the node is busy, and discards its request.
+/// Notifies a connection that the node is busy, and discards its request.
 async fn refuse(mut stream: UnixStream) -> io::Result<u64> {
     stream.write_all(format!("{}\n", serde_json::to_string(&Reply::busy())?).as_bytes()).await?;
     stream.shutdown().await?;
@@ -210,7 +220,8 @@ async fn serve_connection(stream: UnixStream, host: &Host, dispatcher: &Dispatch
 }
 
 async fn run(service: &OperatorService, request: &Request) -> Reply {
-    match ["archive.", "cluster.latency", "cluster.slots"].iter().any(|verb| request.verb.starts_with(verb)) {
+    let effect = commands::describe(&request.verb).map(|command| command.effect);
+    match matches!(effect, Some(Effect::FrequentRead | Effect::Batch)) {
         // Log at debug level, because an import, an export or an open console sends thousands of these.
         true => tracing::debug!(verb = request.verb, "operator"),
         false => tracing::info!(verb = request.verb, "operator"),

@@ -3,6 +3,7 @@
 mod cell_tables;
 mod drain;
 mod hot_spots;
+mod jobs;
 mod plan;
 mod progress;
 mod top;
@@ -11,23 +12,18 @@ mod trace;
 use super::exit;
 use super::request::request_or_exit_code;
 use super::table::{cell, table, uptime};
+use actors::node::commands;
 use cell_tables::node_table;
 use cells_operator::Request;
 use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
 
 /// Inspect cluster membership, slot ownership and health, drain regions, cells or nodes, and plan capacity.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
-    /// The node's data directory or operator socket, or tls://HOST:PORT [default: $WAGGLE_DATA or ./waggle-data].
-    #[arg(long, value_name = "OPERATOR", global = true)]
-    node: Option<PathBuf>,
     #[command(flatten)]
-    remote: super::remote::RemoteOptions,
-    /// Print the full response as one line of JSON.
-    #[arg(long, global = true)]
-    json: bool,
+    options: super::remote::NodeOptions,
     #[command(subcommand)]
     verb: ClusterCommand,
 }
@@ -47,101 +43,59 @@ enum ClusterCommand {
 /// A subcommand that sends one request.
 #[derive(Debug, Subcommand)]
 enum ClusterQuery {
-    /// List the nodes with their state, slots and sessions.
-    Status,
-    /// Compare each node's slots with its assignment on the hash ring.
-    Ring,
-    /// Show which node owns a channel.
-    Placement(Channel),
+    Status(commands::Status),
+    Ring(commands::Ring),
+    Placement(commands::Placement),
     /// Explain why a channel is on its current node.
-    Why(Channel),
-    /// Trace a message from its sender through its owner and the store to each gateway.
-    Trace(Message),
-    /// Remove a permanently dead node and print the remaining members.
-    Forget {
-        /// The node's name.
-        member: String,
-    },
-    /// Check the cluster's health. If there are issues, print one per line and exit with code 1.
-    Health,
-}
-
-#[derive(Debug, Args)]
-struct Channel {
-    /// Channel name or id.
-    channel: String,
-    #[command(flatten)]
-    within: WorkspaceArg,
-}
-
-#[derive(Debug, Args)]
-struct Message {
-    /// CHANNEL/TS, such as general/1767225600.000100, or the link to the message.
-    message: String,
-    #[command(flatten)]
-    within: WorkspaceArg,
-}
-
-#[derive(Debug, Args)]
-struct WorkspaceArg {
-    /// Workspace name or id. Required if there are several workspaces.
-    #[arg(long)]
-    workspace: Option<String>,
-}
-
-impl WorkspaceArg {
-    /// Builds the request arguments for an object in the workspace.
-    fn args(&self, key: &str, name: &str) -> Value {
-        let mut args = json!({ key: name });
-        if let Some(workspace) = &self.workspace {
-            args["workspace"] = workspace.as_str().into();
-        }
-        args
-    }
+    Why(commands::Placement),
+    Trace(commands::Trace),
+    Forget(commands::Forget),
+    Health(commands::Health),
 }
 
 impl Cluster {
-    pub(super) fn run(mut self) -> anyhow::Result<ExitCode> {
-        if let Err(code) = self.remote.apply(&mut self.node) {
-            return Ok(code);
-        }
+    pub(super) fn run(self) -> anyhow::Result<ExitCode> {
+        let (node, json) = match self.options.node() {
+            Ok(node) => (node, self.options.json),
+            Err(code) => return Ok(code),
+        };
         match self.verb {
-            ClusterCommand::Top(top) => top.run(self.node, self.json),
-            ClusterCommand::Move(command) => command.run(self.node, self.json),
-            ClusterCommand::Plan(plan) => plan.run(self.json),
-            ClusterCommand::Ask(question) => Ok(question.run(self.node, self.json)),
+            ClusterCommand::Top(top) => top.run(node, json),
+            ClusterCommand::Move(command) => command.run(node, json),
+            ClusterCommand::Plan(plan) => plan.run(json),
+            ClusterCommand::Ask(question) => Ok(question.run(node, json)),
         }
     }
 }
 
 impl ClusterQuery {
     fn run(self, node: Option<PathBuf>, is_json: bool) -> ExitCode {
-        let (verb, args) = match &self {
-            Self::Status => ("cluster.status", json!({})),
-            Self::Ring => ("cluster.ring", json!({})),
-            Self::Placement(Channel { channel, within }) | Self::Why(Channel { channel, within }) => {
-                ("cluster.placement", within.args("channel", channel))
-            }
-            Self::Trace(Message { message, within }) => ("cluster.trace", within.args("message", message)),
-            Self::Forget { member } => ("cluster.forget", json!({ "member": member })),
-            Self::Health => ("cluster.health", json!({})),
+        let request = match &self {
+            Self::Status(command) => Request::of(command),
+            Self::Ring(command) => Request::of(command),
+            Self::Placement(command) | Self::Why(command) => Request::of(command),
+            Self::Trace(command) => Request::of(command),
+            Self::Forget(command) => Request::of(command),
+            Self::Health(command) => Request::of(command),
         };
-        let result = match request_or_exit_code(node, &Request { verb: verb.to_owned(), args }, exit::UNKNOWN)
-        {
+        let result = match request_or_exit_code(node, &request, exit::UNKNOWN) {
             Ok(result) => result,
             Err(code) => return code,
         };
         let issues = list(&result["troubles"]);
         let text = match &self {
             _ if is_json => result.to_string(),
-            Self::Status => status(&list(&result["nodes"])) + &cell_tables::summary(&result),
-            Self::Ring => ring(&list(&result["nodes"])) + &cell_tables::summary(&result),
+            Self::Status(_) => {
+                let nodes = list(&result["nodes"]);
+                status(&nodes) + &cell_tables::summary(&result) + &jobs::summary(&nodes)
+            }
+            Self::Ring(_) => ring(&list(&result["nodes"])) + &cell_tables::summary(&result),
             Self::Placement(_) => placement(&result),
             Self::Why(_) => why(&result["placement"]),
             Self::Trace(_) => trace::text(&result["trace"]),
-            Self::Forget { .. } => lines(&list(&result["members"])),
-            Self::Health if issues.is_empty() => "the cluster is healthy".to_owned(),
-            Self::Health => lines(&issues),
+            Self::Forget(_) => lines(&list(&result["members"])),
+            Self::Health(_) if issues.is_empty() => "the cluster is healthy".to_owned(),
+            Self::Health(_) => lines(&issues),
         };
         let text = if is_json { text } else { text + &hot_spots::warnings(&result["hot_spots"]) };
         println!("{}", super::terminal::escape_lines(&text));
@@ -209,6 +163,7 @@ fn placement(result: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn states_and_columns_have_standard_names() {

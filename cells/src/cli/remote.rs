@@ -1,4 +1,4 @@
-//! The options with which `waggle admin` and `waggle cluster` reach a node on another machine.
+//! The options with which `waggle admin` and `waggle cluster` reach a node, and choose their output.
 
 use super::exit;
 use super::terminal::escape_lines;
@@ -9,7 +9,10 @@ use clap::Args;
 use std::{path::PathBuf, process::ExitCode};
 
 #[derive(Debug, Args)]
-pub(super) struct RemoteOptions {
+pub(super) struct NodeOptions {
+    /// The node's data directory or operator socket, or tls://HOST:PORT [default: $WAGGLE_DATA or ./waggle-data].
+    #[arg(long, value_name = "OPERATOR", global = true)]
+    node: Option<PathBuf>,
     /// The operator certificate for `--node tls://HOST:PORT`. Its key and the CA certificate, authority.pem, must be in
     /// the same folder.
     #[arg(long, value_name = "FILE", env = "WAGGLE_CERTIFICATE", global = true)]
@@ -17,22 +20,26 @@ pub(super) struct RemoteOptions {
     /// The deadline of each request to a remote node [default: 60].
     #[arg(long, value_name = "SECONDS", global = true)]
     request_timeout: Option<u64>,
+    /// Print the full response as one line of JSON.
+    #[arg(long, global = true)]
+    pub(super) json: bool,
 }
 
-impl RemoteOptions {
+impl NodeOptions {
     /// Turns `--node` into a socket's path, or a remote address with its options. On failure, prints the reason and
     /// returns the exit code.
-    pub(super) fn apply(&self, node: &mut Option<PathBuf>) -> Result<(), ExitCode> {
-        *node = node.take().map(canonical);
-        let completed = match node {
-            Some(node) if is_remote(node) => {
-                RemoteAddress::parse(node, self.certificate.as_deref().map(expand_home), self.request_timeout)
-                    .map(|address| *node = address.to_path())
-            }
+    pub(super) fn node(&self) -> Result<Option<PathBuf>, ExitCode> {
+        let completed = match self.node.clone().map(canonical) {
+            Some(node) if is_remote(&node) => RemoteAddress::parse(
+                &node,
+                self.certificate.as_deref().map(expand_home),
+                self.request_timeout,
+            )
+            .map(|address| Some(address.to_path())),
             _ if self.request_timeout.is_some() => {
                 Err("--request-timeout requires --node tls://HOST:PORT".into())
             }
-            _ => Ok(()),
+            node => Ok(node),
         };
         completed.map_err(|why| {
             eprintln!("waggle: {}", escape_lines(&why));

@@ -18,7 +18,7 @@ pub(super) fn uptime(node: &Value) -> String {
 }
 
 /// Formats a duration in its two largest units.
-fn span(seconds: u64) -> String {
+pub(super) fn span(seconds: u64) -> String {
     match seconds {
         0..60 => format!("{seconds}s"),
         60..3600 => format!("{}m{:02}s", seconds / 60, seconds % 60),

@@ -11,6 +11,8 @@ const FORBIDDEN_DEPENDENCIES: [(&str, &[&str]); 3] = [
     ("cluster", &["redb", "scylla", "hyper", "tungstenite", "tokio-tungstenite", "clap", "getrandom"]),
     ("actors", &["redb", "scylla", "hyper", "tungstenite", "tokio-tungstenite", "clap", "getrandom"]),
 ];
+/// The exception: an operator command's arguments are also its command line, which clap only describes there.
+const COMMAND_CRATES: [&str; 2] = ["actors-admin", "actors"];
 /// Pairs of crates that must not depend on each other, in either direction.
 const INDEPENDENT: [[&str; 2]; 1] = [["actors-session", "actors-api"]];
 /// The only permitted package source.
@@ -73,7 +75,11 @@ const FORBIDDEN: Rule = Rule {
     check: |tree| {
         banned_dependencies(tree, |member, name| {
             let layer = member.manifest.top_dir();
-            FORBIDDEN_DEPENDENCIES.iter().any(|(of, packages)| *of == layer && packages.contains(&name))
+            let is_excepted = name == "clap" && COMMAND_CRATES.contains(&member.name.as_str());
+            !is_excepted
+                && FORBIDDEN_DEPENDENCIES
+                    .iter()
+                    .any(|(of, packages)| *of == layer && packages.contains(&name))
         })
     },
 };

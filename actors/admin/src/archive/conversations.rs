@@ -4,11 +4,12 @@
 //! Two conversations of one archive are never merged. A check returns the `namesake`, the channel that has the name. If
 //! that belongs to another conversation of the archive, the caller sets `separate`.
 
+use super::commands;
 use super::{
     ImportCounts, Mode, UserLookup, execute_with_retry, has_local_activity, import_command, items,
     multiline_text, seconds, target, time, with_suffix,
 };
-use crate::{AdminError, AdminRequest, find};
+use crate::{AdminError, find};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_conversations::create_conversation;
@@ -52,19 +53,23 @@ struct ImportedConversation<'a> {
 }
 
 /// Finds or creates a conversation, and returns its local id. The `first` argument is the time of its first message.
-pub(super) async fn import_conversation(admin: &AdminRequest<'_>, mode: Mode) -> Result<Value, AdminError> {
-    let (context, workspace) = (admin.context, admin.workspace().await?);
-    let list = ConversationList::from_name(&admin.required("list")?);
+pub(super) async fn import_conversation(
+    context: &Context,
+    args: &commands::Conversation,
+    mode: Mode,
+) -> Result<Value, AdminError> {
+    let workspace = find::workspace(context, &args.workspace).await?;
+    let list = ConversationList::from_name(&args.list);
     let list =
         list.ok_or_else(|| AdminError::Usage("list must be channels, groups, dms or mpims".to_owned()))?;
-    let source = &admin.args["conversation"];
+    let source = &args.conversation;
     let kind = match list.kind() {
         ConversationKind::Public if source["is_private"] == true => ConversationKind::Private,
         kind => kind,
     };
-    let first_us = time(&admin.args["first"]).unwrap_or_else(|| context.host.now_us());
+    let first_us = time(&args.first).unwrap_or_else(|| context.host.now_us());
     let created_us = Some(seconds(&source["created"])).filter(|us| *us > ID_EPOCH_US).unwrap_or(first_us);
-    let mut users = UserLookup::new(admin, &workspace);
+    let mut users = UserLookup::new(context, &workspace, &args.pending_users);
     let members = users.find_all(&source["members"]).await?;
     if matches!(kind, ConversationKind::Im | ConversationKind::Mpim)
         && !all_found(&members, &source["members"])
@@ -82,7 +87,7 @@ pub(super) async fn import_conversation(admin: &AdminRequest<'_>, mode: Mode) ->
             let channel = id::direct(&workspace, &imported.members);
             Destination { channel, name: String::new(), action: Action::Create, namesake: None }
         }
-        _ => find_destination(context, &workspace, &imported, admin.flag("separate")?).await?,
+        _ => find_destination(context, &workspace, &imported, args.separate).await?,
     };
     if mode == Mode::Check || action == Action::Reuse {
         let is_new = context.store.conversation(&workspace, &channel).await?.is_none();
@@ -248,15 +253,15 @@ async fn create(
 }
 
 /// Applies a conversation's final state after its last message: members, topic, purpose, pins and archived status.
-pub(super) async fn finalize(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (workspace, channel, log) = target(admin).await?;
-    let (context, source) = (admin.context, &admin.args["conversation"]);
+pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Result<Value, AdminError> {
+    let (workspace, channel, log) = target(context, &args.workspace, &args.channel).await?;
+    let source = &args.conversation;
     if has_local_activity(context, &log).await? {
         // Local changes since the import take precedence. For example, a removed member stays removed.
         return Ok(ImportCounts::default().to_json());
     }
     let row = context.store.conversation(&workspace, &channel).await?.unwrap_or_default();
-    let mut users = UserLookup::new(admin, &workspace);
+    let mut users = UserLookup::new(context, &workspace, &args.pending_users);
     let mut steps = Vec::new();
     let mut missing = users.find_all(&source["members"]).await?;
     if !missing.is_empty() {

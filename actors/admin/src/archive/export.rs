@@ -1,7 +1,8 @@
 //! Exports the content of an archive, in pages that each fit in one response.
 
+use super::commands;
 use super::{message, target};
-use crate::{AdminError, AdminRequest};
+use crate::{AdminError, find};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::archive::ConversationList;
@@ -22,12 +23,12 @@ const PAGE_ROWS_MAX: usize = 200;
 const PAGE_BYTES_MAX: usize = 384 * 1024;
 
 /// Returns a page of users with their full profiles.
-pub(super) async fn users(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let workspace = admin.workspace().await?;
-    let after = UserId::parse(&admin.optional("after")?).ok();
-    let page = admin.context.store.users(&workspace, after, PAGE_ROWS_MAX).await?;
+pub(super) async fn users(context: &Context, args: &commands::ListUsers) -> Result<Value, AdminError> {
+    let workspace = find::workspace(context, &args.workspace).await?;
+    let after = UserId::parse(args.after.as_deref().unwrap_or_default()).ok();
+    let page = context.store.users(&workspace, after, PAGE_ROWS_MAX).await?;
     let next = page.rows.last().filter(|_| page.more).map(|(user, _)| user.to_string());
-    let viewer = Viewer { email: true, now_us: admin.context.host.now_us() };
+    let viewer = Viewer { email: true, now_us: context.host.now_us() };
     let shape = |(id, row)| json::user(&workspace, id, row, viewer);
     let users: Vec<_> = page.rows.iter().map(|(id, row)| shape((id, row))).collect();
     Ok(json!({ "users": users, "next": next }))
@@ -35,9 +36,12 @@ pub(super) async fn users(admin: &AdminRequest<'_>) -> Result<Value, AdminError>
 
 /// Returns a page of conversations, each with the archive list that it belongs to. Only public channels are included
 /// unless `all` is set. Members are requested separately.
-pub(super) async fn conversations(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (context, workspace, all) = (admin.context, admin.workspace().await?, admin.flag("all")?);
-    let after = ConversationId::parse(&admin.optional("after")?).ok();
+pub(super) async fn conversations(
+    context: &Context,
+    args: &commands::ListConversations,
+) -> Result<Value, AdminError> {
+    let (workspace, all) = (find::workspace(context, &args.workspace).await?, args.all);
+    let after = ConversationId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.conversations(&workspace, after, PAGE_ROWS_MAX).await?;
     let next = page.rows.last().filter(|_| page.more).map(|(channel, _)| channel.to_string());
     let mut shown = Vec::with_capacity(page.rows.len());
@@ -81,10 +85,10 @@ async fn conversation(
 }
 
 /// Returns a page of a conversation's members.
-pub(super) async fn members(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (_, _, log) = target(admin).await?;
-    let after = UserId::parse(&admin.optional("after")?).ok();
-    let page = admin.context.store.members(&log, after, READ_ROWS_MAX).await?;
+pub(super) async fn members(context: &Context, args: &commands::ListMembers) -> Result<Value, AdminError> {
+    let (_, _, log) = target(context, &args.workspace, &args.channel).await?;
+    let after = UserId::parse(args.after.as_deref().unwrap_or_default()).ok();
+    let page = context.store.members(&log, after, READ_ROWS_MAX).await?;
     let members: Vec<&str> = page.rows.iter().map(|(user, _)| user.as_str()).collect();
     let next = members.last().filter(|_| page.more);
     Ok(json!({ "members": members, "next": next }))
@@ -93,13 +97,14 @@ pub(super) async fn members(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
 /// Returns the messages between `from` and `to` inclusive, oldest first: the conversation's timeline, or the replies in
 /// `thread`. `next` is the time of the following message, even if that is after `to`. With `as_text`, each message is
 /// a JSON text under `json`, beside its `ts` and `reply_count`, so that neither side builds its tree.
-pub(super) async fn history(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (workspace, channel, log) = target(admin).await?;
-    let time = |name: &str| admin.optional(name).map(|text| ts::parse(&text));
-    let (from_us, to_us) = (time("from")?.unwrap_or(0), time("to")?.unwrap_or(Micros::MAX));
+pub(super) async fn history(context: &Context, args: &commands::History) -> Result<Value, AdminError> {
+    let (workspace, channel, log) = target(context, &args.workspace, &args.channel).await?;
+    let time = |text: &Option<String>| text.as_deref().and_then(ts::parse);
+    let (from_us, to_us) = (time(&args.from).unwrap_or(0), time(&args.to).unwrap_or(Micros::MAX));
     let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: PAGE_ROWS_MAX };
-    let store = &admin.context.store;
-    let (rows, after_page) = message_pages::read(&**store, &log, time("thread")?.unwrap_or(0), range).await?;
+    let store = &context.store;
+    let (rows, after_page) =
+        message_pages::read(&**store, &log, time(&args.thread).unwrap_or(0), range).await?;
     let count = rows.iter().take_while(|row| row.us <= to_us).count();
     let mut reactions = match &rows[..count] {
         [] => Vec::new(),
@@ -107,10 +112,10 @@ pub(super) async fn history(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
         [only] => store.reactions(&log, only.us, only.us).await?,
     };
     for many in reactions.iter_mut().filter(|given| given.users.len() < given.count as usize) {
-        complete_reaction_users(admin.context, &log, many).await?;
+        complete_reaction_users(context, &log, many).await?;
     }
     let (mut messages, mut bytes, mut next) = (Vec::with_capacity(count), 0, rows.get(count));
-    let as_text = admin.flag("as_text")?;
+    let as_text = args.as_text;
     let form = if as_text { StoredJson::Verbatim } else { StoredJson::Parsed };
     for row in &rows[..count] {
         let mut shape = message::archived(row, shaped::message_as(form, &workspace, channel.as_str(), row));
@@ -118,7 +123,7 @@ pub(super) async fn history(admin: &AdminRequest<'_>) -> Result<Value, AdminErro
             shape.insert("reactions".into(), reactions);
         }
         if row.reply_count > 0 {
-            shape.insert("replies".into(), replies(admin.context, &log, row).await?);
+            shape.insert("replies".into(), replies(context, &log, row).await?);
         }
         let mut message = Value::Object(shape);
         if as_text {

@@ -1,7 +1,9 @@
 //! Imports the contents of the files that imported messages link to.
 
+use super::commands;
 use super::{ImportCounts, items, target, text, time};
-use crate::{AdminError, AdminRequest};
+use crate::AdminError;
+use actors_context::Context;
 use actors_files::FileStore;
 use actors_files::import;
 use actors_files::import::{Link, Progress};
@@ -18,14 +20,14 @@ const ID_CHARS_MAX: usize = 255;
 const WAIT_MAX: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-fn store<'a>(admin: &AdminRequest<'a>) -> Result<&'a FileStore, AdminError> {
+fn store(context: &Context) -> Result<&FileStore, AdminError> {
     let off = || AdminError::Usage(format!("--fetch-files needs a gateway: {}", FileUploadError::Off));
-    admin.context.files.store().ok_or_else(off)
+    context.files.store().ok_or_else(off)
 }
 
 /// Fails unless this node stores files.
-pub(super) fn check(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    Ok(json!({ "size_max": store(admin)?.limits.size_max }))
+pub(super) fn check(context: &Context) -> Result<Value, AdminError> {
+    Ok(json!({ "size_max": store(context)?.limits.size_max }))
 }
 
 fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link {
@@ -35,9 +37,10 @@ fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link
 
 /// Handles `files`, each with `ts`, `id` and `in_archive`. Besides the counts, the response lists the files that are
 /// `wanted` from the archive, those that are `unfinished` and must be sent again, and those that `failed`.
-pub(super) async fn import_files(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let ((workspace, channel, _), store, context) = (target(admin).await?, store(admin)?, admin.context);
-    let mut unfinished: Vec<&Value> = items(&admin.args["files"]).iter().collect();
+pub(super) async fn import_files(context: &Context, args: &commands::Files) -> Result<Value, AdminError> {
+    let ((workspace, channel, _), store) =
+        (target(context, &args.workspace, &args.channel).await?, store(context)?);
+    let mut unfinished: Vec<&Value> = items(&args.files).iter().collect();
     if unfinished.len() > FILES_MAX {
         return Err(AdminError::Usage(format!("files must have at most {FILES_MAX} entries")));
     }
@@ -67,11 +70,12 @@ pub(super) async fn import_files(admin: &AdminRequest<'_>) -> Result<Value, Admi
 }
 
 /// Takes the base64 `content` of a wanted `file` at `offset`. The response has `failed` if the file is given up.
-pub(super) async fn receive(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let ((workspace, channel, _), store, args) = (target(admin).await?, store(admin)?, admin.args);
-    let link = link(&workspace, &channel, &args["file"]);
-    let (offset, content) = (args["offset"].as_u64().unwrap_or(0), args["content"].as_str().unwrap_or(""));
-    Ok(match Box::pin(import::receive(admin.context, store, &link, offset, content)).await {
+pub(super) async fn receive(context: &Context, args: &commands::FileContent) -> Result<Value, AdminError> {
+    let ((workspace, channel, _), store) =
+        (target(context, &args.workspace, &args.channel).await?, store(context)?);
+    let link = link(&workspace, &channel, &args.file);
+    let (offset, content) = (args.offset.unwrap_or(0), args.content.as_str().unwrap_or(""));
+    Ok(match Box::pin(import::receive(context, store, &link, offset, content)).await {
         Ok(()) => json!({}),
         Err(failure) => json!({ "failed": failure.code }),
     })

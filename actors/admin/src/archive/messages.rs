@@ -1,7 +1,8 @@
 //! Imports an archive's messages, with their original timestamps, and reactions into a conversation.
 
+use super::commands;
 use super::{ImportCounts, Mode, RETRIES_MAX, UserLookup, import_command, items, message, target, time};
-use crate::{AdminError, AdminRequest};
+use crate::AdminError;
 use actors_channel::router::back_off;
 use actors_context::Context;
 use actors_model::command::Command;
@@ -28,12 +29,16 @@ struct ImportedMessage {
 }
 
 /// Imports messages, oldest first.
-pub(super) async fn import_messages(admin: &AdminRequest<'_>, mode: Mode) -> Result<Value, AdminError> {
-    let (workspace, _, log) = target(admin).await?;
-    let (context, mut counts) = (admin.context, ImportCounts::default());
-    let mut user_lookup = UserLookup::new(admin, &workspace);
+pub(super) async fn import_messages(
+    context: &Context,
+    args: &commands::Messages,
+    mode: Mode,
+) -> Result<Value, AdminError> {
+    let (workspace, _, log) = target(context, &args.workspace, &args.channel).await?;
+    let mut counts = ImportCounts::default();
+    let mut user_lookup = UserLookup::new(context, &workspace, &args.pending_users);
     let now_us = context.host.now_us();
-    let batch = items(&admin.args["messages"]);
+    let batch = items(&args.messages);
     let there = existing_times(context, &log, batch).await?;
     let mut pending: Vec<ImportedMessage> = Vec::with_capacity(batch.len());
     for message in batch {
@@ -141,14 +146,18 @@ async fn post(
 }
 
 /// Imports reactions as their original users, after the conversation's existing events.
-pub(super) async fn import_reactions(admin: &AdminRequest<'_>, mode: Mode) -> Result<Value, AdminError> {
-    let (workspace, _, log) = target(admin).await?;
-    let (context, mut counts) = (admin.context, ImportCounts::default());
+pub(super) async fn import_reactions(
+    context: &Context,
+    args: &commands::Reactions,
+    mode: Mode,
+) -> Result<Value, AdminError> {
+    let (workspace, _, log) = target(context, &args.workspace, &args.channel).await?;
+    let mut counts = ImportCounts::default();
     // Do not restore reactions that users have removed since the import.
     let is_in_use = super::has_local_activity(context, &log).await?;
-    let mut user_lookup = UserLookup::new(admin, &workspace);
+    let mut user_lookup = UserLookup::new(context, &workspace, &args.pending_users);
     let mut commands = Vec::new();
-    for message in items(&admin.args["messages"]) {
+    for message in items(&args.messages) {
         let Some(target_us) = time(&message["ts"]) else {
             counts.skip("bad_timestamp");
             continue;

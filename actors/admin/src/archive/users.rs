@@ -3,8 +3,9 @@
 //! Two users of one archive are never merged. The caller first asks for the matches, and lists as `separate` the users
 //! whose match belongs to another user of the archive.
 
+use super::commands;
 use super::{ImportCounts, Mode, execute_with_retry, import_command, items, number, text};
-use crate::{AdminError, AdminRequest};
+use crate::{AdminError, find};
 use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::command::{Command, Operation};
@@ -74,9 +75,13 @@ fn name(user: &Value) -> String {
 }
 
 /// Creates the missing users. Returns the local id of every imported user.
-pub(super) async fn import_users(admin: &AdminRequest<'_>, mode: Mode) -> Result<Value, AdminError> {
-    let (context, workspace) = (admin.context, admin.workspace().await?);
-    let (batch, separate) = (items(&admin.args["users"]), items(&admin.args["separate"]));
+pub(super) async fn import_users(
+    context: &Context,
+    args: &commands::Users,
+    mode: Mode,
+) -> Result<Value, AdminError> {
+    let workspace = find::workspace(context, &args.workspace).await?;
+    let (batch, separate) = (items(&args.users), items(&args.separate));
     let known = ExistingUsers::read(context, &workspace, batch).await?;
     let (mut counts, mut ids) = (ImportCounts::default(), Map::new());
     for user in batch {

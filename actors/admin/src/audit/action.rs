@@ -1,7 +1,8 @@
 //! Builds audit entries of bounded size and without secrets.
 
 use super::policy;
-use crate::list::token_id;
+use crate::command::Description;
+use crate::tokens::token_id;
 use actors_access::auth;
 use proto::ts::Micros;
 use serde_json::{Map, Value, json};
@@ -62,13 +63,23 @@ pub struct Action {
 }
 
 impl Action {
-    /// Describes a request that `node` runs for `caller`.
+    /// Describes a command that `node` runs for `caller`.
+    pub fn of(caller: Caller, node: &str, command: &Description, args: &Value) -> Self {
+        Self::with(caller, node, command.verb, args, command.is_plain)
+    }
+
+    /// Describes an action that is not a defined command, such as a restore or an automatic drain.
     pub fn new(caller: Caller, node: &str, verb: &str, args: &Value) -> Self {
+        Self::with(caller, node, verb, args, policy::is_plain)
+    }
+
+    fn with(caller: Caller, node: &str, verb: &str, args: &Value, is_plain: fn(&str) -> bool) -> Self {
         let given = args.as_object().into_iter().flatten().filter(|(_, value)| !value.is_null());
-        let mut args: Vec<_> =
-            given.map(|(name, value)| (clean(name, NAME_CHARS_MAX), argument(name, value))).collect();
+        let mut args: Vec<_> = given
+            .map(|(name, value)| (clean(name, NAME_CHARS_MAX), argument(name, value, is_plain(name))))
+            .collect();
         // Sort the declared arguments first, so that unknown ones cannot displace them.
-        args.sort_by_key(|(name, _)| !policy::is_plain(name));
+        args.sort_by_key(|(name, _)| !is_plain(name));
         let args = args.into_iter().take(ARGUMENTS_MAX).collect();
         Self { caller, node: node.to_owned(), verb: clean(verb, NAME_CHARS_MAX), args }
     }
@@ -98,14 +109,12 @@ impl Action {
 }
 
 /// Returns the stored form of an argument.
-fn argument(name: &str, value: &Value) -> Value {
+fn argument(name: &str, value: &Value, is_plain: bool) -> Value {
     let stored = match value {
         Value::Bool(_) | Value::Number(_) => value.clone(),
         Value::String(token) if name == "token" => id_of_token(token).into(),
-        Value::String(text) if policy::is_plain(name) => clean(text, TEXT_CHARS_MAX).into(),
-        Value::Array(items) if policy::is_plain(name) => {
-            items.iter().map(|item| argument(name, item)).collect()
-        }
+        Value::String(text) if is_plain => clean(text, TEXT_CHARS_MAX).into(),
+        Value::Array(items) if is_plain => items.iter().map(|item| argument(name, item, is_plain)).collect(),
         _ => OMITTED.into(),
     };
     if stored.to_string().len() <= ARGUMENT_BYTES_MAX { stored } else { OMITTED.into() }

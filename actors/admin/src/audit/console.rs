@@ -6,7 +6,8 @@
 
 use super::appender::Write;
 use super::{Action, AuditLog, Caller, Outcome, log_id};
-use crate::{AdminError, AdminRequest};
+use crate::command::{Arguments, Command, Effect, Right};
+use crate::{AdminError, arguments};
 use actors_access::auth;
 use actors_context::Context;
 use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
@@ -66,8 +67,7 @@ impl ConsoleAccess {
 
     /// Handles `console.link`. A local caller may name the operator, because people often share the node's account.
     pub async fn link(&self, caller: &Caller, args: &Value) -> Result<Value, AdminError> {
-        let name = AdminRequest { context: &self.context, args }.optional("name")?;
-        let who = if name.is_empty() { caller.who.clone() } else { name };
+        let who = Link::from_json(args)?.name.unwrap_or_else(|| caller.who.clone());
         if who != caller.who && caller.via != "socket" {
             let why = format!(
                 "a remote operator gets links only for the name in the certificate, {:?}",
@@ -80,7 +80,7 @@ impl ConsoleAccess {
                 "name must have 1 to {NAME_CHARS_MAX} printable characters"
             )));
         }
-        let action = self.action(caller.clone(), "console.link", &json!({ "name": who }));
+        let action = self.action(caller.clone(), Link::VERB, &json!({ "name": who }));
         let (key, _) = self.issue(&action, &who, None).await?;
         // Browsers do not send the fragment, so the key reaches no access log, and a link preview does not use it up.
         let url = format!("{}console/#/signin/{key}", self.context.config.public_url);
@@ -184,22 +184,66 @@ pub fn caller(grant: &Grant, from: &str) -> Caller {
     Caller { who: grant.who.clone(), via: "console", from: from.to_owned() }
 }
 
-/// Handles `console.revoke`: ends the links and sessions of the operator `name`, or of all operators.
-pub(crate) async fn revoke(admin: &AdminRequest<'_>) -> Result<Value, AdminError> {
-    let (access, name) = (ConsoleAccess::new(admin.context.clone()), admin.optional("name")?);
-    let now_us = admin.context.host.now_us();
-    let (mut from_us, mut sessions) = (now_us.saturating_sub(SESSION_TTL.as_micros() as Micros), 0_u64);
-    loop {
-        let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
-        let rows = admin.context.store.messages(&log_id(), range).await?;
-        let Some(last) = rows.last() else { return Ok(json!({ "sessions_ended": sessions })) };
-        from_us = last.us + 1;
-        for row in rows {
-            let Some(grant) = Grant::of(row.content.as_ref()) else { continue };
-            if grant.ends_us > now_us && (name.is_empty() || grant.who == name) {
-                access.end(row).await?;
-                sessions += u64::from(grant.link_us.is_some());
+arguments! {
+    /// Print a link that signs an operator in to the console. It works once, within 15 minutes.
+    pub struct Link {
+        /// The operator's name in the audit log [default: the operating system's user, or the certificate's name].
+        #[arg(long)]
+        name: Option<String>,
+    }
+}
+
+impl Command for Link {
+    const VERB: &'static str = "console.link";
+    const WORDS: &'static str = "console link";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = (ConsoleAccess, Caller);
+    type Output = Value;
+
+    async fn run(self, (access, caller): &(ConsoleAccess, Caller)) -> Result<Value, AdminError> {
+        access.link(caller, &self.to_json()).await
+    }
+}
+
+arguments! {
+    /// End the console's sessions and unused links.
+    pub(super) struct Revoke {
+        /// End only those of this operator.
+        #[arg(long)]
+        name: Option<String>,
+    }
+}
+
+impl Command for Revoke {
+    const VERB: &'static str = "console.revoke";
+    const WORDS: &'static str = "console revoke";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Revoked;
+
+    async fn run(self, context: &Context) -> Result<Revoked, AdminError> {
+        let (access, now_us) = (ConsoleAccess::new(context.clone()), context.host.now_us());
+        let (mut from_us, mut sessions_ended) = (now_us.saturating_sub(SESSION_TTL.as_micros() as Micros), 0);
+        loop {
+            let range =
+                MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
+            let rows = context.store.messages(&log_id(), range).await?;
+            let Some(last) = rows.last() else { return Ok(Revoked { sessions_ended }) };
+            from_us = last.us + 1;
+            for row in rows {
+                let Some(grant) = Grant::of(row.content.as_ref()) else { continue };
+                if grant.ends_us > now_us && self.name.as_ref().is_none_or(|name| grant.who == *name) {
+                    access.end(row).await?;
+                    sessions_ended += u64::from(grant.link_us.is_some());
+                }
             }
         }
     }
+}
+
+#[derive(serde::Serialize)]
+pub(super) struct Revoked {
+    sessions_ended: u64,
 }

@@ -3,6 +3,8 @@
 mod day;
 
 use super::{AdminClient, ArchiveError, ArchiveSummary};
+use actors_admin::archive_commands::{self as commands};
+use actors_admin::command::Command;
 use actors_model::archive::{ConversationList, USERS, days};
 use day::Day;
 use proto::ts;
@@ -49,13 +51,14 @@ fn write(
 ) -> Result<ArchiveSummary, ArchiveError> {
     let zip = ZipWriter::new(BufWriter::new(file));
     let mut export = Export { client, zip, day, summary: ArchiveSummary::default(), progress };
-    export.list(USERS, "users", |client, after| page(client, "archive.list_users", "users", after))?;
+    export.list(USERS, "users", |client, after| page(client, commands::ListUsers::VERB, "users", after))?;
     for list in ConversationList::ALL.into_iter().filter(|list| all || *list == ConversationList::Channels) {
         export.list(list.file(), "conversations", |client, after| conversations(client, list, after))?;
     }
     let mut after = Value::Null;
     loop {
-        let mut answer = client.request("archive.list", json!({ "all": all, "after": after }))?;
+        let mut answer =
+            client.request(commands::ListConversations::VERB, json!({ "all": all, "after": after }))?;
         for listed in answer["conversations"].as_array().into_iter().flatten() {
             let list = ConversationList::from_name(listed["list"].as_str().unwrap_or_default())
                 .unwrap_or(ConversationList::Channels);
@@ -85,8 +88,10 @@ fn conversations(
     list: ConversationList,
     after: Value,
 ) -> Result<Page, ArchiveError> {
-    let mut answer = client
-        .request("archive.list", json!({ "all": list != ConversationList::Channels, "after": after }))?;
+    let mut answer = client.request(
+        commands::ListConversations::VERB,
+        json!({ "all": list != ConversationList::Channels, "after": after }),
+    )?;
     let mut rows = Vec::new();
     for listed in answer["conversations"].as_array_mut().into_iter().flatten() {
         if listed["list"] != list.name() {
@@ -96,7 +101,7 @@ fn conversations(
         let (mut members, mut after) = (Vec::new(), Value::Null);
         loop {
             let args = json!({ "channel": conversation["id"], "after": after });
-            let mut answer = client.request("archive.members", args)?;
+            let mut answer = client.request(commands::ListMembers::VERB, args)?;
             members.extend(answer["members"].as_array_mut().map(std::mem::take).unwrap_or_default());
             after = answer["next"].take();
             if after.is_null() {
@@ -159,7 +164,7 @@ impl<'a> Export<'a> {
                 let (from, to) = (ts::format(from), ts::format(end));
                 let args =
                     json!({ "channel": id, "thread": thread, "from": from, "to": to, "as_text": true });
-                let answer = self.client.request("archive.history", args)?;
+                let answer = self.client.request(commands::History::VERB, args)?;
                 for message in answer["messages"].as_array().into_iter().flatten() {
                     let Some(us) = message["ts"].as_str().and_then(ts::parse) else { continue };
                     if message["reply_count"].as_u64().is_some_and(|count| count > 0) {

@@ -7,6 +7,8 @@ mod users;
 use super::layout::Layout;
 use super::reader::ArchiveReader;
 use super::{AdminClient, ArchiveError, ArchiveSummary};
+use actors_admin::archive_commands::{self as commands, Step};
+use actors_admin::command::Command;
 use actors_model::archive::days::ZONE_OFFSET_MAX_US;
 use actors_model::archive::ids::IdMap;
 use actors_model::archive::order::ReorderBuffer;
@@ -153,7 +155,7 @@ impl<'a> Import<'a> {
         let mut layout = Layout::new(&source.paths)?;
         let listed = users::listed_ids(&mut source, &layout.user_lists)?;
         // An empty check fails early if the node or the workspace is missing.
-        self.client.request("archive.check_users", json!({}))?;
+        self.client.request(commands::Users::CHECK_VERB, json!({}))?;
         self.find_files(&source, &mut layout)?;
         let planned = self.plan(&mut source, &layout)?;
         if layout.user_lists.is_empty() {
@@ -169,14 +171,14 @@ impl<'a> Import<'a> {
     }
 
     /// Sends one step of the import. A dry run sends its check instead.
-    fn request(&self, step: &str, mut args: Value) -> Result<Value, ArchiveError> {
+    fn request<S: Step>(&self, mut args: Value) -> Result<Value, ArchiveError> {
         if !self.dry_run {
-            return self.client.request(&format!("archive.{step}"), args);
+            return self.client.request(S::VERB, args);
         }
         let mut pending = BTreeSet::new();
         self.collect_pending_users(&args, &mut pending);
         args["pending_users"] = json!(pending);
-        self.client.request(&format!("archive.check_{step}"), args)
+        self.client.request(S::CHECK_VERB, args)
     }
 
     fn report_bad_file(&mut self, name: &str, problem: Option<String>) {
@@ -227,7 +229,9 @@ impl<'a> Import<'a> {
         // The final request unarchives the conversation, unless it was archived in the source workspace.
         state.metadata["is_archived"] = (state.metadata["is_archived"] == true).into();
         for part in members.chain([state.metadata.clone()]) {
-            let answer = self.request("settle", json!({ "channel": local_id, "conversation": part }))?;
+            let answer = self
+                .client
+                .request(commands::Settle::VERB, json!({ "channel": local_id, "conversation": part }))?;
             self.summary.add_skipped("conversation settings", &answer);
         }
         Ok(())
@@ -313,7 +317,8 @@ impl<'a> Import<'a> {
             self.summary.skip("messages: of a conversation that was left out".into(), count);
             return Ok(());
         };
-        let answer = self.request("messages", json!({ "channel": local_id, "messages": messages }))?;
+        let answer =
+            self.request::<commands::Messages>(json!({ "channel": local_id, "messages": messages }))?;
         self.summary.add_response("messages", &answer);
         let before = state.messages / PROGRESS_INTERVAL;
         state.messages += count;
@@ -357,7 +362,7 @@ impl<'a> Import<'a> {
     /// Finds or creates a conversation. A channel stays apart from another one of this archive that has its name.
     fn create(&self, state: &ConversationImport, mut args: Value) -> Result<Value, ArchiveError> {
         if matches!(state.list, ConversationList::Channels | ConversationList::Groups) {
-            let checked = self.client.request("archive.check_conversation", args.clone())?;
+            let checked = self.client.request(commands::Conversation::CHECK_VERB, args.clone())?;
             if checked["namesake"].as_str().is_some_and(|id| self.taken_channels.contains(id)) {
                 args["separate"] = true.into();
                 if !state.team.is_empty() {
@@ -365,7 +370,7 @@ impl<'a> Import<'a> {
                 }
             }
         }
-        self.request("conversation", args)
+        self.request::<commands::Conversation>(args)
     }
 
     fn reactions(
@@ -401,7 +406,8 @@ impl<'a> Import<'a> {
         all: bool,
     ) -> Result<(), ArchiveError> {
         let Some(messages) = state.batch.take(all) else { return Ok(()) };
-        let answer = self.request("reactions", json!({ "channel": local_id, "messages": messages }))?;
+        let answer =
+            self.request::<commands::Reactions>(json!({ "channel": local_id, "messages": messages }))?;
         self.summary.add_response("reactions", &answer);
         Ok(())
     }

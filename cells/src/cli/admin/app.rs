@@ -1,77 +1,13 @@
-//! `waggle admin app`: manages Slack apps and their bots.
+//! Reads the manifests of `waggle admin app`, and formats its results.
 
 use crate::cli::table;
 use cells_machine::text_file;
 use cells_machine::text_file::NO_BREAK_SPACE;
-use clap::{Args, Subcommand};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::path::Path;
 
-#[derive(Debug, Subcommand)]
-pub(super) enum App {
-    /// Create an app and print its credentials as environment variables.
-    Create(Create),
-    /// Update an app from a manifest. Its tokens and secrets stay valid. Prints a new bot token if the bot's scopes
-    /// change.
-    Change {
-        /// Name or id of the app's bot.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Slack app manifest, in YAML or JSON.
-        #[arg(long, value_name = "FILE", value_parser = read_manifest)]
-        manifest: Value,
-    },
-    /// Install an app from another workspace and print its bot token for this one.
-    Install {
-        /// The app's client id, as shown by `list` in the workspace that created it.
-        client_id: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    },
-    /// List the apps of a workspace.
-    List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    },
-}
-
-#[derive(Debug, Args)]
-pub(super) struct Create {
-    /// The app's name, if no manifest is given.
-    #[arg(required_unless_present = "manifest", conflicts_with = "manifest")]
-    name: Option<String>,
-    /// Workspace name or id.
-    #[arg(long)]
-    workspace: String,
-    /// Slack app manifest, in YAML or JSON, with the app's name, scopes, events and slash commands.
-    #[arg(long, value_name = "FILE", value_parser = read_manifest)]
-    manifest: Option<Value>,
-}
-
-impl App {
-    pub(super) fn request(self) -> (&'static str, Value) {
-        let Create { name, workspace, manifest } = match self {
-            Self::List { workspace } => return ("app.list", json!({ "workspace": workspace })),
-            Self::Install { client_id, workspace } => {
-                return ("app.install", json!({ "client_id": client_id, "workspace": workspace }));
-            }
-            Self::Change { user, workspace, manifest } => {
-                let args = json!({ "user": user, "workspace": workspace, "manifest": manifest });
-                return ("app.change", args);
-            }
-            Self::Create(create) => create,
-        };
-        let manifest = manifest.unwrap_or_else(|| json!({ "display_information": { "name": name } }));
-        ("app.create", json!({ "workspace": workspace, "manifest": manifest }))
-    }
-}
-
 /// Reads a manifest in JSON or YAML. JSON is tried first, because the YAML parser rejects some of its escapes.
-fn read_manifest(path: &str) -> Result<Value, String> {
+pub(super) fn read_manifest(path: &str) -> Result<Value, String> {
     let text = text_file::read(Path::new(path)).map_err(|error| error.to_string())?;
     let hint = text_file::syntax_hint(&text);
     let json_error = match serde_json::from_str(&text) {
@@ -130,6 +66,7 @@ pub(super) fn listing(result: &Value) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn the_listing_says_how_each_app_receives_events() {

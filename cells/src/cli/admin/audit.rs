@@ -4,22 +4,17 @@ use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, table};
 use crate::cli::terminal::escape;
 use crate::cli::{exit, output};
-use actors_admin::audit::PAGE_ENTRIES_MAX;
+use actors_admin::audit::List;
 use cells_operator::Request;
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
 use time::OffsetDateTime;
 
 #[derive(Debug, Args)]
 pub(super) struct Audit {
-    /// Number of entries per page.
-    #[arg(long, value_name = "N", default_value_t = PAGE_ENTRIES_MAX,
-          value_parser = clap::value_parser!(u64).range(1..=PAGE_ENTRIES_MAX))]
-    limit: u64,
-    /// Continue with older entries, from the cursor that the previous page printed.
-    #[arg(long, value_name = "CURSOR")]
-    before: Option<String>,
+    #[command(flatten)]
+    list: List,
     /// Print all pages. With --json, each page is one line.
     #[arg(long)]
     all: bool,
@@ -27,8 +22,7 @@ pub(super) struct Audit {
 
 impl Audit {
     pub(super) fn run(self, node: Option<PathBuf>, is_json: bool) -> ExitCode {
-        let args = json!({ "limit": self.limit, "before": self.before });
-        let mut request = Request { verb: "audit.list".to_owned(), args };
+        let mut request = Request::of(&self.list);
         loop {
             let page = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
                 Ok(page) => page,
@@ -86,6 +80,7 @@ fn utc(at_us: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn an_entry_is_one_line_whatever_its_arguments_contain() {

@@ -3,16 +3,8 @@
 use crate::cli::exit;
 use crate::cli::request::request_or_exit_code;
 use cells_operator::Request;
-use clap::Args;
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
-
-#[derive(Debug, Args)]
-pub(super) struct Filter {
-    /// Workspace name or id.
-    #[arg(long)]
-    pub(super) workspace: String,
-}
 
 /// Sends a request. While the result names a `next` page, requests that page too and joins the lists.
 pub(super) fn request_all_pages(node: Option<PathBuf>, mut request: Request) -> Result<Value, ExitCode> {

@@ -15,14 +15,6 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-#[derive(Debug, Subcommand)]
-pub(super) enum StoreCommand {
-    /// Count the stored data, by workspace.
-    Stat,
-    #[command(flatten)]
-    Database(DatabaseCommand),
-}
-
 /// A command that connects to the database itself.
 #[derive(Debug, Subcommand)]
 pub(super) enum DatabaseCommand {

@@ -5,44 +5,37 @@ use super::progress::{Outcome, Wait};
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, table};
 use crate::cli::{exit, output};
+use actors::node::commands::{Drain, Rebalance, Undrain};
 use cells_operator::Request;
 use clap::{Args, Subcommand, value_parser};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 /// A subcommand that moves work between nodes.
 #[derive(Debug, Subcommand)]
 pub(super) enum MoveCommand {
-    /// Move the channels and clients of a cell or node to the others, or the clients of a region to the next one. The
-    /// drain lasts until `undrain`.
     Drain {
-        /// The name of a region, cell or node.
-        #[arg(value_name = "REGION|CELL|NODE")]
-        target: String,
-        /// The share of a cell's blocks to move, from 1 to 100. Repeat the command to raise it.
-        #[arg(long, value_name = "P", default_value_t = 100, allow_negative_numbers = true,
-              value_parser = value_parser!(u8).range(1..=100))]
-        percent: u8,
+        #[command(flatten)]
+        command: Drain,
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// End the drain of a region, cell or node, and move its share of the work back.
     Undrain {
-        /// The name of a drained region, cell or node.
-        #[arg(value_name = "REGION|CELL|NODE")]
-        target: String,
+        #[command(flatten)]
+        command: Undrain,
         #[command(flatten)]
         options: MoveOptions,
     },
-    /// Move every slot to the node that the hash ring assigns to it, without waiting for a stable membership.
-    Rebalance(MoveOptions),
+    Rebalance {
+        #[command(flatten)]
+        command: Rebalance,
+        #[command(flatten)]
+        options: MoveOptions,
+    },
 }
 
 #[derive(Debug, Args)]
 pub(super) struct MoveOptions {
-    /// Show the moves and change nothing.
-    #[arg(long)]
-    dry_run: bool,
     /// How long to wait for the work to move. After that, exit with code 6; the order stays in force.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..=86_400))]
     timeout: u64,
@@ -50,20 +43,13 @@ pub(super) struct MoveOptions {
 
 impl MoveCommand {
     pub(super) fn run(&self, node: Option<PathBuf>, is_json: bool) -> anyhow::Result<ExitCode> {
-        let (verb, mut args, options, drained) = match self {
-            Self::Drain { target, percent, options } => (
-                "cluster.drain",
-                json!({ "target": target, "percent": percent }),
-                options,
-                Some(target.as_str()),
-            ),
-            Self::Undrain { target, options } => {
-                ("cluster.undrain", json!({ "target": target }), options, None)
+        let (request, options, drained) = match self {
+            Self::Drain { command, options } => {
+                (Request::of(command), options, Some(command.target.as_str()))
             }
-            Self::Rebalance(options) => ("cluster.rebalance", json!({}), options, None),
+            Self::Undrain { command, options } => (Request::of(command), options, None),
+            Self::Rebalance { command, options } => (Request::of(command), options, None),
         };
-        args["dry_run"] = options.dry_run.into();
-        let request = Request { verb: verb.to_owned(), args };
         let mut answer = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
             Ok(answer) => answer,
             // The command line is valid, so the node has refused the order because of the cluster's state.
@@ -76,7 +62,7 @@ impl MoveCommand {
         }
         let mut summary =
             format!("dry run: {} would move{}; nothing was changed", work(&order), destination(&order));
-        if !options.dry_run {
+        if order["dry_run"] != true {
             let wait = Wait { node, drained, order: &order, timeout: Duration::from_secs(options.timeout) };
             match wait.run() {
                 Outcome::Moved { took, left } => {
@@ -102,10 +88,12 @@ impl MoveCommand {
     fn summary(&self, order: &Value, took: Duration, left: &Value) -> String {
         let target = cell(&order["target"]);
         let state = match self {
-            Self::Drain { percent: 100, .. } => format!("{target} is drained"),
-            Self::Drain { percent, .. } => format!("{target} is {percent} % drained"),
+            Self::Drain { command: Drain { percent: Some(percent @ ..100), .. }, .. } => {
+                format!("{target} is {percent} % drained")
+            }
+            Self::Drain { .. } => format!("{target} is drained"),
             Self::Undrain { .. } => format!("{target} is no longer drained"),
-            Self::Rebalance(_) => "the ring is balanced".to_owned(),
+            Self::Rebalance { .. } => "the ring is balanced".to_owned(),
         };
         let mut text = match (self, order["is_region"] == true) {
             (Self::Undrain { .. }, true) => {

@@ -3,9 +3,10 @@
 use super::list;
 use crate::cli::exit;
 use crate::cli::request::request_or_exit_code;
+use actors::node::commands::Moves;
 use cells_operator::Request;
 use indicatif::{ProgressBar, ProgressStyle};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::{
     path::PathBuf,
     thread,
@@ -73,7 +74,9 @@ impl Stage {
 impl Wait<'_> {
     #[allow(clippy::disallowed_methods, reason = "a CLI process has no `Host` to provide a clock")]
     pub(super) fn run(&self) -> Outcome {
-        let request = Request { verb: "cluster.moves".to_owned(), args: json!({ "target": self.drained }) };
+        let mut moves = Moves::default();
+        moves.target = self.drained.map(str::to_owned);
+        let request = Request::of(&moves);
         let total = self.order["slots"].as_u64().unwrap_or_default();
         let (begun, mut display) = (Instant::now(), Display::new(total));
         let (mut failures, mut slots_left, mut slots_moved_at) = (0, total, None);
@@ -150,6 +153,7 @@ impl Drop for Display {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn only_a_current_report_without_work_left_ends_the_wait() {

@@ -5,6 +5,7 @@ use super::{hot_spots, list, state};
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, uptime};
 use crate::cli::{exit, output};
+use actors::node::commands::Status;
 use cells_operator::Request;
 use clap::Args;
 use serde_json::{Value, json};
@@ -33,7 +34,9 @@ const CLEAR: &str = "\x1b[2J\x1b[H";
 
 impl Top {
     pub(super) fn run(&self, node: Option<PathBuf>, is_json: bool) -> anyhow::Result<ExitCode> {
-        let request = Request { verb: "cluster.status".to_owned(), args: json!({ "hot_spots": true }) };
+        let mut status = Status::default();
+        status.hot_spots = Some(true);
+        let request = Request::of(&status);
         let poll = || request_or_exit_code(node.clone(), &request, exit::UNKNOWN);
         let mut before = match poll() {
             Ok(answer) => list(&answer["nodes"]),

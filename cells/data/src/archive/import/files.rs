@@ -5,6 +5,8 @@ use super::Import;
 use crate::archive::ArchiveError;
 use crate::archive::layout::{DayFile, Layout};
 use crate::archive::reader::ArchiveReader;
+use actors_admin::archive_commands::{self as commands};
+use actors_admin::command::Command;
 use actors_model::archive::{is_change_notice, reason};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -63,7 +65,7 @@ impl Import<'_> {
         layout: &mut Layout,
     ) -> Result<(), ArchiveError> {
         let Some(files) = &mut self.files else { return Ok(()) };
-        self.client.request("archive.check_files", json!({}))?;
+        self.client.request(commands::CheckFiles::VERB, json!({}))?;
         layout.others.retain(|entry| {
             let path = source.name(*entry);
             id_in(&path).map(|id| files.entries.entry(id.to_owned()).or_default().push(*entry)).is_none()
@@ -126,7 +128,7 @@ impl Import<'_> {
         while !batch.is_empty() {
             let files: Vec<&Value> = batch.iter().map(|file| &file.request).collect();
             let answer =
-                self.client.request("archive.files", json!({ "channel": channel, "files": files }))?;
+                self.client.request(commands::Files::VERB, json!({ "channel": channel, "files": files }))?;
             self.summary.add_response(KIND, &answer);
             let listed = |name: &str| answer[name].as_array().map_or(&[][..], Vec::as_slice);
             for failed in listed("failed") {
@@ -161,7 +163,7 @@ impl Import<'_> {
             let content = BASE64_STANDARD.encode(piece);
             let args =
                 json!({ "channel": channel, "file": file.request, "offset": offset, "content": content });
-            let answer = self.client.request("archive.file_content", args)?;
+            let answer = self.client.request(commands::FileContent::VERB, args)?;
             Ok(answer["failed"].as_str().map(str::to_owned))
         };
         let problem = source.each_piece(entry, PIECE_BYTES, |piece| {

@@ -4,6 +4,7 @@ use super::plan::PlannedConversation;
 use super::{BATCH_ROWS_MAX, Batch, Import};
 use crate::archive::ArchiveError;
 use crate::archive::reader::ArchiveReader;
+use actors_admin::archive_commands::{self as commands, Step};
 use actors_model::archive::USERS;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -54,7 +55,7 @@ impl Import<'_> {
         let ids: BTreeSet<String> = members.filter_map(|id| id.as_str().map(str::to_owned)).collect();
         let users: Vec<Value> = ids.iter().map(|id| json!({ "id": id })).collect();
         for users in users.chunks(BATCH_ROWS_MAX) {
-            if self.client.request("archive.check_users", json!({ "users": users }))?["new"] != 0 {
+            if self.client.request(commands::Users::CHECK_VERB, json!({ "users": users }))?["new"] != 0 {
                 return Err(ArchiveError::unusable(format!(
                     "the archive has no {USERS}, and the workspace lacks some of its users. Add the file first, \
                      because a later import cannot correct the authors of messages"
@@ -91,7 +92,7 @@ impl Import<'_> {
     }
 
     fn send_users(&mut self, users: &[Value]) -> Result<(), ArchiveError> {
-        let matches = self.client.request("archive.check_users", json!({ "users": users }))?;
+        let matches = self.client.request(commands::Users::CHECK_VERB, json!({ "users": users }))?;
         let mut separate = Vec::new();
         for id in users.iter().filter_map(|user| user["id"].as_str()) {
             let local_id = matches["ids"][id].as_str().unwrap_or(id);
@@ -99,7 +100,7 @@ impl Import<'_> {
                 separate.push(id);
             }
         }
-        let answer = self.request("users", json!({ "users": users, "separate": separate }))?;
+        let answer = self.request::<commands::Users>(json!({ "users": users, "separate": separate }))?;
         for user in users {
             let id = user["id"].as_str().unwrap_or_default();
             let Some(local_id) = answer["ids"][id].as_str() else { continue };

@@ -1,0 +1,423 @@
+//! The requests of an import and of an export, which `waggle admin import` and `export` send. Their results are in
+//! Slack's formats.
+
+use super::{Mode, conversations, export, files, messages, users};
+use crate::command::{Arguments, Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments};
+use actors_context::Context;
+use serde_json::Value;
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[
+    define::<Users>(),
+    define::<Check<Users>>(),
+    define::<Conversation>(),
+    define::<Check<Conversation>>(),
+    define::<Messages>(),
+    define::<Check<Messages>>(),
+    define::<Reactions>(),
+    define::<Check<Reactions>>(),
+    define::<Settle>(),
+    define::<Files>(),
+    define::<FileContent>(),
+    define::<CheckFiles>(),
+    define::<ListUsers>(),
+    define::<ListConversations>(),
+    define::<ListMembers>(),
+    define::<History>(),
+];
+
+/// A step of an import that a dry run can predict.
+pub trait Step: Command<Target = Context> {
+    /// The verb of the prediction. It is not a flag, because an older node would ignore a flag and write.
+    const CHECK_VERB: &'static str;
+    /// Returns the result that the step would have.
+    fn check(self, context: &Context) -> impl Future<Output = Result<Self::Output, AdminError>> + Send;
+}
+
+/// The prediction of a step.
+#[derive(Debug, clap::Args)]
+pub struct Check<S: Step> {
+    #[command(flatten)]
+    step: S,
+}
+
+impl<S: Step> Arguments for Check<S> {
+    fn from_json(args: &Value) -> Result<Self, AdminError> {
+        Ok(Self { step: S::from_json(args)? })
+    }
+    fn to_json(&self) -> Value {
+        self.step.to_json()
+    }
+    fn is_plain(name: &str) -> bool {
+        S::is_plain(name)
+    }
+}
+
+impl<S: Step> Command for Check<S> {
+    const VERB: &'static str = S::CHECK_VERB;
+    const RIGHT: Right = S::RIGHT;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = S::Output;
+
+    async fn run(self, context: &Context) -> Result<S::Output, AdminError> {
+        self.step.check(context).await
+    }
+}
+
+arguments! {
+    /// A batch of users.
+    pub struct Users {
+        /// Workspace name or id.
+        workspace: String,
+        /// The users, in Slack's format.
+        #[arg(skip)]
+        users: Value,
+        /// The ids of those who must not be matched with an existing user.
+        #[arg(skip)]
+        separate: Value,
+    }
+}
+
+impl Command for Users {
+    const VERB: &'static str = "archive.users";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        users::import_users(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Users {
+    const CHECK_VERB: &'static str = "archive.check_users";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        users::import_users(context, &self, Mode::Check).await
+    }
+}
+
+arguments! {
+    /// A conversation, without its messages.
+    pub struct Conversation {
+        /// Workspace name or id.
+        workspace: String,
+        /// The list of the export that has it: channels, groups, dms or mpims.
+        list: String,
+        /// The conversation, in Slack's format.
+        #[arg(skip)]
+        conversation: Value,
+        /// The time of its first message.
+        #[arg(skip)]
+        first: Value,
+        /// Whether it must not be merged with a channel of the same name.
+        #[arg(skip)]
+        separate: bool,
+        /// The users that a dry run would have created.
+        #[arg(skip)]
+        pending_users: Value,
+    }
+}
+
+impl Command for Conversation {
+    const VERB: &'static str = "archive.conversation";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        conversations::import_conversation(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Conversation {
+    const CHECK_VERB: &'static str = "archive.check_conversation";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        conversations::import_conversation(context, &self, Mode::Check).await
+    }
+}
+
+arguments! {
+    /// A batch of messages of one conversation.
+    pub struct Messages {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The messages, in Slack's format.
+        #[arg(skip)]
+        messages: Value,
+        /// The users that a dry run would have created.
+        #[arg(skip)]
+        pending_users: Value,
+    }
+}
+
+impl Command for Messages {
+    const VERB: &'static str = "archive.messages";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_messages(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Messages {
+    const CHECK_VERB: &'static str = "archive.check_messages";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_messages(context, &self, Mode::Check).await
+    }
+}
+
+arguments! {
+    /// The reactions to a batch of messages of one conversation.
+    pub struct Reactions {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The messages, in Slack's format.
+        #[arg(skip)]
+        messages: Value,
+        /// The users that a dry run would have created.
+        #[arg(skip)]
+        pending_users: Value,
+    }
+}
+
+impl Command for Reactions {
+    const VERB: &'static str = "archive.reactions";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_reactions(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Reactions {
+    const CHECK_VERB: &'static str = "archive.check_reactions";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_reactions(context, &self, Mode::Check).await
+    }
+}
+
+arguments! {
+    /// A conversation's final members and settings.
+    pub struct Settle {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The conversation, in Slack's format.
+        #[arg(skip)]
+        conversation: Value,
+        /// The users that a dry run would have created.
+        #[arg(skip)]
+        pending_users: Value,
+    }
+}
+
+impl Command for Settle {
+    const VERB: &'static str = "archive.settle";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        conversations::finalize(context, &self).await
+    }
+}
+
+arguments! {
+    /// The files of imported messages.
+    pub struct Files {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The files, each with `ts`, `id` and `in_archive`.
+        #[arg(skip)]
+        files: Value,
+    }
+}
+
+impl Command for Files {
+    const VERB: &'static str = "archive.files";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        files::import_files(context, &self).await
+    }
+}
+
+arguments! {
+    /// A part of a file from the archive.
+    pub struct FileContent {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The file, with `ts` and `id`.
+        #[arg(skip)]
+        file: Value,
+        /// The position of the part, in bytes.
+        #[arg(skip)]
+        offset: Option<u64>,
+        /// The part, in base64.
+        #[arg(skip)]
+        content: Value,
+    }
+}
+
+impl Command for FileContent {
+    const VERB: &'static str = "archive.file_content";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Batch;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        files::receive(context, &self).await
+    }
+}
+
+arguments! {
+    /// Asks whether the node stores files.
+    pub struct CheckFiles {}
+}
+
+impl Command for CheckFiles {
+    const VERB: &'static str = "archive.check_files";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        files::check(context)
+    }
+}
+
+arguments! {
+    /// Asks for a page of users.
+    pub struct ListUsers {
+        /// Workspace name or id.
+        workspace: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl Command for ListUsers {
+    const VERB: &'static str = "archive.list_users";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        export::users(context, &self).await
+    }
+}
+
+arguments! {
+    /// Asks for a page of conversations.
+    pub struct ListConversations {
+        /// Workspace name or id.
+        workspace: String,
+        /// Whether to include private and direct ones.
+        #[arg(skip)]
+        all: bool,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl Command for ListConversations {
+    const VERB: &'static str = "archive.list";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        export::conversations(context, &self).await
+    }
+}
+
+arguments! {
+    /// Asks for a page of a conversation's members.
+    pub struct ListMembers {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl Command for ListMembers {
+    const VERB: &'static str = "archive.members";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        export::members(context, &self).await
+    }
+}
+
+arguments! {
+    /// Asks for a page of messages.
+    pub struct History {
+        /// Workspace name or id.
+        workspace: String,
+        /// The conversation's id in this installation.
+        channel: String,
+        /// The time of the first message.
+        #[arg(skip)]
+        from: Option<String>,
+        /// The time of the last message.
+        #[arg(skip)]
+        to: Option<String>,
+        /// The time of the parent, for a thread's replies.
+        #[arg(skip)]
+        thread: Option<String>,
+        /// Whether to return each message as JSON text.
+        #[arg(skip)]
+        as_text: bool,
+    }
+}
+
+impl Command for History {
+    const VERB: &'static str = "archive.history";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        export::history(context, &self).await
+    }
+}

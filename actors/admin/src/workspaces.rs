@@ -1,0 +1,210 @@
+//! The commands that create, list and describe workspaces.
+
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find};
+use crate::{retention, write_behind};
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_context::workspaces;
+use actors_model::command::{Command as LogCommand, Operation};
+use actors_store::READ_ROWS_MAX;
+use cluster::ownership::slots::BLOCKS;
+use proto::id::{Spread, WorkspaceId};
+use proto::refusal::Refusal;
+use serde::Serialize;
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Create>(), define::<List>(), define::<Show>(), define::<Count>()];
+
+arguments! {
+    /// Create a workspace and print its id.
+    struct Create {
+        /// The workspace's name.
+        name: String,
+        /// Number of 16-slot blocks to spread its channels over: a power of two from 1 to 256. Each block lives on at
+        /// most four nodes. Cannot be changed later.
+        #[arg(long, value_name = "N")]
+        spread: Option<u64>,
+        /// Place the whole workspace on this block (0 to 255), to isolate it from other workspaces.
+        #[arg(long, value_name = "N", conflicts_with = "spread")]
+        block: Option<u64>,
+    }
+}
+
+impl Command for Create {
+    const VERB: &'static str = "workspace.create";
+    const WORDS: &'static str = "workspace create";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Created;
+
+    async fn run(self, context: &Context) -> Result<Created, AdminError> {
+        if context.store.workspaces().await?.iter().any(|(_, row)| row.name == self.name) {
+            return Err(Refusal::Named("name_taken").into());
+        }
+        let id = WorkspaceId::new(context.host.entropy().next_u64(), self.spread()?);
+        let id = create_workspace(context, &self.name, id).await?;
+        Ok(Created { id: id.to_string(), name: self.name })
+    }
+}
+
+#[derive(Serialize)]
+struct Created {
+    id: String,
+    name: String,
+}
+
+impl Create {
+    /// Returns the workspace's placement: the number of slot blocks to spread over, or one specific block.
+    fn spread(&self) -> Result<Spread, AdminError> {
+        let (usage, blocks) = (|why: &str| Err(AdminError::Usage(why.to_owned())), u64::from(BLOCKS));
+        match (self.spread, self.block) {
+            (None, None) => Ok(Spread::Blocks(0)),
+            (Some(span), None) if span.is_power_of_two() && span <= blocks => {
+                Ok(Spread::Blocks(span.ilog2() as u8))
+            }
+            (None, Some(block)) if block < blocks => Ok(Spread::Block(block as u8)),
+            (None, Some(_)) => usage("block must be between 0 and 255"),
+            (Some(_), None) => usage("spread must be a power of two between 1 and 256"),
+            (Some(_), Some(_)) => usage("spread and block cannot be used together"),
+        }
+    }
+}
+
+arguments! {
+    /// List all workspaces.
+    struct List {}
+}
+
+impl Command for List {
+    const VERB: &'static str = "workspace.list";
+    const WORDS: &'static str = "workspace list";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Workspaces<Listed>;
+
+    async fn run(self, context: &Context) -> Result<Workspaces<Listed>, AdminError> {
+        let all = context.store.workspaces().await?.into_iter();
+        let listed = all.map(|(id, row)| Listed { id: id.to_string(), name: row.name, domain: row.domain });
+        Ok(Workspaces { workspaces: listed.collect() })
+    }
+}
+
+#[derive(Serialize)]
+struct Workspaces<Row> {
+    workspaces: Vec<Row>,
+}
+
+#[derive(Serialize)]
+struct Listed {
+    id: String,
+    name: String,
+    domain: String,
+}
+
+arguments! {
+    /// Describe a workspace.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Show {
+    const VERB: &'static str = "workspace.show";
+    const RIGHT: Right = Right::Inspect;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Shown;
+
+    async fn run(self, context: &Context) -> Result<Shown, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let row = workspaces::row(context, &workspace).await?.unwrap_or_default();
+        let retention =
+            retention::in_force(context, actors_retention::Period::of(context, &workspace).await?);
+        let write_behind = write_behind::read(context, &workspace).await?;
+        Ok(Shown {
+            id: workspace.to_string(),
+            name: row.name,
+            domain: row.domain,
+            created_us: row.created_us,
+            retention,
+            write_behind,
+        })
+    }
+}
+
+#[derive(Serialize)]
+struct Shown {
+    id: String,
+    name: String,
+    domain: String,
+    created_us: u64,
+    retention: String,
+    write_behind: bool,
+}
+
+arguments! {
+    /// Count the stored data, by workspace.
+    struct Count {}
+}
+
+impl Command for Count {
+    const VERB: &'static str = "store.stat";
+    const WORDS: &'static str = "store stat";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Workspaces<Counted>;
+
+    async fn run(self, context: &Context) -> Result<Workspaces<Counted>, AdminError> {
+        let (store, mut workspaces) = (&context.store, Vec::new());
+        for (id, row) in store.workspaces().await? {
+            let users = load::all_pages(|after| store.users(&id, after, READ_ROWS_MAX)).await?.len();
+            let conversations =
+                load::all_pages(|after| store.conversations(&id, after, READ_ROWS_MAX)).await?.len();
+            workspaces.push(Counted { id: id.to_string(), name: row.name, users, conversations });
+        }
+        Ok(Workspaces { workspaces })
+    }
+}
+
+#[derive(Serialize)]
+struct Counted {
+    id: String,
+    name: String,
+    users: usize,
+    conversations: usize,
+}
+
+pub(crate) async fn create_workspace(
+    context: &Context,
+    name: &str,
+    id: WorkspaceId,
+) -> Result<WorkspaceId, AdminError> {
+    let verb = Operation::CreateWorkspace { name: name.to_owned(), domain: domain(name) };
+    context.execute(Context::workspace(&id), LogCommand::system("", verb)).await?;
+    Ok(id)
+}
+
+/// Derives a URL-safe domain from a name: lower-case letters, digits and dashes.
+fn domain(name: &str) -> String {
+    let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
+    let domain: String = name.chars().map(plain).collect();
+    domain.trim_matches('-').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn domain_is_a_url_safe_form_of_the_name() {
+        for (name, expected) in [("Acme Inc.", "acme-inc"), ("demo", "demo"), ("Überall", "berall")] {
+            assert_eq!(domain(name), expected, "{name}");
+        }
+    }
+}

@@ -1,0 +1,382 @@
+//! The operator commands that concern the whole node or its cluster. Those on one workspace are in `actors_admin`.
+
+use super::Node;
+use actors_admin::audit::console;
+use actors_admin::command::{Command, Definition, Description, Effect, Right, define};
+use actors_admin::{AdminError, arguments};
+use actors_channel::router::Router;
+use actors_store::identity::StoreIdentity;
+use cluster::ownership::layout::{DrainOrigin, Order};
+use futures::future::join;
+use serde_json::{Value, json};
+
+const COMMANDS: &[Definition<Node>] = &[
+    define::<Status>(),
+    define::<Ring>(),
+    define::<Health>(),
+    define::<Placement>(),
+    define::<Trace>(),
+    define::<Forget>(),
+    define::<Drain>(),
+    define::<Undrain>(),
+    define::<Rebalance>(),
+    define::<Moves>(),
+    define::<Latency>(),
+    define::<Slots>(),
+];
+
+fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
+    COMMANDS.iter().chain(super::search::COMMANDS)
+}
+
+/// Returns the descriptions of all operator commands.
+pub fn descriptions() -> impl Iterator<Item = Description> {
+    let own = own_commands().map(|command| command.description);
+    let link = Description::of::<console::Link>();
+    [link].into_iter().chain(actors_admin::commands().map(|command| command.description)).chain(own)
+}
+
+/// Returns the description of the command with this verb.
+pub fn describe(verb: &str) -> Option<Description> {
+    descriptions().find(|command| command.verb == verb)
+}
+
+impl Node {
+    /// Runs an operator command. The caller checks the right and writes the audit log.
+    pub async fn operate(&self, verb: &str, args: &Value) -> Result<Value, AdminError> {
+        match own_commands().find(|command| command.description.verb == verb) {
+            Some(command) => (command.run)(self, args).await,
+            None => actors_admin::run(&self.context, verb, args).await,
+        }
+    }
+
+    /// Returns a result about the cluster: one field, beside this node's name and its view of the cells and regions.
+    fn answer(&self, key: &str, value: Value) -> Value {
+        let overview = self.overview();
+        json!({
+            "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str(), "cells": overview.cells(),
+            "region": overview.region(), "regions": overview.regions(), key: value,
+        })
+    }
+}
+
+arguments! {
+    /// List the nodes with their state, slots and sessions, and the background jobs.
+    pub struct Status {
+        /// Whether the operator socket adds the busiest workspaces and channels.
+        #[arg(skip)]
+        hot_spots: Option<bool>,
+    }
+}
+
+impl Command for Status {
+    const VERB: &'static str = "cluster.status";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        let mut answer = node.answer("nodes", node.status().await);
+        let store = node.context.router.extensions().get::<StoreIdentity>();
+        answer["store"] = store.map(|store| store.to_string()).into();
+        Ok(answer)
+    }
+}
+
+arguments! {
+    /// Compare each node's slots with its assignment on the hash ring.
+    pub struct Ring {}
+}
+
+impl Command for Ring {
+    const VERB: &'static str = "cluster.ring";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        Ok(node.answer("nodes", json!(node.overview().ring())))
+    }
+}
+
+arguments! {
+    /// Check the cluster's health. If there are issues, print one per line and exit with code 1.
+    pub struct Health {}
+}
+
+impl Command for Health {
+    const VERB: &'static str = "cluster.health";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        let gray = super::gray::gray_cells(&node.context, node.cluster.as_ref());
+        let (mut troubles, gray) = join(node.health_issues(), gray).await;
+        node.add_obstacles(&mut troubles);
+        troubles.extend(gray.iter().map(ToString::to_string));
+        let mut answer = node.answer("troubles", json!(troubles));
+        answer["gray_cells"] = json!(gray);
+        Ok(answer)
+    }
+}
+
+arguments! {
+    /// Show which node owns a channel.
+    pub struct Placement {
+        /// Channel name or id.
+        channel: String,
+        /// Workspace name or id. Required if there are several workspaces.
+        #[arg(long)]
+        workspace: Option<String>,
+    }
+}
+
+impl Command for Placement {
+    const VERB: &'static str = "cluster.placement";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        let (workspace, log) =
+            actors_admin::log(&node.context, self.workspace.as_deref(), &self.channel).await?;
+        let mut answer = node.answer("placement", json!(node.overview().slot(Router::slot(&log))));
+        answer["workspace"] = workspace.as_str().into();
+        answer["channel"] = log.channel.to_string().into();
+        Ok(answer)
+    }
+}
+
+arguments! {
+    /// Trace a message from its sender through its owner and the store to each gateway.
+    pub struct Trace {
+        /// CHANNEL/TS, such as general/1767225600.000100, or the link to the message.
+        message: LongText,
+        /// Workspace name or id. Required if there are several workspaces.
+        #[arg(long)]
+        workspace: Option<String>,
+    }
+}
+
+impl Command for Trace {
+    const VERB: &'static str = "cluster.trace";
+    const RIGHT: Right = Right::Inspect;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        Ok(node.answer("trace", node.trace(self.workspace.as_deref(), &self.message.0).await?))
+    }
+}
+
+/// A text without the usual limit on its length, because it may be a URL.
+#[derive(Debug, Clone, Default)]
+pub struct LongText(String);
+
+impl From<String> for LongText {
+    fn from(text: String) -> Self {
+        Self(text)
+    }
+}
+
+impl actors_admin::command::Argument for LongText {
+    fn read(_: &str, value: &Value) -> Result<Self, AdminError> {
+        Ok(Self(value.as_str().unwrap_or_default().to_owned()))
+    }
+    fn write(&self) -> Value {
+        self.0.as_str().into()
+    }
+}
+
+arguments! {
+    /// Remove a permanently dead node and print the remaining members.
+    pub struct Forget {
+        /// The node's name.
+        member: String,
+    }
+}
+
+impl Command for Forget {
+    const VERB: &'static str = "cluster.forget";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        let standalone = || AdminError::Usage("cannot forget a member: this node is standalone".to_owned());
+        Ok(node.answer("members", node.cluster.as_ref().ok_or_else(standalone)?.forget(&self.member).await?))
+    }
+}
+
+arguments! {
+    /// Move the channels and clients of a cell or node to the others, or the clients of a region to the next one. The
+    /// drain lasts until `undrain`.
+    pub struct Drain {
+        /// The name of a region, cell or node.
+        #[arg(value_name = "REGION|CELL|NODE")]
+        target: String,
+        /// The share of a cell's blocks to move, from 1 to 100. Repeat the command to raise it.
+        #[arg(long, value_name = "P", default_value = "100", allow_negative_numbers = true,
+              value_parser = clap::value_parser!(u64).range(1..=100))]
+        percent: Option<u64>,
+        /// Show the moves and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    }
+}
+
+impl Command for Drain {
+    const VERB: &'static str = "cluster.drain";
+    const RIGHT: Right = Right::Drain;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        let (target, origin) = (node.drain_target(&self.target)?, DrainOrigin::Operator);
+        let percent = u32::try_from(self.percent.unwrap_or(100)).unwrap_or(u32::MAX);
+        let order =
+            Order::Drain { target, percent, origin, by: format!("an operator, through {}", node.me.id) };
+        Ok(node.answer("order", node.order(order, self.dry_run).await?))
+    }
+}
+
+arguments! {
+    /// End the drain of a region, cell or node, and move its share of the work back.
+    pub struct Undrain {
+        /// The name of a drained region, cell or node.
+        #[arg(value_name = "REGION|CELL|NODE")]
+        target: String,
+        /// Show the moves and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    }
+}
+
+impl Command for Undrain {
+    const VERB: &'static str = "cluster.undrain";
+    const RIGHT: Right = Right::Drain;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        let order =
+            Order::Undrain { target: node.drain_target(&self.target)?, origin: DrainOrigin::Operator };
+        Ok(node.answer("order", node.order(order, self.dry_run).await?))
+    }
+}
+
+arguments! {
+    /// Move every slot to the node that the hash ring assigns to it, without waiting for a stable membership.
+    pub struct Rebalance {
+        /// Show the moves and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    }
+}
+
+impl Command for Rebalance {
+    const VERB: &'static str = "cluster.rebalance";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        Ok(node.answer("order", node.order(Order::Rebalance, self.dry_run).await?))
+    }
+}
+
+arguments! {
+    /// Count the work that still has to move.
+    pub struct Moves {
+        /// The drained region, cell or node. Without one, count the slots that are not in their place on the ring.
+        target: Option<String>,
+    }
+}
+
+impl Command for Moves {
+    const VERB: &'static str = "cluster.moves";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        Ok(node.answer("left", node.moves_left(self.target.as_deref()).await?))
+    }
+}
+
+arguments! {
+    /// Report the latencies between the nodes.
+    struct Latency {}
+}
+
+impl Command for Latency {
+    const VERB: &'static str = "cluster.latency";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        Ok(node.latencies().await)
+    }
+}
+
+arguments! {
+    /// Report the owner of each slot.
+    struct Slots {}
+}
+
+impl Command for Slots {
+    const VERB: &'static str = "cluster.slots";
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Node;
+    type Output = Value;
+
+    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+        Ok(node.slot_owners())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use actors_admin::audit::policy::Recording;
+
+    fn verbs(is_wanted: impl Fn(&Description) -> bool) -> String {
+        let mut verbs: Vec<_> = descriptions().filter(is_wanted).map(|command| command.verb).collect();
+        verbs.sort_unstable();
+        verbs.join(" ")
+    }
+
+    #[test]
+    fn a_dry_run_hides_only_the_commands_that_have_one() {
+        let is_recorded = |command: &Description, args| command.recording(&args) != Recording::Never;
+        let is_hidden = |command: &Description| {
+            is_recorded(command, json!({ "dry_run": false }))
+                && !is_recorded(command, json!({ "dry_run": true }))
+        };
+        assert_eq!(verbs(is_hidden), "cluster.drain cluster.rebalance cluster.undrain");
+    }
+
+    #[test]
+    fn the_rights_of_the_console_cover_no_command_that_issues_a_credential() {
+        assert_eq!(
+            verbs(|command| matches!(command.right, Right::Observe | Right::Inspect | Right::Drain)),
+            "audit.list channel.list channel.show cluster.drain cluster.health cluster.latency cluster.moves \
+             cluster.placement cluster.slots cluster.status cluster.trace cluster.undrain user.list user.show \
+             workspace.list workspace.show"
+        );
+    }
+}

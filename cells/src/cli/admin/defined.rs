@@ -1,0 +1,126 @@
+//! Derives the subcommands of `waggle admin` from the definitions of the operator commands.
+
+use super::{SpecialCommand, app};
+use actors::node::commands::descriptions;
+use cells_operator::Request;
+use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand};
+
+/// The help for the first word of the commands, in the order shown.
+const GROUPS: [(&str, &str); 9] = [
+    ("workspace", "Manage workspaces"),
+    ("user", "Manage users and bots"),
+    ("token", "Manage tokens. Each token is shown only once"),
+    ("channel", "Manage channels"),
+    ("app", "Manage Slack apps and their bots"),
+    ("webhook", "Manage incoming webhooks"),
+    ("emoji", "Manage a workspace's custom emoji"),
+    ("search", "Watch and control search indexing on all nodes"),
+    ("console", "Sign operators in to the console in the browser"),
+];
+
+/// A subcommand of `waggle admin`.
+#[derive(Debug)]
+pub(super) enum AdminCommand {
+    /// It sends this request and prints the result.
+    Defined(Request),
+    Special(Box<SpecialCommand>),
+}
+
+impl FromArgMatches for AdminCommand {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
+        for command in descriptions() {
+            let Some((group, name)) = command.words.split_once(' ') else { continue };
+            if let Some((_, matches)) = matches.subcommand().filter(|(given, _)| *given == group)
+                && let Some(matches) = matches.subcommand_matches(name)
+            {
+                let (verb, args) = (command.parse)(matches)?;
+                return Ok(Self::Defined(Request { verb: verb.to_owned(), args }));
+            }
+        }
+        Ok(Self::Special(Box::new(SpecialCommand::from_arg_matches(matches)?)))
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), Error> {
+        Self::from_arg_matches(matches).map(|command| *self = command)
+    }
+}
+
+impl Subcommand for AdminCommand {
+    fn augment_subcommands(admin: Command) -> Command {
+        let new_group =
+            |name: &'static str| Command::new(name).subcommand_required(true).arg_required_else_help(true);
+        let admin = admin.subcommands(GROUPS.map(|(name, about)| new_group(name).about(about)));
+        let mut admin = SpecialCommand::augment_subcommands(admin);
+        for command in descriptions() {
+            let Some((group, name)) = command.words.split_once(' ') else { continue };
+            if admin.find_subcommand(group).is_none() {
+                admin = admin.subcommand(new_group(group));
+            }
+            let subcommand = (command.augment)(Command::new(name)).mut_args(read_files);
+            admin = admin.mut_subcommand(group, |group| group.subcommand(subcommand));
+        }
+        admin
+    }
+
+    fn augment_subcommands_for_update(admin: Command) -> Command {
+        Self::augment_subcommands(admin)
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        SpecialCommand::has_subcommand(name)
+            || descriptions().any(|command| command.words.split(' ').next() == Some(name))
+    }
+}
+
+/// Makes an argument that names a file stand for the file's content, which is what the node needs.
+fn read_files(arg: Arg) -> Arg {
+    if arg.get_id() == "manifest" { arg.value_parser(app::read_manifest) } else { arg }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::Cli;
+    use clap::CommandFactory;
+    use serde_json::json;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn every_command_has_its_own_verb_and_valid_arguments() {
+        Cli::command().debug_assert();
+        let verbs: BTreeSet<&str> = descriptions().map(|command| command.verb).collect();
+        assert_eq!(verbs.len(), descriptions().count());
+    }
+
+    #[test]
+    fn a_command_line_becomes_the_released_request() {
+        let workspace = json!({ "workspace": "w" });
+        let manifest = json!({ "display_information": { "name": "a" } });
+        for (line, verb, args) in [
+            ("workspace limit", "limits.show", workspace.clone()),
+            ("workspace limit --fan-out 5", "limits.set", json!({ "workspace": "w", "fan_out": "5" })),
+            ("workspace write-behind", "write_behind.show", workspace.clone()),
+            ("workspace write-behind off", "write_behind.set", json!({ "workspace": "w", "on": false })),
+            ("user list", "user.list", workspace),
+            (
+                "user create a --bot",
+                "user.create",
+                json!({ "workspace": "w", "name": "a", "bot": true, "guest": false }),
+            ),
+            (
+                "token create --user a --scope x,y",
+                "token.create",
+                json!({ "workspace": "w", "user": "a", "scope": ["x", "y"] }),
+            ),
+            ("app create a", "app.create", json!({ "workspace": "w", "manifest": manifest })),
+        ] {
+            let words = format!("admin {line} --workspace w");
+            let matches =
+                AdminCommand::augment_subcommands(Command::new("admin")).get_matches_from(words.split(' '));
+            let Ok(AdminCommand::Defined(request)) = AdminCommand::from_arg_matches(&matches) else {
+                panic!("{line}")
+            };
+            assert_eq!(request, Request { verb: verb.to_owned(), args }, "{line}");
+        }
+    }
+}
