@@ -1,6 +1,8 @@
 //! Sends Web Push messages (RFC 8030), encrypted for the browser (RFC 8291) and signed with the cluster's VAPID key
 //! (RFC 8292). Users choose the endpoints, so every request passes the outbound client's address guard.
 
+mod crypto;
+
 use crate::http_client::{self, HyperHttpClient};
 use actors_context::http_client::{OutboundHttpClient, WebhookRequest};
 use actors_notifications::transport::{Pusher, SendError};
@@ -11,9 +13,6 @@ use proto::v1::PushDevice;
 use serde_json::json;
 use std::sync::OnceLock;
 use url::Url;
-use web_push_native::Auth;
-use web_push_native::p256::PublicKey;
-use web_push_native::p256::ecdsa::{Signature, SigningKey, signature::Signer};
 
 /// A push service must respond within this time, in ms.
 const TIMEOUT_MS: u64 = 10_000;
@@ -23,7 +22,6 @@ const RESPONSE_BYTES_MAX: usize = 4096;
 const TTL_S: u64 = 4 * 3600;
 /// Lifetime of a VAPID token, in seconds.
 const TOKEN_TTL_S: u64 = 12 * 3600;
-const AUTH_BYTES: usize = 16;
 
 pub(super) struct WebPusher {
     host: Host,
@@ -50,15 +48,14 @@ impl WebPusher {
         Self { host, outbound, contact, client: OnceLock::new() }
     }
 
-    fn parse(&self, device: &PushDevice) -> Option<(Url, PublicKey, Auth)> {
+    fn parse(&self, device: &PushDevice) -> Option<(Url, crypto::Recipient)> {
         let url = Url::parse(&device.endpoint).ok()?;
         let is_allowed = url.scheme() == "https" || (url.scheme() == "http" && self.outbound.private);
-        let auth: [u8; AUTH_BYTES] = device.auth.as_slice().try_into().ok()?;
-        is_allowed.then_some((url, PublicKey::from_sec1_bytes(&device.public_key).ok()?, Auth::from(auth)))
+        is_allowed.then_some((url, crypto::Recipient::new(&device.public_key, &device.auth)?))
     }
 
     fn request(&self, key: &[u8; 32], device: &PushDevice, payload: String) -> Option<WebhookRequest> {
-        let (url, public_key, auth) = self.parse(device)?;
+        let (url, recipient) = self.parse(device)?;
         let claims = json!({
             "aud": url.origin().ascii_serialization(),
             "exp": self.host.now_us() / 1_000_000 + TOKEN_TTL_S,
@@ -69,8 +66,7 @@ impl WebPusher {
             BASE64.encode(r#"{"typ":"JWT","alg":"ES256"}"#),
             BASE64.encode(claims.to_string())
         );
-        let signature: Signature = SigningKey::from_slice(key).ok()?.sign(signed.as_bytes());
-        let token = format!("{signed}.{}", BASE64.encode(signature.to_bytes()));
+        let token = format!("{signed}.{}", BASE64.encode(crypto::sign(key, signed.as_bytes())?));
         let headers = vec![
             ("authorization", format!("vapid t={token}, k={}", self.public_key(key)?)),
             ("content-encoding", "aes128gcm".to_owned()),
@@ -78,15 +74,14 @@ impl WebPusher {
             ("ttl", TTL_S.to_string()),
             ("urgency", "high".to_owned()),
         ];
-        let body = web_push_native::encrypt(payload.into_bytes(), &public_key, &auth).ok()?;
+        let body = recipient.encrypt(payload.into_bytes())?;
         Some(WebhookRequest { url: url.into(), headers, body })
     }
 }
 
 impl Pusher for WebPusher {
     fn public_key(&self, key: &[u8; 32]) -> Option<String> {
-        let point = SigningKey::from_slice(key).ok()?.verifying_key().to_encoded_point(false);
-        Some(BASE64.encode(point.as_bytes()))
+        crypto::public_key(key).map(|point| BASE64.encode(point))
     }
 
     fn is_valid(&self, device: &PushDevice) -> bool {
