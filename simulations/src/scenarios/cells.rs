@@ -1,7 +1,7 @@
 //! The cells scenario runs the chaos scenario's clients and invariants on a cluster of several cells.
 //!
 //! A run starts with a calm period, in which every client is in its workspace's home cell and no message may cross
-//! cells. The clients then reconnect to any node, and the seed selects one of the [`EPISODES`]. Afterwards all faults
+//! cells. The clients then reconnect to any node, and the seed selects one of the `EPISODES`. Afterwards all faults
 //! heal, all drains end, and every slot must return to its first owner.
 
 mod drains;

@@ -14,7 +14,7 @@ const REQUEST_TIMEOUT_S: u64 = 60;
 /// The longest deadline that an operator can set.
 pub const REQUEST_TIMEOUT_S_MAX: u64 = 120;
 
-/// A remote node, and the way to reach it.
+/// A remote node, and its transport.
 #[derive(Debug, PartialEq)]
 pub struct RemoteAddress {
     /// `HOST:PORT`.

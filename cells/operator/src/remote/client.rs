@@ -138,12 +138,12 @@ fn explain(error: io::Error) -> io::Error {
             "the certificate has expired or is not valid yet, by the node's clock; {ISSUE_HINT}"
         )),
         // All authorities have the same name, so a foreign one shows up as a bad signature.
-        Some(AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError)) => {
-            denied(format!("the certificate is from another authority than the cluster's; {ISSUE_HINT}"))
-        }
+        Some(AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError)) => denied(format!(
+            "the certificate is from another certificate authority than the cluster's; {ISSUE_HINT}"
+        )),
         Some(InvalidCertificate(CertificateError::UnknownIssuer | CertificateError::BadSignature)) => denied(
-            "the node's certificate is from another authority than authority.pem; check the address, and use \
-             that cluster's credentials",
+            "the node's certificate is from another certificate authority than authority.pem; check the address, \
+             and use that cluster's credentials",
         ),
         Some(InvalidCertificate(why)) => denied(format!("the node's own certificate is invalid: {why}")),
         Some(why) => {

@@ -127,8 +127,8 @@ async fn unusable_certificates_exit_with_7_and_change_nothing() -> Result<()> {
         (remote.credentials.join("node-1.pem"), "lacks the operator role"),
         (remote.credentials.join("old.pem"), "has expired"),
         (remote.credentials.join("nobody.pem"), "nobody.pem: No such file"),
-        (foreign.join("eve.pem"), "another authority than authority.pem"),
-        (mixed.join("eve.pem"), "another authority than the cluster's"),
+        (foreign.join("eve.pem"), "another certificate authority than authority.pem"),
+        (mixed.join("eve.pem"), "another certificate authority than the cluster's"),
     ] {
         let words = ["workspace", "create", "x"];
         let (code, printed) = run_at(&remote.endpoint, &shown(&certificate), "admin", &words).await?;
