@@ -37,6 +37,8 @@ async fn a_refused_mail_is_sent_later_unless_the_refusal_is_permanent() -> Resul
     office.until(&dropped, 2).await?;
     assert_eq!(office.metric("waggle_notifications_rejected_total").await?, 2);
     assert_eq!(office.metric(&refused).await?, attempts);
+    let refused_calls = "waggle_service_calls_refused_total{service=\"smtp\"}";
+    assert_eq!(office.metric(refused_calls).await?, 0, "a server that replies opens no breaker");
     let log = || Ok(office.server.node.data.log_tail(20_000).contains("no such mailbox"));
     tests::harness::until("the rejection in the log", log).await
 }

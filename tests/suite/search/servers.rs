@@ -73,6 +73,7 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     language::check_cases(&fixture).await?;
     let status = fixture.control("status").await?.remove(0);
     assert!(status["state"] == "retrying" && status["error"].to_string().contains(&url), "{status}");
+    assert_eq!(fixture.server.metric("waggle_service_breaker_open{service=\"opensearch\"}").await?, 1.0);
     let error = fixture.control("reindex").await.expect_err("reindex cannot empty the index").to_string();
     assert!(error.contains("search reindex failed on node-1") && error.contains(&url), "{error}");
     let audit = fixture.server.node.admin(&["audit"]).await?;

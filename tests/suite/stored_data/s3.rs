@@ -1,5 +1,6 @@
 //! Files on a real S3 server, which each test starts on loopback with `tests/servers/s3`.
 
+use super::documents::metric;
 use super::installation::{Installation, bytes};
 use super::{assert_refused, eventually, options, scratch, text, waggle};
 use anyhow::{Context, Result, ensure};
@@ -128,7 +129,17 @@ async fn uploads_stream_and_an_outage_costs_only_files() -> Result<()> {
     assert_refused(installation.reserve(&node, "b.bin", 1).await, &["files.getUploadURLExternal"]);
     assert!(installation.get(&node, &file["url_private"], &[]).await?.status >= 500);
     assert!(data.log_tail(20_000).contains("Check files.s3_endpoint"));
+    let is_open =
+        async || anyhow::Ok(metric(&node, "waggle_service_breaker_open{service=\"s3\"}").await? == 1.0);
+    let get = async || anyhow::Ok(installation.get(&node, &file["url_private"], &[]).await?.status);
+    eventually("the breaker opens", async || Ok(get().await? >= 500 && is_open().await?)).await?;
+    let socket = node.operator.as_str();
+    let is_failing =
+        |line: &str| line.starts_with("file sweep") && line.contains("failing on node-1: file storage");
+    let status = async || waggle(&["cluster", "status", "--node", socket], &[]).await;
+    eventually("the sweep's failure", async || Ok(status().await?.lines().any(is_failing))).await?;
     let _server = Server::start_at(server.folder.clone(), server.port).await?;
+    eventually("the breaker closes", async || Ok(get().await? == 200 && !is_open().await?)).await?;
     assert_eq!(installation.download(&node, &file["url_private"]).await?, bytes(1000));
     Ok(())
 }

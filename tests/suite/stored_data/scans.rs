@@ -187,6 +187,7 @@ async fn nothing_passes_a_scanner_that_is_down_or_cannot_scan_it() -> Result<()>
     }
     let failed = "waggle_file_scans_total{result=\"failed\"}";
     eventually("failed scans", async || Ok(metric(&node, failed).await? >= 6.0)).await?;
+    assert_eq!(metric(&node, "waggle_service_breaker_open{service=\"clamd\"}").await?, 1.0);
     Box::pin(assert_withheld(&installation, &node, &files, &[409])).await?;
     assert_eq!(set_photo(&installation, &node, png()).await?["error"], "service_unavailable");
 

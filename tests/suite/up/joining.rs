@@ -26,6 +26,12 @@ async fn a_node_joins_by_a_certificate_and_one_address_and_is_forgotten_when_it_
     fixture.node.admin(&args).await?;
     let first = processes(&fixture.node)?.remove(0).0;
     let seed = node_status(&fixture, &first).await?["address"].as_str().context("an address")?.to_owned();
+    let status = cluster(&fixture.node, &["status"]).await?.1;
+    let nodes = processes(&fixture.node)?.iter().filter(|(name, ..)| name != "store").count().to_string();
+    for job in ["timers", "retention", "file sweep", "search consumer", "dormancy"] {
+        let line = status.lines().find(|line| line.starts_with(job)).context(job)?;
+        assert!(line.split("  ").any(|cell| cell.trim() == nodes), "each node reports the job: {status}");
+    }
     let folder = data.path().join(NAME);
     std::fs::create_dir_all(&folder)?;
     let text = format!(
