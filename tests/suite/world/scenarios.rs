@@ -1,22 +1,14 @@
 //! Simulator determinism: `waggle-sim` prints the same bytes for a seed in every process.
+//!
+//! These tests depend on no real time, so `tests/run` runs them beside the others, with the lowest priority.
 
-mod timeline;
-
+use super::simulator_path;
 use std::{
     collections::BTreeSet,
     fs,
-    path::{Path, PathBuf},
+    path::Path,
     process::{self, Child, Command, Stdio},
 };
-
-/// Returns the path of `waggle-sim`, which is built beside this test.
-fn simulator_path() -> PathBuf {
-    let test = std::env::current_exe().expect("a test knows its own path");
-    let target = test.ancestors().nth(2).expect("tests are built into target/<profile>/deps");
-    let program = target.join("waggle-sim");
-    assert!(program.exists(), "{} is not built; `cargo build --bins` builds it", program.display());
-    program
-}
 
 /// Starts a scenario for the given seeds. `hours` may be empty. `environment` replaces the whole environment.
 fn start(program: &Path, scenario: &str, hours: &str, seeds: &str, environment: &[(&str, &str)]) -> Child {
@@ -127,29 +119,6 @@ fn gateway_without_the_channels_role_is_drained_within_the_limits() {
 fn posts_in_flight_are_neither_announced_nor_refused_as_not_applied() {
     let lines = printed(start(&simulator_path(), "in-flight", "", "1..1", &[]));
     assert!(lines[0].contains("\"ok\":true") && lines[0].contains("\"messages\":31"), "{lines:?}");
-}
-
-/// The names of injected bugs appear in neither `waggle` nor the normal build of the simulator.
-#[test]
-fn normal_builds_contain_no_injected_bugs() {
-    let listed = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/src/planted.rs"));
-    let listed = listed.expect("the list of injected bugs");
-    let names: Vec<&str> = listed
-        .lines()
-        .filter(|line| line.contains("\" breaks \""))
-        .filter_map(|line| line.split('"').nth(1))
-        .collect();
-    assert!(names.len() >= 25, "{} injected bugs", names.len());
-    for binary in [simulator_path(), simulator_path().with_file_name("waggle")] {
-        // The binaries are large, and this crate is built without optimisation.
-        let mut grep = Command::new("grep");
-        grep.env("LC_ALL", "C").args(["--text", "--only-matching", "--fixed-strings", &names.join("\n")]);
-        let found = grep.arg(&binary).output().expect("grep starts");
-        let bugs = String::from_utf8_lossy(&found.stdout);
-        assert_eq!(found.status.code(), Some(1), "{} is unreadable or contains {bugs}", binary.display());
-    }
-    let output = Command::new(simulator_path()).arg("bugs").output().expect("waggle-sim starts");
-    assert!(!output.status.success(), "`waggle-sim bugs` must fail in a build without injected bugs");
 }
 
 fn field<'a>(line: &'a serde_json::Value, name: &str) -> &'a serde_json::Value {
