@@ -1,6 +1,7 @@
 //! The integration suite: real processes and sockets, every store implementation, and checks of the repository itself.
 
 mod accounts;
+mod administration;
 mod archive;
 mod capacity;
 mod cassandra;

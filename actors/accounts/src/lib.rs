@@ -133,7 +133,7 @@ fn after_change(failure: impl Into<Failure>) -> Failure {
 }
 
 /// Authenticates a request by its cookie, and counts it towards the user's rate limit.
-async fn signed_in(context: &Context, request: &Request<'_>) -> Result<Call, Failure> {
+pub async fn signed_in(context: &Context, request: &Request<'_>) -> Result<Call, Failure> {
     let me = sessions::identify(context, request.key.as_ref()).await?;
     context.rates.web_client(&me.login)?;
     Ok(Call::new(context, me, request.args.clone()))

@@ -10,6 +10,8 @@ pub use argument::{Argument, Arguments, Secret};
 
 use crate::AdminError;
 use crate::audit::policy::Recording;
+use actors_access::auth::Identity;
+use actors_model::access::InWorkspace;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde_json::Value;
@@ -56,6 +58,9 @@ pub trait Command: Arguments {
     const RIGHT: Right;
     /// What the command changes.
     const EFFECT: Effect;
+    /// The action that the access policy must allow a workspace's user who runs the command. `None` keeps it to
+    /// operators. The command must then confine itself to its argument `workspace`, which is the user's own.
+    const ADMINISTRATORS: Option<InWorkspace> = None;
     /// What the command runs on: a node's `Context`, or the whole node.
     type Target: Sync + 'static;
     /// The result. Without `--json`, the command line prints its only list, or else its `url`, `token` or `id`.
@@ -63,6 +68,15 @@ pub trait Command: Arguments {
 
     /// Runs the command.
     fn run(self, target: &Self::Target) -> impl Future<Output = Result<Self::Output, AdminError>> + Send;
+
+    /// Runs the command for a workspace's user. Override it to check the command's object, or to act in the user's name.
+    fn run_as(
+        self,
+        target: &Self::Target,
+        _admin: &Identity,
+    ) -> impl Future<Output = Result<Self::Output, AdminError>> + Send {
+        self.run(target)
+    }
 
     /// Returns the verb and the arguments that a client sends.
     fn request(&self) -> (&'static str, Value) {
@@ -85,6 +99,8 @@ pub struct Description {
     pub right: Right,
     /// See [`Command::EFFECT`].
     pub effect: Effect,
+    /// See [`Command::ADMINISTRATORS`].
+    pub administrators: Option<InWorkspace>,
     /// Returns whether the audit log may store the text of an argument.
     pub is_plain: fn(&str) -> bool,
     /// Adds the arguments and their help to a command line.
@@ -101,6 +117,7 @@ impl Description {
             words: C::WORDS,
             right: C::RIGHT,
             effect: C::EFFECT,
+            administrators: C::ADMINISTRATORS,
             is_plain: C::is_plain,
             augment: C::augment_args,
             parse: |matches| Ok(C::from_arg_matches(matches)?.request()),
@@ -128,16 +145,29 @@ pub struct Definition<T> {
     pub description: Description,
     /// Parses the arguments, runs the command and returns its result as JSON.
     pub run: for<'a> fn(&'a T, &'a Value) -> Running<'a>,
+    pub(crate) run_as: for<'a> fn(&'a T, &'a Identity, &'a Value) -> Running<'a>,
 }
 
 /// Returns a command's entry for a table.
 pub const fn define<C: Command>() -> Definition<C::Target> {
-    Definition { description: Description::of::<C>(), run: run_json::<C> }
+    Definition {
+        description: Description::of::<C>(),
+        run: |target, args| run_json::<C>(target, None, args),
+        run_as: |target, admin, args| run_json::<C>(target, Some(admin), args),
+    }
 }
 
-fn run_json<'a, C: Command>(target: &'a C::Target, args: &'a Value) -> Running<'a> {
+fn run_json<'a, C: Command>(
+    target: &'a C::Target,
+    admin: Option<&'a Identity>,
+    args: &'a Value,
+) -> Running<'a> {
     Box::pin(async move {
-        let output = C::from_json(args)?.run(target).await?;
+        let command = C::from_json(args)?;
+        let output = match admin {
+            Some(admin) => command.run_as(target, admin).await?,
+            None => command.run(target).await?,
+        };
         Ok(serde_json::to_value(output).expect("a result has only text keys, so it converts to JSON"))
     })
 }

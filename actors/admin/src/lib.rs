@@ -2,6 +2,7 @@
 //! apps, and importing and exporting archives. They send the same commands to the logs as clients do, with system
 //! authority. Arguments accept either names or ids.
 
+pub mod administrator;
 mod app;
 mod archive;
 pub mod audit;
@@ -40,6 +41,7 @@ const TABLES: &[&[Definition<Context>]] = &[
     retention::COMMANDS,
     write_behind::COMMANDS,
     audit::COMMANDS,
+    audit::workspace::COMMANDS,
     users::COMMANDS,
     sign_in::COMMANDS,
     tokens::COMMANDS,

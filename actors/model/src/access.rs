@@ -50,6 +50,8 @@ pub enum InWorkspace {
     InvitePeople,
     /// Changing other users' profiles, any email address and other users' invitations, and installing an app.
     Administer,
+    /// Anything that is reserved for owners.
+    Own,
 }
 
 /// A conversation, and the actor's relation to it.
@@ -155,7 +157,7 @@ impl Actor {
                 require(!self.is_guest, "user_is_restricted")
             }
             InvitePeople => require(!self.is_guest && !self.is_bot, "not_allowed"),
-            Administer => require(self.is_admin, "not_admin"),
+            Administer | Own => require(self.is_admin, "not_admin"),
         }
     }
 

@@ -82,6 +82,8 @@ impl Retention {
         for (workspace, _) in self.report(&"all", workspaces.map_err(PassError::from)).unwrap_or_default() {
             let expired = Box::pin(self.expire_workspace(&workspace, &imported)).await;
             self.report(&workspace, expired);
+            let expired = Box::pin(expire_audit_log(&self.context, &workspace)).await;
+            self.report(&workspace, expired);
         }
     }
 
@@ -162,7 +164,21 @@ impl Retention {
 /// Returns the time before which a workspace's data has expired, or `None` if it is kept forever.
 async fn cutoff(context: &Context, workspace: &WorkspaceId) -> Result<Option<Micros>, StoreError> {
     let seconds = Period::of(context, workspace).await?.seconds(context.config.retention_hours);
-    Ok(seconds.map(|seconds| context.host.now_us().saturating_sub(seconds.saturating_mul(1_000_000))))
+    Ok(seconds.map(|seconds| ago(context, seconds)))
+}
+
+fn ago(context: &Context, seconds: u64) -> Micros {
+    context.host.now_us().saturating_sub(seconds.saturating_mul(1_000_000))
+}
+
+/// Deletes a workspace's expired audit entries, if this node owns the workspace's log.
+async fn expire_audit_log(context: &Context, workspace: &WorkspaceId) -> Result<(), PassError> {
+    if context.router.is_local(Router::slot(&Context::workspace(workspace)))
+        && let Period::Seconds(seconds) = Period::of_audit_log(context, workspace).await?
+    {
+        actors_audit::expire(context, workspace, ago(context, seconds)).await?;
+    }
+    Ok(())
 }
 
 fn oldest(from_us: Micros, before_us: Micros) -> MessageRange {

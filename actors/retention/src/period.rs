@@ -44,7 +44,16 @@ pub struct PeriodError(String);
 impl Period {
     /// Reads a workspace's setting. A value that this build does not understand deletes nothing.
     pub async fn of(context: &Context, workspace: &WorkspaceId) -> Result<Self, StoreError> {
-        let item = context.store.item(&Context::workspace(workspace), ItemKind::Preference, ITEM_ID).await?;
+        Self::read(context, workspace, ITEM_ID).await
+    }
+
+    /// Reads the setting for a workspace's audit log, whose default is to keep everything.
+    pub async fn of_audit_log(context: &Context, workspace: &WorkspaceId) -> Result<Self, StoreError> {
+        Self::read(context, workspace, actors_audit::RETENTION_ITEM_ID).await
+    }
+
+    async fn read(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<Self, StoreError> {
+        let item = context.store.item(&Context::workspace(workspace), ItemKind::Preference, id).await?;
         Ok(match item.and_then(|item| item.what) {
             Some(What::Preference(setting)) => {
                 setting.value.trim_matches('"').parse().unwrap_or(Self::Forever)

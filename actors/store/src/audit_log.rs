@@ -1,22 +1,38 @@
-//! The id of the audit log, which is the only log that belongs to no workspace and has no owner.
+//! The ids of the audit logs, which have no owner and are stored outside every workspace.
 
 use crate::{Append, LogId, ViewWrite};
-use proto::id::{ConversationId, WorkspaceId};
+use proto::id::{ConversationId, ID_BYTES_MAX, WorkspaceId};
 
 /// The workspace part of the log's id. No workspace has this id, because generated ids are longer.
 pub const WORKSPACE: &str = "TAUDIT";
 const CONVERSATION: &str = "CAUDIT";
 
-/// Returns the id of the audit log. No workspace lists it, so code that copies a whole store must name it.
+/// Returns the id of the operators' log. No workspace lists it, so code that copies a whole store must name it.
 pub fn log_id() -> LogId {
+    named(CONVERSATION)
+}
+
+/// Returns the id of a workspace's audit log.
+pub fn of_workspace(workspace: &WorkspaceId) -> LogId {
+    named(&format!("C{:.*}", ID_BYTES_MAX - 1, workspace.as_str()))
+}
+
+/// Returns the id of the log that lists the operators' revoked certificates.
+pub fn revocations() -> LogId {
+    named("CREVOKED")
+}
+
+fn named(conversation: &str) -> LogId {
     let workspace = WorkspaceId::parse(WORKSPACE).expect("the constant is a valid id");
-    LogId::new(workspace, ConversationId::parse(CONVERSATION).expect("the constant is a valid id"))
+    LogId::new(workspace, ConversationId::parse(conversation).expect("the name is a valid id"))
 }
 
 /// Returns whether an append writes audit entries and nothing else. Every node serves operators, so the store accepts
 /// such an append from a node that may not write otherwise.
 pub(crate) fn is_only_entries(append: &Append) -> bool {
-    append.log == log_id() && append.views.iter().all(|view| matches!(view, ViewWrite::Message(_)))
+    append.log.workspace.as_str() == WORKSPACE
+        && append.log != crate::identity::log_id()
+        && append.views.iter().all(|view| matches!(view, ViewWrite::Message(_)))
 }
 
 #[cfg(test)]

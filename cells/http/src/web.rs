@@ -6,7 +6,9 @@ pub(super) mod cookie;
 
 use crate::{Gateway, HttpResponse, api, page};
 use actors_accounts::CookieChange;
+use actors_context::Context;
 use actors_slack::failure::Failure;
+use actors_slack::json::{Object, object};
 use cookie::Site;
 use hyper::{
     Request, StatusCode,
@@ -38,7 +40,11 @@ pub(super) async fn call(
     let user_agent = String::from_utf8_lossy(user_agent.unwrap_or_default()).into_owned();
     let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, args| {
         let request = actors_accounts::Request { action, args, key, user_agent: &user_agent, address };
-        let (mut body, change) = match Box::pin(gateway.0.accounts.call(context, &request)).await {
+        let answer = match action.strip_prefix("admin/") {
+            Some(verb) => Box::pin(administer(context, verb, &request)).await,
+            None => Box::pin(gateway.0.accounts.call(context, &request)).await,
+        };
+        let (mut body, change) = match answer {
             Ok(done) => done,
             Err(why) => return failure(&why),
         };
@@ -58,10 +64,22 @@ pub(super) async fn call(
     answer
 }
 
+/// Handles `POST /web/admin/VERB`.
+async fn administer(
+    context: &Context,
+    verb: &str,
+    request: &actors_accounts::Request<'_>,
+) -> Result<(Object, CookieChange), Failure> {
+    let call = actors_accounts::signed_in(context, request).await?;
+    let args = request.args.clone().into_iter().collect();
+    let result = Box::pin(actors_admin::administrator::run(context, &call.me, verb, args)).await?;
+    Ok((object(result), CookieChange::Keep))
+}
+
 fn failure(failure: &Failure) -> HttpResponse {
     let status = match failure.code.as_ref() {
         "not_signed_in" => StatusCode::UNAUTHORIZED,
-        "bad_origin" | "not_allowed" => StatusCode::FORBIDDEN,
+        "bad_origin" | "not_allowed" | "not_admin" | "not_owner" => StatusCode::FORBIDDEN,
         "not_found" => StatusCode::NOT_FOUND,
         "ratelimited" => StatusCode::TOO_MANY_REQUESTS,
         "service_unavailable" => StatusCode::SERVICE_UNAVAILABLE,
@@ -69,7 +87,8 @@ fn failure(failure: &Failure) -> HttpResponse {
         "internal_error" => StatusCode::INTERNAL_SERVER_ERROR,
         _ => StatusCode::BAD_REQUEST,
     };
-    let message = actors_accounts::message(&failure.code);
+    let message = failure.detail.get("message").and_then(|message| message.as_str());
+    let message = message.unwrap_or_else(|| actors_accounts::message(&failure.code));
     let mut answer = page::json(status, &json!({ "ok": false, "error": failure.code, "message": message }));
     if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
         answer.headers_mut().insert(header::RETRY_AFTER, failure.retry_after_ms.div_ceil(1000).max(1).into());

@@ -4,10 +4,13 @@ use super::{OperatorErrorKind, OperatorService, Reply, Request, failure, run};
 use actors::node::commands::{Health, Status, describe};
 use actors_admin::audit::console::{ConsoleAccess, Link};
 use actors_admin::audit::policy::Recording;
-use actors_admin::audit::{Action, AuditLog, Caller, Outcome};
+use actors_admin::audit::workspace::{self, WorkspaceEntry};
+use actors_admin::audit::{Action, AuditLog, Caller, OpenEntry, Outcome};
 use actors_admin::command::{Command, define};
+use actors_audit::report_failure;
 use actors_store::StoreError;
 use cluster::host::Host;
+use futures::future::OptionFuture;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
@@ -47,8 +50,8 @@ impl Dispatcher {
         match describe(&request.verb).map_or(Recording::Always, |command| command.recording(&request.args)) {
             Recording::Never => self.query(request).await,
             Recording::Always if request.verb == Link::VERB => Box::pin(self.link(caller, request)).await,
-            Recording::Always => self.change(caller, request).await,
-            Recording::PerSeries => self.change_in_series(caller, request).await,
+            Recording::Always => Box::pin(self.change(caller, request)).await,
+            Recording::PerSeries => Box::pin(self.change_in_series(caller, request)).await,
         }
     }
 
@@ -64,7 +67,7 @@ impl Dispatcher {
     /// Records a request that has changed nothing.
     pub(super) async fn record_read(&self, caller: &Caller, request: &Request, reply: &Reply) {
         if let Err(error) = self.audit.record(self.action(caller, request), outcome(reply)).await {
-            report_failure(request, &error);
+            report_failure(&request.verb, &error);
         }
     }
 
@@ -86,19 +89,42 @@ impl Dispatcher {
         reply
     }
 
+    /// Records a change that is about to run: for the operators, and for its workspace if it has one.
+    async fn begin(
+        &self,
+        caller: &Caller,
+        request: &Request,
+    ) -> Result<(OpenEntry, Option<WorkspaceEntry>), StoreError> {
+        let (context, typed) = (&self.service.node.context, self.action(caller, request));
+        let Some((command, id)) =
+            describe(&request.verb).zip(workspace::named_by(context, &request.args).await?)
+        else {
+            return Ok((self.audit.begin(typed).await?, None));
+        };
+        let nameless =
+            Box::pin(workspace::action(context, &id, caller.clone(), &command, &request.args)).await;
+        // A deletion is confirmed. Its own entry must not keep the name that it removes from all others.
+        let action = if request.args["confirm"].is_null() { typed } else { nameless.clone() };
+        let for_operators = Box::pin(self.audit.begin(action.in_workspace(id.clone())));
+        let for_workspace = Box::pin(WorkspaceEntry::begin(context, &id, command.verb, nameless));
+        tokio::try_join!(for_operators, for_workspace).map(|(entry, own)| (entry, Some(own)))
+    }
+
     async fn change(&self, caller: &Caller, request: &Request) -> Reply {
-        let entry = match self.audit.begin(self.action(caller, request)).await {
-            Ok(entry) => entry,
+        let (entry, own) = match Box::pin(self.begin(caller, request)).await {
+            Ok(entries) => entries,
             Err(error) => {
-                report_failure(request, &error);
+                report_failure(&request.verb, &error);
                 let why = format!("nothing was changed, because the audit log cannot be written: {error}");
                 return Reply::refused(OperatorErrorKind::Refused, why);
             }
         };
         let reply = self.run(request).await;
         let result = reply.result.as_ref().unwrap_or(&Value::Null);
-        if let Err(error) = self.audit.finish(entry, outcome(&reply), result).await {
-            report_failure(request, &error);
+        let for_workspace = OptionFuture::from(own.map(|own| Box::pin(own.finish(outcome(&reply), result))));
+        let for_operators = Box::pin(self.audit.finish(entry, outcome(&reply), result));
+        if let (Err(error), _) = tokio::join!(for_operators, for_workspace) {
+            report_failure(&request.verb, &error);
         }
         reply
     }
@@ -117,7 +143,7 @@ impl Dispatcher {
         if !reply.ok
             && let Err(error) = self.audit.record(self.action(caller, request), outcome(&reply)).await
         {
-            report_failure(request, &error);
+            report_failure(&request.verb, &error);
         }
         reply
     }
@@ -149,9 +175,4 @@ fn outcome(reply: &Reply) -> Outcome {
         Some(OperatorErrorKind::Unknown) => Outcome::Unknown,
         _ => Outcome::Refused(reply.error.clone().unwrap_or_default()),
     }
-}
-
-fn report_failure(request: &Request, error: &StoreError) {
-    metrics::counter!("waggle_audit_failures_total").increment(1);
-    tracing::warn!(verb = request.verb, %error, "cannot write to the audit log");
 }

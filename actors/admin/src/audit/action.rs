@@ -4,6 +4,7 @@ use super::policy;
 use crate::command::Description;
 use crate::tokens::token_id;
 use actors_access::auth;
+use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use serde_json::{Map, Value, json};
 
@@ -60,6 +61,8 @@ pub struct Action {
     node: String,
     verb: String,
     args: Map<String, Value>,
+    workspace: Option<WorkspaceId>,
+    has_names: bool,
 }
 
 impl Action {
@@ -81,7 +84,29 @@ impl Action {
         // Sort the declared arguments first, so that unknown ones cannot displace them.
         args.sort_by_key(|(name, _)| !is_plain(name));
         let args = args.into_iter().take(ARGUMENTS_MAX).collect();
-        Self { caller, node: node.to_owned(), verb: clean(verb, NAME_CHARS_MAX), args }
+        Self {
+            caller,
+            node: node.to_owned(),
+            verb: clean(verb, NAME_CHARS_MAX),
+            args,
+            workspace: None,
+            has_names: true,
+        }
+    }
+
+    /// Adds the id of the workspace that the arguments name.
+    #[must_use]
+    pub fn in_workspace(self, workspace: WorkspaceId) -> Self {
+        Self { workspace: Some(workspace), ..self }
+    }
+
+    pub(super) fn without_names(self) -> Self {
+        Self { has_names: false, ..self }
+    }
+
+    /// Removes the operator's address and the node's name, which a workspace need not know.
+    pub(super) fn without_origin(self) -> Self {
+        Self { caller: Caller { from: String::new(), ..self.caller }, node: String::new(), ..self }
     }
 
     /// Returns the entry as it is stored and listed.
@@ -98,11 +123,17 @@ impl Action {
         };
         if let Outcome::Refused(reason) = outcome {
             // The reason may quote any argument.
-            let may_leak = self.args.values().any(|value| value == OMITTED);
+            let may_leak = self.has_names && self.args.values().any(|value| value == OMITTED);
             entry["error"] = if may_leak { OMITTED.into() } else { clean(reason, TEXT_CHARS_MAX).into() };
         }
         if let Some(id) = affected_id(result) {
             entry["id"] = id.into();
+        }
+        if let Some(workspace) = &self.workspace {
+            entry["workspace"] = workspace.as_str().into();
+        }
+        if !self.has_names {
+            actors_audit::names::remove_names(&mut entry);
         }
         entry
     }

@@ -4,11 +4,11 @@
 //! other nodes are down, and no grant exists without an entry. A key is the entry's timestamp and a secret. The entry
 //! holds only the secret's hash, in a field that the list of entries omits.
 
-use super::appender::Write;
 use super::{Action, AuditLog, Caller, Outcome, log_id};
 use crate::command::{Arguments, Command, Effect, Right};
 use crate::{AdminError, arguments};
 use actors_access::auth;
+use actors_audit::appender::Write;
 use actors_context::Context;
 use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
 use proto::ts::Micros;
@@ -104,7 +104,7 @@ impl ConsoleAccess {
         }
         let refused = Outcome::Refused("the link was already used".to_owned());
         let text = action.entry(row.us, &refused, &Value::Null).to_string();
-        self.audit.appender.write(Write { text, grant: String::new(), replaces: Some(row) }).await?;
+        self.audit.appender.write(Write::edit(row, text)).await?;
         Ok(None)
     }
 
@@ -138,7 +138,7 @@ impl ConsoleAccess {
         let ends_us = now_us + ttl.as_micros() as Micros;
         let grant = Grant { who: who.to_owned(), ends_us, hash: auth::hash(&secret), link_us }.stored();
         let text = action.entry(now_us, &Outcome::Done, &Value::Null).to_string();
-        let row = self.audit.appender.write(Write { text, grant, replaces: None }).await?;
+        let row = self.audit.appender.write(Write::with_grant(text, grant)).await?;
         Ok((format!("{}-{secret}", row.us), row))
     }
 
@@ -175,7 +175,7 @@ impl ConsoleAccess {
     /// Removes the grant from an entry.
     async fn end(&self, row: MessageRow) -> Result<(), StoreError> {
         let text = row.content.as_ref().map(|content| content.text.clone()).unwrap_or_default();
-        self.audit.appender.write(Write { text, grant: String::new(), replaces: Some(row) }).await.map(drop)
+        self.audit.appender.write(Write::edit(row, text)).await.map(drop)
     }
 }
 

@@ -5,6 +5,8 @@ use crate::cli::table::{cell, table};
 use crate::cli::terminal::escape;
 use crate::cli::{exit, output};
 use actors_admin::audit::List;
+use actors_admin::audit::workspace::Entries;
+use actors_admin::command::Command;
 use cells_operator::Request;
 use clap::Args;
 use serde_json::Value;
@@ -15,6 +17,9 @@ use time::OffsetDateTime;
 pub(super) struct Audit {
     #[command(flatten)]
     list: List,
+    /// List this workspace's own log instead: its sign-ins and administrative actions.
+    #[arg(long)]
+    workspace: Option<String>,
     /// Print all pages. With --json, each page is one line.
     #[arg(long)]
     all: bool,
@@ -23,6 +28,10 @@ pub(super) struct Audit {
 impl Audit {
     pub(super) fn run(self, node: Option<PathBuf>, is_json: bool) -> ExitCode {
         let mut request = Request::of(&self.list);
+        if let Some(workspace) = self.workspace {
+            request.verb = Entries::VERB.to_owned();
+            request.args["workspace"] = workspace.into();
+        }
         loop {
             let page = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
                 Ok(page) => page,

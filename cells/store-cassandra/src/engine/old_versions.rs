@@ -13,7 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 impl CassandraStore {
     /// Erases a log's outdated content up to its settled tail, unless that has been done.
     pub(super) async fn erase_old_versions(&self, log: &LogId, tail: u64) -> Result<(), StoreError> {
-        if *log == audit_log::log_id() || self.progress(log, OLD_VERSIONS).await?.position != 0 {
+        if log.workspace.as_str() == audit_log::WORKSPACE
+            || self.progress(log, OLD_VERSIONS).await?.position != 0
+        {
             return Ok(());
         }
         let (mut messages, mut names) = (BTreeSet::new(), Erasures::new());

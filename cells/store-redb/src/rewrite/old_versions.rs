@@ -25,7 +25,8 @@ impl Tables<'_> {
             // A damaged row is reported when it is read or copied.
             let event =
                 open_header::<LogRow>("log", key.value(), value.value()).ok().and_then(|row| row.event);
-            let log = KeyReader::of(key.value()).log().filter(|log| *log != audit_log::log_id());
+            let log =
+                KeyReader::of(key.value()).log().filter(|log| log.workspace.as_str() != audit_log::WORKSPACE);
             events.extend(log.map(|log| Key::log(&log)).zip(event));
         }
         let mut has_written = false;

@@ -1,19 +1,22 @@
-//! Appends to the audit log without owning it. An append that loses to another node's is rebuilt on the new tail.
+//! Appends to an audit log without owning it. An append that loses to another node's is rebuilt on the new tail.
 
-use super::log_id;
 use actors_channel::router::{Router, back_off};
-use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, Store, StoreError, ViewWrite};
+use actors_context::Context;
+use actors_store::row_keys::bucket_of;
+use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, LogId, Store, StoreError, ViewWrite};
 use cluster::host::Host;
 use futures::channel::oneshot;
 use parking_lot::Mutex;
-use proto::v1::{Content, Edited, Event, Head, MessageKind, MessageRow, Posted, event::Body};
-use std::sync::Arc;
+use proto::ts::Micros;
+use proto::v1::{Content, Deleted, Edited, Event, Head, MessageKind, MessageRow, Posted, event::Body};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// Maximum number of waiting writes. Further ones are refused.
 const QUEUE_MAX: usize = 256;
 /// Maximum number of writes in one append.
-const BATCH_MAX: usize = 32;
+pub(crate) const BATCH_MAX: usize = 32;
 /// A caller waits at most this long for its write.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum number of times that a batch loses to other nodes' appends.
@@ -23,13 +26,73 @@ const CONFLICT_DELAY_MS_MAX: u64 = 20;
 /// Maximum number of times that an append is resent because its outcome is unknown or the store is busy.
 const RESENDS_MAX: u32 = 6;
 
-/// A new entry, or a new text for a stored one.
-pub(super) struct Write {
-    pub(super) text: String,
-    /// The console's link or session that the entry holds, or empty.
-    pub(super) grant: String,
-    pub(super) replaces: Option<MessageRow>,
+/// A new entry, or a change to a stored one.
+pub struct Write {
+    /// `None` removes the entry.
+    content: Option<Content>,
+    replaces: Option<MessageRow>,
+    /// Whether the entry's earlier texts leave the log's events.
+    erases: bool,
 }
+
+impl Write {
+    /// Adds an entry.
+    pub fn new(text: String) -> Self {
+        Self::with_grant(text, String::new())
+    }
+
+    /// Adds an entry that holds a link or a session of the console.
+    pub fn with_grant(text: String, metadata: String) -> Self {
+        Self {
+            content: Some(Content { text, metadata, ..Content::default() }),
+            replaces: None,
+            erases: false,
+        }
+    }
+
+    /// Replaces an entry's text, and removes its grant.
+    pub fn edit(row: MessageRow, text: String) -> Self {
+        Self { replaces: Some(row), ..Self::new(text) }
+    }
+
+    pub(crate) fn rewrite(row: MessageRow, text: String) -> Self {
+        Self { erases: true, ..Self::edit(row, text) }
+    }
+
+    pub(crate) fn remove(row: MessageRow) -> Self {
+        Self { content: None, replaces: Some(row), erases: true }
+    }
+
+    /// Returns the write's event and the entry's row, and adds its view writes.
+    fn apply(&self, seq: u64, us: Micros, views: &mut Vec<ViewWrite>) -> (Body, MessageRow) {
+        let content = self.content.clone();
+        let kind = MessageKind::Plain.into();
+        let mut row = match &self.replaces {
+            None => MessageRow { us, seq, bucket: bucket_of(seq), kind, ..MessageRow::default() },
+            Some(row) => MessageRow { edited_us: us, ..row.clone() },
+        };
+        if self.erases {
+            views.push(ViewWrite::Redact {
+                rows: row.body_seqs.iter().map(|seq| (bucket_of(*seq), *seq)).collect(),
+            });
+        }
+        if content.is_none() {
+            views.push(ViewWrite::MessageGone { bucket: row.bucket, us: row.us });
+            return (Body::Deleted(Deleted { target_us: row.us, ..Deleted::default() }), row);
+        }
+        row.content.clone_from(&content);
+        row.body_seqs.push(seq);
+        views.push(ViewWrite::Message(row.clone()));
+        match self.replaces {
+            None => (Body::Posted(Posted { content, ..Posted::default() }), row),
+            Some(_) => (Body::Edited(Edited { target_us: row.us, content, unfurled: false }), row),
+        }
+    }
+}
+
+/// A node's appenders that are in use.
+#[derive(Clone, Default)]
+struct InUse(Arc<Mutex<BTreeMap<LogId, Weak<Appender>>>>);
 
 type Waiting = (Write, oneshot::Sender<Result<MessageRow, StoreError>>);
 
@@ -40,19 +103,38 @@ struct Queue {
 }
 
 /// Queues one process's writes, and keeps one append in flight.
-pub(super) struct Appender {
+pub struct Appender {
     host: Host,
     store: Arc<dyn Store>,
+    log: LogId,
     queue: Mutex<Queue>,
 }
 
 impl Appender {
-    pub(super) fn new(host: Host, store: Arc<dyn Store>) -> Self {
-        Self { host, store, queue: Mutex::default() }
+    /// Creates an appender. Does not access the store.
+    pub fn new(host: Host, store: Arc<dyn Store>, log: LogId) -> Arc<Self> {
+        Arc::new(Self { host, store, log, queue: Mutex::default() })
+    }
+
+    /// Returns the node's appender for a log, so that concurrent writes share appends instead of competing.
+    pub fn shared(context: &Context, log: LogId) -> Arc<Self> {
+        let extensions = context.router.extensions();
+        let in_use = extensions.get::<InUse>().unwrap_or_else(|| {
+            let first = InUse::default();
+            extensions.insert(first.clone());
+            first
+        });
+        let mut in_use = in_use.0.lock();
+        in_use.retain(|_, appender| appender.strong_count() > 0);
+        let found = in_use.get(&log).and_then(Weak::upgrade);
+        let appender =
+            found.unwrap_or_else(|| Self::new(context.host.clone(), context.store.clone(), log.clone()));
+        in_use.insert(log, Arc::downgrade(&appender));
+        appender
     }
 
     /// Stores a write durably and returns the entry's row.
-    pub(super) async fn write(self: &Arc<Self>, write: Write) -> Result<MessageRow, StoreError> {
+    pub async fn write(self: &Arc<Self>, write: Write) -> Result<MessageRow, StoreError> {
         let (sender, stored) = oneshot::channel();
         let was_flushing = {
             let mut queue = self.queue.lock();
@@ -99,7 +181,7 @@ impl Appender {
     /// Appends the first writes of a batch, as many as fit the log's open bucket. Returns their rows.
     async fn append(&self, batch: &[Waiting]) -> Result<Vec<MessageRow>, StoreError> {
         for _ in 0..CONFLICTS_MAX {
-            let head = self.store.head(&log_id()).await?.map(|(_, head)| head).unwrap_or_default();
+            let head = self.store.head(&self.log).await?.map(|(_, head)| head).unwrap_or_default();
             let (append, rows) = self.build(&head, batch);
             if self.send(&append).await? {
                 return Ok(rows);
@@ -114,33 +196,17 @@ impl Appender {
         self.host.entropy().fill(&mut id.0);
         let (bucket, room) = ((head.tail / BUCKET_ROWS) as u32, BUCKET_ROWS - head.tail % BUCKET_ROWS);
         let first_us = self.host.now_us().max(head.last_us + 1);
-        let (mut events, mut rows) = (Vec::new(), Vec::new());
+        let (mut events, mut rows, mut views) = (Vec::new(), Vec::new(), Vec::new());
         for (offset, (write, _)) in (0..room).zip(batch) {
             let (seq, us) = (head.tail + 1 + offset, first_us + offset);
-            let content = Some(Content {
-                text: write.text.clone(),
-                metadata: write.grant.clone(),
-                ..Content::default()
-            });
-            let (body, mut row) = match &write.replaces {
-                None => (
-                    Body::Posted(Posted { content: content.clone(), ..Posted::default() }),
-                    MessageRow { us, seq, bucket, kind: MessageKind::Plain.into(), ..MessageRow::default() },
-                ),
-                Some(row) => (
-                    Body::Edited(Edited { target_us: row.us, content: content.clone(), unfurled: false }),
-                    MessageRow { edited_us: us, ..row.clone() },
-                ),
-            };
-            row.content = content;
-            row.body_seqs.push(seq);
+            let (body, row) = write.apply(seq, us, &mut views);
             let key = format!("{:032x}-{offset}", u128::from_be_bytes(id.0));
             events.push(Event { seq, us, epoch: head.epoch, key, body: Some(body), ..Event::default() });
             rows.push(row);
         }
         let append = Append {
-            slot: Router::slot(&log_id()),
-            log: log_id(),
+            slot: Router::slot(&self.log),
+            log: self.log.clone(),
             bucket,
             tail: head.tail,
             epoch: head.epoch,
@@ -148,7 +214,7 @@ impl Appender {
             // The events have no follow-ups, so the node that takes over the slot leaves the log alone.
             followed: head.tail + rows.len() as u64,
             events,
-            views: rows.iter().cloned().map(ViewWrite::Message).collect(),
+            views,
         };
         (append, rows)
     }

@@ -1,0 +1,54 @@
+//! Runs a command for a user of a workspace. The web client's administration pages and the `admin.*` methods both
+//! enter here, so they have the same rights and the same audit entries.
+
+use crate::AdminError;
+use crate::audit::policy::Recording;
+use crate::audit::workspace::{self, WorkspaceEntry};
+use crate::audit::{Caller, Outcome};
+use actors_access::auth::Identity;
+use actors_context::{Context, changes};
+use actors_slack::failure::Failure;
+use proto::refusal::Refusal;
+use serde_json::Value;
+
+/// Runs a command in the caller's own workspace, if the command and the access policy allow it. A failure's field
+/// `message`, if present, explains it.
+pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> Result<Value, Failure> {
+    let command = crate::commands().find(|command| command.description.verb == verb);
+    let open = command.and_then(|command| Some((command, command.description.administrators?)));
+    let (command, action) = open.ok_or_else(|| Failure::named("not_found"))?;
+    me.actor().may(action)?;
+    let (description, workspace) = (&command.description, &me.login.workspace);
+    let mut args = if args.is_object() { args } else { Value::Null };
+    args["workspace"] = workspace.as_str().into();
+    if description.recording(&args) == Recording::Never {
+        return Ok((command.run_as)(context, me, &args).await?);
+    }
+    let caller = Caller { who: me.login.user.to_string(), via: actors_audit::VIA_USER, from: String::new() };
+    let action = Box::pin(workspace::action(context, workspace, caller, description, &args)).await;
+    let entry = Box::pin(WorkspaceEntry::begin(context, workspace, description.verb, action)).await;
+    let entry = entry.inspect_err(|error| actors_audit::report_failure(verb, error))?;
+    let result = match changes::track((command.run_as)(context, me, &args)).await {
+        (Err(error), true) if Failure::from(error.clone()).is_retryable() => Err(Refusal::Unknown.into()),
+        (result, _) => result,
+    };
+    let outcome = match &result {
+        Ok(_) => Outcome::Done,
+        Err(AdminError::Refused(Refusal::Unknown)) => Outcome::Unknown,
+        Err(error) => Outcome::Refused(format!("refused: {}", Failure::from(error.clone()).code)),
+    };
+    entry.finish(outcome, result.as_ref().unwrap_or(&Value::Null)).await;
+    Ok(result?)
+}
+
+impl From<AdminError> for Failure {
+    fn from(error: AdminError) -> Self {
+        let code = match &error {
+            AdminError::Refused(refusal) => return refusal.clone().into(),
+            AdminError::NotFound { kind, .. } => format!("{}_not_found", kind.replace(' ', "_")),
+            AdminError::Usage(_) => "invalid_arguments".to_owned(),
+            AdminError::UnknownVerb(_) | AdminError::Forgotten(_) => "not_found".to_owned(),
+        };
+        Self::named(code).with("message", error.to_string())
+    }
+}

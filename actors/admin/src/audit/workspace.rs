@@ -1,0 +1,185 @@
+//! A workspace's own audit log, which its administrators read: how commands enter it, and its commands.
+
+use super::{Action, AuditLog, Caller, List, OpenEntry, Outcome};
+use crate::command::{Argument, Arguments, Command, Definition, Description, Effect, Right, define};
+use crate::{AdminError, arguments, find, settings};
+use actors_audit::appender::Appender;
+use actors_audit::{RETENTION_ITEM_ID, report_failure};
+use actors_context::Context;
+use actors_model::access::InWorkspace;
+use actors_retention::Period;
+use actors_store::{StoreError, audit_log};
+use proto::id::WorkspaceId;
+use serde::Serialize;
+use serde_json::Value;
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Entries>(), define::<ShowRetention>(), define::<SetRetention>()];
+
+/// Maximum number of names in one argument that are resolved to ids. A longer list does not fit an entry.
+const RESOLVED_NAMES_MAX: usize = 24;
+
+/// A command's entry in a workspace's log, while the command runs.
+pub struct WorkspaceEntry {
+    log: AuditLog,
+    entry: OpenEntry,
+    verb: &'static str,
+}
+
+/// Returns the workspace that a request names, if it exists.
+pub async fn named_by(context: &Context, args: &Value) -> Result<Option<WorkspaceId>, StoreError> {
+    let Some(name) = args["workspace"].as_str() else { return Ok(None) };
+    match find::workspace(context, name).await {
+        Err(AdminError::Refused(refusal)) => Err(StoreError::Unavailable(refusal.to_string())),
+        found => Ok(found.ok()),
+    }
+}
+
+/// Describes a command with the ids of its users and channels, and without their names.
+pub async fn action(
+    context: &Context,
+    workspace: &WorkspaceId,
+    caller: Caller,
+    command: &Description,
+    args: &Value,
+) -> Action {
+    let mut named = args.as_object().cloned().unwrap_or_default();
+    // Some commands on a user take the user as `name`.
+    if let Some(name) = named.get("name").cloned().filter(|_| command.verb.starts_with("user.")) {
+        named.entry("user").or_insert(name);
+    }
+    for argument in ["user", "member", "to", "channel"] {
+        let names = match named.get_mut(argument) {
+            Some(Value::Array(names)) => &mut names[..],
+            Some(name) => std::slice::from_mut(name),
+            None => continue,
+        };
+        for name in names.iter_mut().take(RESOLVED_NAMES_MAX) {
+            let text = name.as_str().unwrap_or_default();
+            let id = match argument {
+                "channel" => find::channel(context, workspace, text).await.map(|id| id.to_string()),
+                _ => find::user(context, workspace, text).await.map(|id| id.to_string()),
+            };
+            // The command itself reports a name that cannot be found.
+            *name = id.ok().into();
+        }
+    }
+    Action::of(caller, context.router.me().as_str(), command, &named.into()).without_names()
+}
+
+impl WorkspaceEntry {
+    /// Records a command that is about to run.
+    pub async fn begin(
+        context: &Context,
+        workspace: &WorkspaceId,
+        verb: &'static str,
+        action: Action,
+    ) -> Result<Self, StoreError> {
+        let appender = Appender::shared(context, audit_log::of_workspace(workspace));
+        let log = AuditLog { host: context.host.clone(), appender };
+        let entry = log.begin(action.without_origin()).await?;
+        Ok(Self { log, entry, verb })
+    }
+
+    /// Adds the outcome. If that fails, the entry keeps its unknown outcome.
+    pub async fn finish(self, outcome: Outcome, result: &Value) {
+        if let Err(error) = Box::pin(self.log.finish(self.entry, outcome, result)).await {
+            report_failure(self.verb, &error);
+        }
+    }
+}
+
+arguments! {
+    /// List a workspace's sign-ins and administrative actions, newest first.
+    pub struct Entries {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Number of entries per page.
+        #[arg(long)]
+        limit: Option<u64>,
+        /// The cursor of the previous page.
+        #[arg(long)]
+        before: Option<String>,
+    }
+}
+
+impl Command for Entries {
+    const VERB: &'static str = "workspace.audit";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let log = audit_log::of_workspace(&find::workspace(context, &self.workspace).await?);
+        List { limit: self.limit, before: self.before }.read(context, &log).await
+    }
+}
+
+arguments! {
+    /// Show how long a workspace's audit log is kept.
+    struct ShowRetention {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+
+    /// Show or change how long a workspace's audit log is kept. Older entries are deleted permanently.
+    struct SetRetention {
+        /// A period such as 90d or 7y, or `forever`.
+        period: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+#[derive(Serialize)]
+struct Retention {
+    period: String,
+}
+
+impl From<Period> for Retention {
+    fn from(period: Period) -> Self {
+        Self { period: period.seconds(0).map_or(Period::Forever, Period::Seconds).to_string() }
+    }
+}
+
+impl Command for ShowRetention {
+    const VERB: &'static str = "audit.retention.show";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Retention;
+
+    async fn run(self, context: &Context) -> Result<Retention, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        Ok(Period::of_audit_log(context, &workspace).await?.into())
+    }
+}
+
+impl Command for SetRetention {
+    const VERB: &'static str = "audit.retention.set";
+    const WORDS: &'static str = "workspace audit-retention";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    // An administrator must not be able to remove the record of their own actions.
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Retention;
+
+    async fn run(self, context: &Context) -> Result<Retention, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let period = String::read("period", &self.period.write())?.parse::<Period>();
+        let retention = Retention::from(period.map_err(|error| AdminError::Usage(error.to_string()))?);
+        settings::put(context, &workspace, RETENTION_ITEM_ID, retention.period.as_str().into()).await?;
+        Ok(retention)
+    }
+
+    fn request(&self) -> (&'static str, Value) {
+        (if self.period.is_some() { Self::VERB } else { ShowRetention::VERB }, self.to_json())
+    }
+}

@@ -1,0 +1,158 @@
+//! Keeps the names of deleted people, channels and workspaces out of the audit logs.
+//!
+//! A workspace's log never stores them. The operators' log stores requests as they were typed, so a deletion rewrites
+//! the entries that concern it.
+
+use crate::appender::{Appender, Write};
+use crate::{entry, expire};
+use actors_context::{Context, workspaces};
+use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, audit_log};
+use proto::id::WorkspaceId;
+use proto::ts::Micros;
+use proto::v1::MessageRow;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// The arguments whose text is one of a few fixed words, or an amount.
+const NEUTRAL_ARGUMENTS: &[&str] =
+    &["bytes", "kind", "method", "mode", "period", "role", "scope", "setting", "token", "value"];
+/// The beginnings of the verbs whose argument `name` is no person's, channel's or workspace's.
+const NEUTRAL_VERBS: [&str; 2] = ["emoji.", "usergroup."];
+/// The arguments that hold an id once a request's names have been resolved.
+pub const SUBJECT_ARGUMENTS: &[&str] = &["app", "channel", "file", "id", "member", "to", "user", "usergroup"];
+/// Minimum length of an id. A shorter word in capitals is more likely a name.
+const ID_BYTES_MIN: usize = 9;
+
+fn is_id(text: &str) -> bool {
+    text.len() >= ID_BYTES_MIN && text.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())
+}
+
+/// Returns the texts in an argument.
+fn texts(value: &Value) -> impl Iterator<Item = &str> {
+    value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice).iter().filter_map(Value::as_str)
+}
+
+/// Removes every text from an entry's arguments and error that could be a name or an address.
+pub fn remove_names(entry: &mut Value) {
+    let verb = entry["verb"].as_str().unwrap_or_default();
+    let keeps_name = NEUTRAL_VERBS.iter().any(|start| verb.starts_with(start));
+    let keeps_all = verb.starts_with("settings.");
+    let is_kept = |name: &str, text: &str| match name {
+        "workspace" => false,
+        "name" => keeps_name,
+        "ts" => text.parse::<f64>().is_ok(),
+        _ => {
+            keeps_all
+                || NEUTRAL_ARGUMENTS.contains(&name)
+                || (SUBJECT_ARGUMENTS.contains(&name) && is_id(text))
+        }
+    };
+    if let Some(args) = entry["args"].as_object_mut() {
+        args.retain(|name, value| texts(value).all(|text| is_kept(name, text)));
+    }
+    let code = entry["error"].as_str().and_then(|error| error.strip_prefix("refused: "));
+    let is_code = code.is_some_and(|code| code.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'_'));
+    if let Some(fields) = entry.as_object_mut().filter(|_| !is_code) {
+        fields.remove("error");
+    }
+}
+
+/// Recognises the operators' entries about one workspace, or about one of its users or channels.
+struct Subject<'a> {
+    workspace: &'a str,
+    id: &'a str,
+    workspace_names: BTreeSet<String>,
+    names: BTreeSet<String>,
+}
+
+impl Subject<'_> {
+    fn is_in_workspace(&self, entry: &Value) -> bool {
+        // An entry of an earlier release has the workspace only as the operator named it.
+        let named =
+            entry["args"]["workspace"].as_str().is_some_and(|name| self.workspace_names.contains(name));
+        entry["id"] == self.workspace || entry["workspace"].as_str().map_or(named, |id| id == self.workspace)
+    }
+
+    fn is_named_by(&self, entry: &Value) -> bool {
+        let args = entry["args"].as_object().into_iter().flatten().filter(|(name, _)| *name != "workspace");
+        let mut all = args.map(|(_, value)| value).chain([&entry["id"]]).flat_map(texts);
+        self.is_in_workspace(entry)
+            && (self.id == self.workspace
+                || all.any(|text| self.names.contains(text.trim_start_matches(['@', '#']))))
+    }
+
+    /// Notes the name under which an entry has created or renamed the subject or its workspace.
+    fn learn(&mut self, entry: &Value) {
+        let Some(name) = entry["args"]["name"].as_str() else { return };
+        if entry["id"] == self.workspace {
+            self.workspace_names.insert(name.to_owned());
+        } else if entry["id"] == self.id && self.is_in_workspace(entry) {
+            self.names.insert(name.to_owned());
+        }
+    }
+}
+
+/// Reads the next page of the operators' log, and moves the range past it.
+async fn next_page(
+    context: &Context,
+    range: &mut MessageRange,
+) -> Result<Option<Vec<MessageRow>>, StoreError> {
+    let rows = context.store.messages(&audit_log::log_id(), *range).await?;
+    match rows.last() {
+        None => return Ok(None),
+        Some(last) if range.newest_first => range.to_us = last.us.saturating_sub(1),
+        Some(last) => range.from_us = last.us + 1,
+    }
+    Ok(Some(rows))
+}
+
+/// Removes the names from the operators' entries about the user, channel or workspace with this id. `names` are those
+/// of its names that the caller knows. It reads the whole log, can be repeated, and needs the `channels` role.
+pub async fn forget_names(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &str,
+    names: &[String],
+) -> Result<(), StoreError> {
+    let row = workspaces::row(context, workspace).await?.unwrap_or_default();
+    let names: BTreeSet<String> = names.iter().cloned().chain([id.to_owned()]).collect();
+    let mut workspace_names = BTreeSet::from([workspace.to_string(), row.name, row.domain]);
+    if id == workspace.as_str() {
+        workspace_names.extend(names.iter().cloned());
+    }
+    let mut subject = Subject { workspace: workspace.as_str(), id, workspace_names, names };
+    let all = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
+    let mut range = all;
+    while let Some(rows) = next_page(context, &mut range).await? {
+        for row in &rows {
+            subject.learn(&entry(row)?);
+        }
+    }
+    // The entry that links a name to the id is rewritten last, so that a repeated run still finds the others.
+    let mut range = MessageRange { newest_first: true, ..all };
+    let appender = Appender::shared(context, audit_log::log_id());
+    while let Some(rows) = next_page(context, &mut range).await? {
+        for row in rows {
+            let before = entry(&row)?;
+            if !subject.is_named_by(&before) {
+                continue;
+            }
+            let mut after = before.clone();
+            after["workspace"] = workspace.as_str().into();
+            remove_names(&mut after);
+            if id == workspace.as_str() {
+                after["args"] = serde_json::Map::new().into();
+            }
+            if after != before {
+                appender.write(Write::rewrite(row, after.to_string())).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Empties a workspace's log, and removes its names from the operators' log. The node needs the `channels` role.
+pub async fn forget_workspace(context: &Context, workspace: &WorkspaceId) -> Result<(), StoreError> {
+    Box::pin(forget_names(context, workspace, workspace.as_str(), &[])).await?;
+    Box::pin(expire(context, workspace, Micros::MAX)).await
+}

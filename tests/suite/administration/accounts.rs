@@ -1,0 +1,1 @@
+//! Password resets, invitations and two-factor sign-in.

@@ -1,0 +1,1 @@
+//! Deleting channels, workspaces and people.
