@@ -32,31 +32,55 @@ function licenses(inputs) {
   return [...new Set([...names, "gemoji"])].sort().map(notice).join("\n");
 }
 
+const BUNDLING = {
+  outdir: "dist",
+  bundle: true,
+  minify: true,
+  format: "esm",
+  target: "es2022",
+  legalComments: "none",
+  banner: { js: "/* Third-party licences: /licenses.txt */" },
+  metafile: true,
+  write: false,
+};
+
+/**
+ * Builds the client's scripts. The first screen needs only app.js, so it loads while nodes run different versions.
+ * A script that is loaded on demand has a hash in its name, so it never runs with another version's app.js.
+ */
+async function clientScripts() {
+  const main = "client/main.tsx";
+  const { outputFiles, metafile } = await build({ ...BUNDLING, entryPoints: [main], splitting: true });
+  // The administration area imports the entry point. esbuild therefore moves all of that into one shared chunk.
+  const [path, { imports }] = Object.entries(metafile.outputs).find(([, { inputs }]) => main in inputs);
+  if (imports.some(({ kind }) => kind === "import-statement")) {
+    throw new Error(`app.js was split up. A module that is loaded on demand must import ${main}.`);
+  }
+  const files = outputFiles
+    .map((file) => [basename(file.path), file.text].map((text) => text.replaceAll(basename(path), "app.js")))
+    .filter(([name]) => name !== "main.js");
+  return { files, inputs: metafile.inputs };
+}
+
 /** Returns the content of dist/ by file name. */
 async function bundle() {
+  const client = await clientScripts();
   const { outputFiles, metafile } = await build({
+    ...BUNDLING,
     entryPoints: [
-      { in: "client/main.tsx", out: "app" },
       { in: "client/styles/app.css", out: "app" },
+      { in: "client/admin/admin.css", out: "admin" },
       { in: "console/main.tsx", out: "console" },
       { in: "console/styles/console.css", out: "console" },
     ],
-    outdir: "dist",
-    bundle: true,
-    minify: true,
-    format: "esm",
-    target: "es2022",
-    legalComments: "none",
-    banner: { js: "/* Third-party licences: /licenses.txt */" },
-    metafile: true,
-    write: false,
   });
   return new Map([
+    ...client.files,
     ...outputFiles.map((file) => [basename(file.path), file.text]),
     ...readdirSync("client/static").map((name) => [name, readFileSync(`client/static/${name}`, "utf8")]),
     ["console.html", readFileSync("console/console.html", "utf8")],
     ["emoji.json", emoji()],
-    ["licenses.txt", licenses(Object.keys(metafile.inputs))],
+    ["licenses.txt", licenses(Object.keys({ ...client.inputs, ...metafile.inputs }))],
   ]);
 }
 

@@ -5,14 +5,14 @@ import { isSidebarOpen } from "../state/router";
 import { IconButton } from "../ui/controls";
 
 /** The bar at the top of a page. On a narrow screen it has the button for the sidebar. */
-export function PageHeader({ children }: { children: ComponentChildren }) {
+export function PageHeader({ menu = "Show conversations", children }: { menu?: string; children: ComponentChildren }) {
   const open = () => {
     isSidebarOpen.value = true;
   };
   const look = conversations().some(mentionCount) ? "narrow-only dotted" : "narrow-only";
   return (
     <header class="page-header">
-      <IconButton class={look} icon={Menu} label="Show conversations" onClick={open} />
+      <IconButton class={look} icon={Menu} label={menu} onClick={open} />
       {children}
     </header>
   );

@@ -9,6 +9,7 @@ import {
   Plus,
   Search,
   Settings,
+  Shield,
   UserPlus,
   Users,
   X,
@@ -20,6 +21,7 @@ import { type Conversation, conversations, isDirect, mentionCount, title, unread
 import { hasDraft } from "../state/drafts";
 import { myId, session } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
+import { isAdmin } from "../state/rights";
 import { conversationPath, isSidebarOpen, route } from "../state/router";
 import { displayName, user } from "../state/users";
 import { IconButton } from "../ui/controls";
@@ -179,6 +181,11 @@ export function Sidebar() {
           <PageLink page="people" icon={Users}>
             People
           </PageLink>
+          {isAdmin.value && (
+            <PageLink page="admin" icon={Shield}>
+              Administration
+            </PageLink>
+          )}
         </ul>
         <Section
           name="Channels"

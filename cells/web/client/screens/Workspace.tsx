@@ -9,6 +9,7 @@ import { announcement } from "../state/notifications";
 import { conversationPath, isSidebarOpen, navigate, route } from "../state/router";
 import { load } from "../state/storage";
 import { Overlays, show } from "../ui/overlay";
+import { useAdministration } from "./administration";
 import { ConversationPage } from "./Conversation";
 import { BrowsePage } from "./channels";
 import { PeoplePage } from "./people";
@@ -88,15 +89,16 @@ function Status() {
 }
 
 export function Workspace() {
+  const administration = useAdministration();
   useEffect(() => {
     addEventListener("keydown", onGlobalKey);
     return () => removeEventListener("keydown", onGlobalKey);
   }, []);
   return (
     <div class={`shell ${isSidebarOpen.value ? "sidebar-open" : ""}`}>
-      <Sidebar />
+      {administration.sidebar ?? <Sidebar />}
       <main>
-        <Page />
+        {administration.page ?? <Page />}
         <Status />
       </main>
       <AppModals />

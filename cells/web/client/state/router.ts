@@ -4,7 +4,9 @@ import { computed, signal } from "@preact/signals";
 import { toTs, toUs } from "./message";
 
 export interface Route {
-  page: "home" | "conversation" | "browse" | "people" | "search" | "mentions";
+  page: "home" | "conversation" | "browse" | "people" | "search" | "mentions" | "admin";
+  /** The page within the administration area. */
+  section?: string;
   channel?: string;
   threadUs?: number;
   /** The message to scroll to and highlight. */
@@ -24,6 +26,7 @@ export const route = computed((): Route => {
     return { page: "conversation", channel: name, atUs: Number(third.slice(1)) || undefined, threadUs };
   }
   if (top !== "client" || !name) return { page: "home" };
+  if (name === "admin") return { page: name, section: third };
   if (name === "browse" || name === "people" || name === "search" || name === "mentions") {
     return { page: name, query: searchParams.get("q") ?? "" };
   }

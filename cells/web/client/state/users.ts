@@ -13,6 +13,8 @@ export interface SlackUser {
   deleted?: boolean;
   is_bot?: boolean;
   is_admin?: boolean;
+  is_owner?: boolean;
+  is_restricted?: boolean;
   profile?: Partial<
     Record<"real_name" | "display_name" | "title" | "pronouns" | "status_text" | "image_72" | "image_192", string>
   >;

@@ -57,12 +57,14 @@ export function SearchField({ label, onText, ...rest }: InputProps & { onText?: 
 
 interface FormProps {
   submit: string;
+  /** The look of the submit button. */
+  look?: string;
   /** Receives the named fields. A rejection is shown in the form, which keeps its input. */
   onSubmit(values: Record<string, string>, form: HTMLFormElement): Promise<unknown>;
   children?: ComponentChildren;
 }
 
-export function Form({ submit, onSubmit, children }: FormProps) {
+export function Form({ submit, look = "primary", onSubmit, children }: FormProps) {
   const [isBusy, setBusy] = useState(false);
   const [error, setError] = useState("");
   const run = async (form: HTMLFormElement) => {
@@ -87,7 +89,7 @@ export function Form({ submit, onSubmit, children }: FormProps) {
           {error}
         </p>
       )}
-      <Button type="submit" look="primary" aria-busy={isBusy}>
+      <Button type="submit" look={look} aria-busy={isBusy}>
         {submit}
       </Button>
     </form>

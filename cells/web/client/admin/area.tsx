@@ -1,0 +1,68 @@
+// The frame of the administration area, and the entry point of its script.
+
+// This keeps the first screen's code in one file; see build.mjs.
+import "../main";
+import { ArrowLeft, X } from "lucide";
+import { Fragment } from "preact";
+import { PageHeader } from "../screens/PageHeader";
+import { session } from "../state/http";
+import { isSidebarOpen, route } from "../state/router";
+import { IconButton } from "../ui/controls";
+import { Icon } from "../ui/Icon";
+import { GROUPS, PAGES } from "./pages";
+
+const currentPage = () => PAGES.find(({ path }) => path === route.value.section) ?? PAGES[0];
+
+export function AdminSidebar() {
+  const close = () => {
+    isSidebarOpen.value = false;
+  };
+  return (
+    <nav class="sidebar admin-sidebar" aria-label="Administration">
+      <div class="workspace">
+        <img src="/icon.svg" alt="" width={26} height={26} />
+        <strong class="grow">
+          <bdi>{session.value?.team.name}</bdi>
+        </strong>
+        <IconButton class="narrow-only" icon={X} label="Hide pages" onClick={close} />
+      </div>
+      <a class="jump" href="/client">
+        <Icon of={ArrowLeft} size={16} /> Back to conversations
+      </a>
+      <div class="sidebar-lists">
+        {GROUPS.map((group) => (
+          <Fragment key={group}>
+            <p>{group}</p>
+            <ul aria-label={group}>
+              {PAGES.filter((page) => page.group === group).map((page) => (
+                <li key={page.path}>
+                  <a href={`/client/admin/${page.path}`} aria-current={page === currentPage() && "page"}>
+                    <span class="conversation-icon">
+                      <Icon of={page.icon} size={16} />
+                    </span>
+                    {page.title}
+                  </a>
+                </li>
+              ))}
+            </ul>
+          </Fragment>
+        ))}
+      </div>
+    </nav>
+  );
+}
+
+export function AdminPage() {
+  const page = currentPage();
+  if (!page) return null;
+  return (
+    <div class="pane" key={page.path}>
+      <PageHeader menu="Show pages">
+        <h1>{page.title}</h1>
+      </PageHeader>
+      <div class="page admin">
+        <page.View />
+      </div>
+    </div>
+  );
+}
