@@ -29,6 +29,11 @@ interface TableProps<Row> extends Listing<Row> {
   empty: string;
 }
 
+const collator = new Intl.Collator(undefined, { numeric: true });
+
+export const sortedBy = <Row,>(rows: Row[], name: (row: Row) => string) =>
+  [...rows].sort((a, b) => collator.compare(name(a), name(b)));
+
 function RowMenu({ name, actions }: { name: string; actions: Actions }) {
   const label = `Actions for ${name}`;
   const open = (event: Event) => showMenu(event, label, actions);

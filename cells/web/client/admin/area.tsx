@@ -6,12 +6,15 @@ import { ArrowLeft, X } from "lucide";
 import { Fragment } from "preact";
 import { PageHeader } from "../screens/PageHeader";
 import { session } from "../state/http";
+import { isAdmin, may } from "../state/rights";
 import { isSidebarOpen, route } from "../state/router";
 import { IconButton } from "../ui/controls";
 import { Icon } from "../ui/Icon";
 import { GROUPS, PAGES } from "./pages";
 
-const currentPage = () => PAGES.find(({ path }) => path === route.value.section) ?? PAGES[0];
+const openPages = () => PAGES.filter(({ openTo }) => (openTo ? may(openTo) : isAdmin.value));
+const pagesIn = (group: string) => openPages().filter((page) => page.group === group);
+const currentPage = () => openPages().find(({ path }) => path === route.value.section) ?? openPages()[0];
 
 export function AdminSidebar() {
   const close = () => {
@@ -30,11 +33,11 @@ export function AdminSidebar() {
         <Icon of={ArrowLeft} size={16} /> Back to conversations
       </a>
       <div class="sidebar-lists">
-        {GROUPS.map((group) => (
+        {GROUPS.filter((group) => pagesIn(group).length > 0).map((group) => (
           <Fragment key={group}>
             <p>{group}</p>
             <ul aria-label={group}>
-              {PAGES.filter((page) => page.group === group).map((page) => (
+              {pagesIn(group).map((page) => (
                 <li key={page.path}>
                   <a href={`/client/admin/${page.path}`} aria-current={page === currentPage() && "page"}>
                     <span class="conversation-icon">

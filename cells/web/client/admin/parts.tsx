@@ -1,9 +1,10 @@
 // Sections, fields and dialogs that the administration pages share.
 
-import { Copy } from "lucide";
+import { Copy, type IconNode } from "lucide";
 import type { ComponentChildren, InputHTMLAttributes, TextareaHTMLAttributes } from "preact";
 import { useId, useState } from "preact/hooks";
 import { Button, Form } from "../ui/controls";
+import { Icon } from "../ui/Icon";
 import { closeOverlay, copy, Dialog, show, toast } from "../ui/overlay";
 
 interface SectionProps {
@@ -194,5 +195,27 @@ export function showSecrets(title: string, secrets: Record<string, string>, warn
         </Button>
       </div>
     </Dialog>,
+  );
+}
+
+export function Emblem({ of }: { of: IconNode }) {
+  return (
+    <span class="emblem">
+      <Icon of={of} size={16} />
+    </span>
+  );
+}
+
+/** Values by label. */
+export function Facts({ of }: { of: Record<string, ComponentChildren> }) {
+  return (
+    <dl class="admin-facts">
+      {Object.entries(of).map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
   );
 }

@@ -136,7 +136,14 @@ function StatusLine({ timeline, failure }: { timeline: Timeline; failure?: strin
   );
 }
 
-export function Composer({ timeline, label }: { timeline: Timeline; label: string }) {
+interface ComposerProps {
+  timeline: Timeline;
+  label: string;
+  /** Whether a reply may also go to the channel. */
+  canBroadcast: boolean;
+}
+
+export function Composer({ timeline, label, canBroadcast }: ComposerProps) {
   const { channel, threadUs } = timeline;
   const draft = draftKey(channel, threadUs);
   const area = useRef<HTMLTextAreaElement>(null);
@@ -184,7 +191,7 @@ export function Composer({ timeline, label }: { timeline: Timeline; label: strin
         <div class="editor-tools">
           <Tools timeline={timeline} area={area} />
           <span class="grow" />
-          {threadUs > 0 && !hasFiles && (
+          {threadUs > 0 && canBroadcast && !hasFiles && (
             <label class="toggle">
               <input type="checkbox" checked={isBroadcast} onChange={() => setBroadcast(!isBroadcast)} /> Also send to
               channel

@@ -1,7 +1,7 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { confirmDelete, editing } from "../messages/actions";
 import { client } from "../state/connection";
-import { explain } from "../state/errors";
+import { explainPost } from "../state/errors";
 import type { Message } from "../state/message";
 import { lookUpNames, toMarkup, toTyped } from "../text/markup";
 import { Button } from "../ui/controls";
@@ -34,7 +34,7 @@ export function MessageEditor({ channel, message }: { channel: string; message: 
     const content = () => ({ text: toMarkup(text.trim()), attachments });
     Promise.resolve(lookUpNames(text))
       .then(() => client().send("edit", { channel, targetUs: message.us, content: content() }))
-      .then(finish, (error) => setStatus({ failure: explain(error) }));
+      .then(finish, (error) => setStatus({ failure: explainPost(error) }));
   };
   const onKey = (event: KeyboardEvent) => {
     if (event.key !== "Escape") return;

@@ -7,6 +7,7 @@ import { offers } from "../state/apps";
 import { conversations, findChannels, isDirect, title } from "../state/conversations";
 import { allEmoji } from "../state/emoji";
 import { myId } from "../state/http";
+import { may } from "../state/rights";
 import { activeUsers, displayName, searchWords } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
 import { ranked } from "../ui/choices";
@@ -38,7 +39,7 @@ function people(query: string): Suggestion[] {
     suggestion(`@${name}`, <Avatar id={id} size={22} />, displayName(id), `@${name}`),
   );
   const everyone = Object.entries(EVERYONE)
-    .filter(([name]) => name.startsWith(query))
+    .filter(([name]) => name.startsWith(query) && may("mention_everyone"))
     .map(([name, detail]) => suggestion(`@${name}`, <Icon of={AtSign} />, name, detail));
   return [...found, ...everyone].slice(0, SUGGESTIONS_MAX);
 }

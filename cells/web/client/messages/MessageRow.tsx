@@ -137,8 +137,8 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
         {!timeline.threadUs && <ThreadSummary channel={channel} message={message} />}
         <SendFailure message={message} />
       </div>
-      {(isHovered || hasFocus) && canAct && kind === "plain" && !isEditing && (
-        <MessageActions timeline={timeline} message={message} />
+      {(isHovered || hasFocus) && kind === "plain" && !isEditing && (
+        <MessageActions timeline={timeline} message={message} canAct={canAct} />
       )}
     </article>
   );

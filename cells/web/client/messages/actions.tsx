@@ -1,19 +1,36 @@
 // What the user can do with a message.
 
 import { signal } from "@preact/signals";
-import { Copy, Ellipsis, EyeOff, Link, MessageSquareText, Pencil, Pin, SmilePlus, Trash, Zap } from "lucide";
+import type { LogEvent } from "@waggle/client";
+import {
+  Copy,
+  Ellipsis,
+  EyeOff,
+  FileX,
+  Flag,
+  Link,
+  MessageSquareText,
+  Pencil,
+  Pin,
+  SmilePlus,
+  Trash,
+  Zap,
+} from "lucide";
 import { shortcuts } from "../state/apps";
 import { client } from "../state/connection";
 import { ensureConversation, markUnreadAfter } from "../state/conversations";
-import { api, myId, session } from "../state/http";
-import { type Message, toTs } from "../state/message";
+import { api, myId } from "../state/http";
+import { type FileInfo, type Message, toTs } from "../state/message";
 import { isPinned } from "../state/pins";
+import { isAdmin, isInEditWindow, mayPost } from "../state/rights";
 import { conversationPath, navigate, permalink } from "../state/router";
-import type { Timeline } from "../state/timeline";
+import { type Timeline, timelinesOf } from "../state/timeline";
+import { withoutBidiControls } from "../state/users";
 import { plainText } from "../text/markup";
 import { IconButton } from "../ui/controls";
-import { confirmThen, copy, reporting, showMenu } from "../ui/overlay";
+import { confirmThen, copy, type MenuItem, reporting, show, showMenu } from "../ui/overlay";
 import { pickEmoji } from "./EmojiPicker";
+import { ReportDialog } from "./Report";
 
 const QUICK_REACTIONS = { "+1": "👍", white_check_mark: "✅", eyes: "👀" };
 
@@ -25,18 +42,54 @@ export function toggleReaction(channel: string, message: Message, name: string):
   reporting(client().send(isMine ? "unreact" : "react", { channel, targetUs: message.us, name }));
 }
 
+/** Shows a confirmed deletion in a channel that the user has not joined, and so gets no events from. */
+function applyUnlessMember(channel: string, body: Partial<LogEvent>): void {
+  if (ensureConversation(channel).isMember) return;
+  for (const one of timelinesOf(channel)) one.apply({ seq: "0", us: "0", ...body });
+}
+
 export function confirmDelete(channel: string, targetUs: number): void {
   const question = {
     title: "Delete message?",
     body: "It will be removed for everyone. This cannot be undone.",
     yes: "Delete",
   };
-  confirmThen(question, () => reporting(client().send("delete", { channel, targetUs })));
+  const apply = () => applyUnlessMember(channel, { deleted: { targetUs: String(targetUs) } });
+  confirmThen(question, () => reporting(client().send("delete", { channel, targetUs }).then(apply)));
 }
 
-export const canEdit = (message: Message) => message.kind === "plain" && message.user === myId();
+export const canEdit = (message: Message) =>
+  message.kind === "plain" && message.user === myId() && isInEditWindow(message.us);
 
-function showMore(event: Event, timeline: Timeline, message: Message): void {
+function fileDeletion(channel: string, us: number, { id, name }: FileInfo): MenuItem {
+  const label = `Delete ${withoutBidiControls(name)}`;
+  const body = "The file will be removed wherever it is shared. This cannot be undone.";
+  const apply = () => applyUnlessMember(channel, { itemDropped: { kind: "ITEM_KIND_SHARED_FILE", id: `${id}:${us}` } });
+  const act = () =>
+    confirmThen({ title: `${label}?`, body, yes: "Delete" }, () =>
+      reporting(api("files.delete", { file: id }).then(apply)),
+    );
+  return { label, icon: FileX, isDanger: true, act };
+}
+
+function moderationItems(channel: string, { us, user, files = [] }: Message, canAct: boolean): (MenuItem | false)[] {
+  const isMine = user === myId();
+  const canDelete = isAdmin.value || (isMine && canAct);
+  return [
+    !isMine && { label: "Report message", icon: Flag, act: () => show(<ReportDialog channel={channel} us={us} />) },
+    ...files.filter(({ path }) => canDelete && path).map((file) => fileDeletion(channel, us, file)),
+    canDelete && { label: "Delete message", icon: Trash, isDanger: true, act: () => confirmDelete(channel, us) },
+  ];
+}
+
+interface ActionsProps {
+  timeline: Timeline;
+  message: Message;
+  /** False in an archived channel, and in one that the user has not joined. */
+  canAct: boolean;
+}
+
+function showMore(event: Event, { timeline, message, canAct }: ActionsProps): void {
   const { channel } = timeline;
   const { us } = message;
   const pinned = isPinned(channel, us);
@@ -47,38 +100,38 @@ function showMore(event: Event, timeline: Timeline, message: Message): void {
     editing.value = { timeline, us };
   };
   showMenu(event, "Message actions", [
-    canEdit(message) && { label: "Edit message", icon: Pencil, act: edit },
+    canAct && canEdit(message) && { label: "Edit message", icon: Pencil, act: edit },
     { label: "Copy link", icon: Link, act: () => copy(link, "Link copied") },
     { label: "Copy text", icon: Copy, act: () => copy(plainText(message.text), "Text copied") },
-    previous &&
+    canAct &&
+      previous &&
       !timeline.threadUs && {
         label: "Mark unread",
         icon: EyeOff,
         act: () => reporting(markUnreadAfter(ensureConversation(channel), previous.us)),
       },
-    {
-      label: pinned ? "Unpin" : "Pin to conversation",
-      icon: Pin,
-      act: () => reporting(api(pinned ? "pins.remove" : "pins.add", { channel, timestamp: toTs(us) })),
-    },
-    ...shortcuts(true).map(({ name, action_id }) => ({
+    canAct &&
+      mayPost(ensureConversation(channel)) && {
+        label: pinned ? "Unpin" : "Pin to conversation",
+        icon: Pin,
+        act: () => reporting(api(pinned ? "pins.remove" : "pins.add", { channel, timestamp: toTs(us) })),
+      },
+    ...(canAct ? shortcuts(true) : []).map(({ name, action_id }) => ({
       label: name,
       icon: Zap,
       act: () => reporting(api("apps.actions.v2.execute", { action_id, context })),
     })),
-    (canEdit(message) || session.peek()?.user.is_admin) && {
-      label: "Delete message",
-      icon: Trash,
-      isDanger: true,
-      act: () => confirmDelete(channel, us),
-    },
+    ...moderationItems(channel, message, canAct),
   ]);
 }
 
-export function MessageActions({ timeline, message }: { timeline: Timeline; message: Message }) {
+export function MessageActions(props: ActionsProps) {
+  const { timeline, message, canAct } = props;
   const { channel } = timeline;
   const react = (name: string) => toggleReaction(channel, message, name);
   const reply = () => navigate(conversationPath(channel, message.threadUs ?? message.us));
+  const more = <IconButton icon={Ellipsis} label="More actions" onClick={(event) => showMore(event, props)} />;
+  if (!canAct) return <div class="message-actions">{more}</div>;
   return (
     <div class="message-actions">
       {Object.entries(timeline.threadUs ? {} : QUICK_REACTIONS).map(([name, char]) => (
@@ -94,7 +147,7 @@ export function MessageActions({ timeline, message }: { timeline: Timeline; mess
       ))}
       <IconButton icon={SmilePlus} label="Add reaction" onClick={(event) => pickEmoji(event, react)} />
       {!timeline.threadUs && <IconButton icon={MessageSquareText} label="Reply in thread" onClick={reply} />}
-      <IconButton icon={Ellipsis} label="More actions" onClick={(event) => showMore(event, timeline, message)} />
+      {more}
     </div>
   );
 }

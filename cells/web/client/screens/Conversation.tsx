@@ -1,6 +1,6 @@
 // A conversation with its thread pane.
 
-import { Pin, Search, Upload, UserPlus, Users, X } from "lucide";
+import { Hash, Pin, Search, Upload, UserPlus, Users, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { attachFiles, Composer } from "../composer/Composer";
@@ -20,6 +20,7 @@ import {
 import { api, myId } from "../state/http";
 import { isAttended } from "../state/notifications";
 import { loadPins, pins } from "../state/pins";
+import { may, mayPost } from "../state/rights";
 import { conversationPath, isSidebarOpen, navigate, type Route } from "../state/router";
 import { save } from "../state/storage";
 import { markThread } from "../state/threads";
@@ -29,7 +30,7 @@ import { Button, IconButton } from "../ui/controls";
 import { plural } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { reporting, show } from "../ui/overlay";
-import { useLoaded } from "../ui/states";
+import { Empty, useLoaded } from "../ui/states";
 import { ConversationIcon } from "./ConversationIcon";
 import { addPeople, Details } from "./Details";
 import { Invitations } from "./Invitations";
@@ -124,9 +125,11 @@ function Introduction({ of }: { of: Conversation }) {
       {!isDirect(of) &&
         canWrite(of) &&
         (of.info?.is_general ? (
-          <Button icon={UserPlus} onClick={() => show(<Invitations />)}>
-            Invite a colleague
-          </Button>
+          may("invite") && (
+            <Button icon={UserPlus} onClick={() => show(<Invitations />)}>
+              Invite a colleague
+            </Button>
+          )
         ) : (
           <Button icon={UserPlus} onClick={() => reporting(addPeople(of))}>
             Add people
@@ -141,15 +144,24 @@ function ReadOnlyBar({ of: { id: channel, info } }: { of: Conversation }) {
   return (
     <div class="read-only">
       <p>{info?.is_archived ? "This channel is archived." : "You are not a member of this channel."}</p>
-      {info?.is_archived ? (
-        <Button onClick={() => reporting(unarchive())}>Unarchive</Button>
-      ) : (
-        !info?.is_private && (
-          <Button look="primary" onClick={() => reporting(client().send("join", { channel }))}>
-            Join channel
-          </Button>
-        )
-      )}
+      {info?.is_archived
+        ? may("archive_channels") && <Button onClick={() => reporting(unarchive())}>Unarchive</Button>
+        : !info?.is_private && (
+            <Button look="primary" onClick={() => reporting(client().send("join", { channel }))}>
+              Join channel
+            </Button>
+          )}
+    </div>
+  );
+}
+
+/** The composer, or in an announcement channel the reason why there is none. */
+function MessageBox({ of, list, label }: { of: Conversation; list: Timeline; label: string }) {
+  conversationChanges.track();
+  if (mayPost(of, list.threadUs > 0)) return <Composer timeline={list} label={label} canBroadcast={mayPost(of)} />;
+  return (
+    <div class="read-only">
+      <p>Only certain people can post in this channel. {mayPost(of, true) && "You can reply in threads."}</p>
     </div>
   );
 }
@@ -189,7 +201,7 @@ function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) 
   const visit = useRef(targetUs);
   visit.current = targetUs ?? visit.current;
   return (
-    <DropZone list={list} isEnabled={canWrite(of)}>
+    <DropZone list={list} isEnabled={canWrite(of) && mayPost(of)}>
       <Header of={of} />
       <MessageList
         key={visit.current}
@@ -201,7 +213,7 @@ function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) 
         introduction={<Introduction of={of} />}
         onCaughtUp={onCaughtUp}
       />
-      {canWrite(of) ? <Composer timeline={list} label={`Message ${label(of)}`} /> : <ReadOnlyBar of={of} />}
+      {canWrite(of) ? <MessageBox of={of} list={list} label={`Message ${label(of)}`} /> : <ReadOnlyBar of={of} />}
     </DropZone>
   );
 }
@@ -230,7 +242,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
       aria-label="Thread"
       onKeyDown={(event) => event.key === "Escape" && !event.defaultPrevented && close()}
     >
-      <DropZone list={list} isEnabled={canWrite(of)}>
+      <DropZone list={list} isEnabled={canWrite(of) && mayPost(of, true)}>
         <header class="page-header">
           <h2>Thread</h2>
           <p class="grow muted">
@@ -247,7 +259,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           targetUs={targetUs}
           onCaughtUp={onCaughtUp}
         />
-        {canWrite(of) && <Composer timeline={list} label="Reply" />}
+        {canWrite(of) && <MessageBox of={of} list={list} label="Reply" />}
       </DropZone>
     </aside>
   );
@@ -255,14 +267,23 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
 
 export function ConversationPage({ channel, threadUs, atUs }: Route & { channel: string }) {
   const of = conversation(channel);
-  const { placeholder } = useLoaded(async () => (of?.info && of.isMember) || refreshConversation(channel), []);
+  const { value: hasLoaded, placeholder } = useLoaded(
+    async () => (of?.info && of.isMember) || refreshConversation(channel),
+    [],
+  );
   if (!of?.info)
     return (
       <div class="pane">
         <PageHeader>
           <h1>Conversation</h1>
         </PageHeader>
-        {placeholder}
+        {hasLoaded ? (
+          <Empty icon={Hash} title="This conversation is no longer available">
+            <p>It was deleted, or you are no longer in it.</p>
+          </Empty>
+        ) : (
+          placeholder
+        )}
       </div>
     );
   return (

@@ -6,6 +6,7 @@ import { client } from "../state/connection";
 import { type Conversation, conversationChanges, isDirect, label } from "../state/conversations";
 import { api, apiList, myId } from "../state/http";
 import { loadPins, pins } from "../state/pins";
+import { may, mayPost } from "../state/rights";
 import { navigate } from "../state/router";
 import { displayName } from "../state/users";
 import { unescaped } from "../text/markup";
@@ -35,6 +36,9 @@ export async function addPeople(of: Conversation): Promise<void> {
   );
 }
 
+const lockedUnless = (isAllowed: boolean) =>
+  isAllowed ? {} : { readOnly: true, hint: "Ask an administrator to change this." };
+
 function About({ of }: { of: Conversation }) {
   const { id: channel, info } = of;
   const before = { topic: unescaped(info?.topic?.value ?? ""), purpose: unescaped(info?.purpose?.value ?? "") };
@@ -62,18 +66,33 @@ function About({ of }: { of: Conversation }) {
   return (
     <>
       <Form submit="Save" onSubmit={save}>
-        <Field label="Name" name="name" defaultValue={info?.name} required maxLength={80} />
-        <Field label="Topic" name="topic" defaultValue={before.topic} maxLength={250} />
-        <Field label="Description" name="purpose" defaultValue={before.purpose} maxLength={250} />
+        <Field
+          label="Name"
+          name="name"
+          defaultValue={info?.name}
+          required
+          maxLength={80}
+          {...lockedUnless(may("rename_channels"))}
+        />
+        <Field label="Topic" name="topic" defaultValue={before.topic} maxLength={250} {...lockedUnless(mayPost(of))} />
+        <Field
+          label="Description"
+          name="purpose"
+          defaultValue={before.purpose}
+          maxLength={250}
+          {...lockedUnless(mayPost(of))}
+        />
       </Form>
       {!info?.is_general && (
         <div class="dialog-footer">
           <Button look="small" onClick={leave}>
             Leave channel
           </Button>
-          <Button look="small" onClick={archive}>
-            Archive channel
-          </Button>
+          {may("archive_channels") && (
+            <Button look="small" onClick={archive}>
+              Archive channel
+            </Button>
+          )}
         </div>
       )}
     </>
@@ -100,7 +119,7 @@ function Members({ of }: { of: Conversation }) {
       <ul class="list">
         {found.map((id) => (
           <PersonRow key={id} id={id}>
-            {canChange && id !== myId() && !of.info?.is_general && (
+            {canChange && may("remove_members") && id !== myId() && !of.info?.is_general && (
               <Button look="small" aria-label={`Remove ${displayName(id)}`} onClick={() => remove(id)}>
                 Remove
               </Button>

@@ -21,7 +21,7 @@ import { type Conversation, conversations, isDirect, mentionCount, title, unread
 import { hasDraft } from "../state/drafts";
 import { myId, session } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
-import { isAdmin } from "../state/rights";
+import { isAdmin, may, mayOpenAdministration } from "../state/rights";
 import { conversationPath, isSidebarOpen, route } from "../state/router";
 import { displayName, user } from "../state/users";
 import { IconButton } from "../ui/controls";
@@ -181,28 +181,34 @@ export function Sidebar() {
           <PageLink page="people" icon={Users}>
             People
           </PageLink>
-          {isAdmin.value && (
+          {mayOpenAdministration() && (
             <PageLink page="admin" icon={Shield}>
-              Administration
+              {isAdmin.value ? "Administration" : "Customise"}
             </PageLink>
           )}
         </ul>
         <Section
           name="Channels"
           list={all.filter((one) => !isDirect(one))}
-          add={<IconButton icon={Plus} label="Create a channel" onClick={() => show(<CreateChannel />)} />}
+          add={
+            may("create_channels") && (
+              <IconButton icon={Plus} label="Create a channel" onClick={() => show(<CreateChannel />)} />
+            )
+          }
         />
         <Section
           name="Direct messages"
           list={all.filter(isDirect)}
           add={<IconButton icon={Plus} label="New direct message" onClick={() => show(<NewMessage />)} />}
         />
-        <button type="button" class="sidebar-action" onClick={() => show(<Invitations />)}>
-          <span class="conversation-icon">
-            <Icon of={UserPlus} size={16} />
-          </span>{" "}
-          Invite people
-        </button>
+        {may("invite") && (
+          <button type="button" class="sidebar-action" onClick={() => show(<Invitations />)}>
+            <span class="conversation-icon">
+              <Icon of={UserPlus} size={16} />
+            </span>{" "}
+            Invite people
+          </button>
+        )}
       </div>
       {permission.value === "default" && (
         <button type="button" class="sidebar-action hint" onClick={askForNotifications}>

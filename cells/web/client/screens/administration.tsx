@@ -3,7 +3,7 @@
 import { CloudOff, Shield } from "lucide";
 import type { ComponentChild } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { isAdmin } from "../state/rights";
+import { mayOpenAdministration } from "../state/rights";
 import { route } from "../state/router";
 import { Button } from "../ui/controls";
 import { Empty, Skeleton } from "../ui/states";
@@ -27,7 +27,7 @@ function Placeholder({ hasFailed }: { hasFailed: boolean }) {
       <PageHeader>
         <h1>Administration</h1>
       </PageHeader>
-      {!isAdmin.value ? (
+      {!mayOpenAdministration() ? (
         <Empty icon={Shield} title="Only for administrators">
           <p>Ask an administrator of this workspace if you need something changed.</p>
         </Empty>
@@ -48,7 +48,7 @@ export function useAdministration(): { sidebar?: ComponentChild; page?: Componen
   const [area, setArea] = useState<Area>();
   const [hasFailed, setFailed] = useState(false);
   const isOpen = route.value.page === "admin";
-  const isNeeded = isOpen && isAdmin.value;
+  const isNeeded = isOpen && mayOpenAdministration();
   useEffect(() => {
     if (!isNeeded) return;
     loading ??= loadArea();

@@ -12,6 +12,7 @@ import {
   title,
 } from "../state/conversations";
 import { api } from "../state/http";
+import { may } from "../state/rights";
 import { conversationPath, navigate } from "../state/router";
 import { plainText } from "../text/markup";
 import { ranked } from "../ui/choices";
@@ -26,6 +27,30 @@ const CHANNELS_SHOWN_MAX = 200;
 
 export const channelName = (typed = "") => typed.trim().replace(/^#/, "").toLowerCase().replace(/\s+/g, "-");
 
+export function ChannelFields() {
+  return (
+    <>
+      <Field
+        label="Name"
+        name="name"
+        required
+        autofocus
+        maxLength={80}
+        autocomplete="off"
+        placeholder="launch-plans"
+        hint="Channels work best with one topic each."
+      />
+      <Field label="Description (optional)" name="purpose" maxLength={250} autocomplete="off" />
+      <label class="toggle">
+        <input type="checkbox" name="secret" />
+        <div>
+          Private<small>Only people who are added can find and read it.</small>
+        </div>
+      </label>
+    </>
+  );
+}
+
 export function CreateChannel() {
   const create = async ({ name, purpose, secret }: Record<string, string>) => {
     const args = { name: channelName(name), is_private: Boolean(secret) };
@@ -38,23 +63,7 @@ export function CreateChannel() {
   return (
     <Dialog label="Create a channel">
       <Form submit="Create" onSubmit={create}>
-        <Field
-          label="Name"
-          name="name"
-          required
-          autofocus
-          maxLength={80}
-          autocomplete="off"
-          placeholder="launch-plans"
-          hint="Channels work best with one topic each."
-        />
-        <Field label="Description (optional)" name="purpose" maxLength={250} autocomplete="off" />
-        <label class="toggle">
-          <input type="checkbox" name="secret" />
-          <div>
-            Private<small>Only people who are added can find and read it.</small>
-          </div>
-        </label>
+        <ChannelFields />
       </Form>
     </Dialog>
   );
@@ -104,9 +113,11 @@ export function BrowsePage() {
     <div class="pane">
       <PageHeader>
         <h1 class="grow">Channels</h1>
-        <Button look="primary" icon={Plus} onClick={() => show(<CreateChannel />)}>
-          Create channel
-        </Button>
+        {may("create_channels") && (
+          <Button look="primary" icon={Plus} onClick={() => show(<CreateChannel />)}>
+            Create channel
+          </Button>
+        )}
       </PageHeader>
       <div class="page">
         <SearchField label="Find channels" onText={setQuery} />

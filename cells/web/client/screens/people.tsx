@@ -7,8 +7,17 @@ import { Avatar } from "../messages/Avatar";
 import { client } from "../state/connection";
 import { conversations } from "../state/conversations";
 import { myId } from "../state/http";
+import { may } from "../state/rights";
 import { conversationPath, navigate } from "../state/router";
-import { activeUsers, displayName, knowsAllUsers, RESULTS_MAX, searchWords, user } from "../state/users";
+import {
+  activeUsers,
+  displayName,
+  knowsAllUsers,
+  RESULTS_MAX,
+  type SlackUser,
+  searchWords,
+  user,
+} from "../state/users";
 import { ranked, useChoices } from "../ui/choices";
 import { Button, Form, SearchField } from "../ui/controls";
 import { Icon } from "../ui/Icon";
@@ -55,9 +64,11 @@ export function showProfile(event: Event, id: string): void {
   if (user(id)) show(<ProfileCard id={id} anchor={event.currentTarget as Element} />);
 }
 
+const roleTag = (of?: SlackUser) => (of?.is_owner ? "Owner" : of?.is_admin ? "Admin" : of?.is_restricted && "Guest");
+
 export function PersonRow({ id, children }: { id: string; children?: ComponentChildren }) {
   const found = user(id);
-  const tag = found?.is_bot ? "App" : id === myId() ? "You" : found?.is_admin && "Admin";
+  const tag = found?.is_bot ? "App" : id === myId() ? "You" : roleTag(found);
   return (
     <li>
       <Avatar id={id} withPresence />
@@ -81,47 +92,69 @@ interface PickerProps {
   onSubmit(users: string[]): Promise<unknown>;
 }
 
-export function PeoplePicker({ title, submit, excluded = [], onSubmit }: PickerProps) {
+interface PeopleFieldProps {
+  initial?: string[];
+  excluded?: string[];
+  /** Suggests nobody until the user types. */
+  isOptional?: boolean;
+}
+
+/** Chooses people within a form, whose value `users` then has their ids, separated by commas. */
+export function PeopleField({ initial = [], excluded = [], isOptional }: PeopleFieldProps) {
   const [query, setQuery] = useState("");
-  const [chosen, setChosen] = useState<string[]>([]);
+  const [chosen, setChosen] = useState(initial);
+  const isWanting = chosen.length === 0 && !isOptional;
   const candidates = activeUsers(query).filter(({ id }) => !chosen.includes(id) && !excluded.includes(id));
-  const choices = ranked(candidates, query, searchWords, query || chosen.length === 0 ? CHOICES_MAX : 0).map(
-    ({ id, name }) => ({
-      key: id,
-      content: (
-        <>
-          <Avatar id={id} size={22} />
-          <bdi>{displayName(id)}</bdi>
-          <bdi class="detail">@{name}</bdi>
-        </>
-      ),
-      pick() {
-        setChosen([...chosen, id]);
-        setQuery("");
-      },
-    }),
-  );
+  const choices = ranked(candidates, query, searchWords, query || isWanting ? CHOICES_MAX : 0).map(({ id, name }) => ({
+    key: id,
+    content: (
+      <>
+        <Avatar id={id} size={22} />
+        <bdi>{displayName(id)}</bdi>
+        <bdi class="detail">@{name}</bdi>
+      </>
+    ),
+    pick() {
+      setChosen([...chosen, id]);
+      setQuery("");
+    },
+  }));
   const { list, aria, onKey } = useChoices("People", choices, query);
   return (
+    <>
+      {chosen.length > 0 && (
+        <div class="chips">
+          {chosen.map((id) => (
+            <button
+              key={id}
+              type="button"
+              aria-label={`Remove ${displayName(id)}`}
+              onClick={() => setChosen(chosen.filter((other) => other !== id))}
+            >
+              <Avatar id={id} size={20} /> <bdi>{displayName(id)}</bdi> <Icon of={X} size={14} />
+            </button>
+          ))}
+        </div>
+      )}
+      <SearchField
+        label="Find people"
+        autofocus={!isOptional}
+        value={query}
+        onText={setQuery}
+        onKeyDown={onKey}
+        {...aria}
+      />
+      {list || (isWanting && <p class="note">There is nobody to add. Invite people to the workspace first.</p>)}
+      <input type="hidden" name="users" value={chosen.join()} />
+    </>
+  );
+}
+
+export function PeoplePicker({ title, submit, excluded, onSubmit }: PickerProps) {
+  return (
     <Dialog label={title}>
-      <Form submit={submit} onSubmit={async () => chosen.length > 0 && onSubmit(chosen)}>
-        {chosen.length > 0 && (
-          <div class="chips">
-            {chosen.map((id) => (
-              <button
-                key={id}
-                type="button"
-                aria-label={`Remove ${displayName(id)}`}
-                onClick={() => setChosen(chosen.filter((other) => other !== id))}
-              >
-                <Avatar id={id} size={20} /> <bdi>{displayName(id)}</bdi> <Icon of={X} size={14} />
-              </button>
-            ))}
-          </div>
-        )}
-        <SearchField label="Find people" autofocus value={query} onText={setQuery} onKeyDown={onKey} {...aria} />
-        {list ||
-          (chosen.length === 0 && <p class="note">There is nobody to add. Invite people to the workspace first.</p>)}
+      <Form submit={submit} onSubmit={async ({ users }) => users && onSubmit(users.split(","))}>
+        <PeopleField excluded={excluded} />
       </Form>
     </Dialog>
   );
@@ -138,9 +171,11 @@ export function PeoplePage() {
     <div class="pane">
       <PageHeader>
         <h1 class="grow">People</h1>
-        <Button look="primary" icon={UserPlus} onClick={() => show(<Invitations />)}>
-          Invite people
-        </Button>
+        {may("invite") && (
+          <Button look="primary" icon={UserPlus} onClick={() => show(<Invitations />)}>
+            Invite people
+          </Button>
+        )}
       </PageHeader>
       <div class="page">
         <SearchField label="Find people" onText={setQuery} />

@@ -11,6 +11,15 @@ const MARK_INTERVAL_MS = 500;
 const MENTIONS_MAX = 1000;
 const MATCHES_MAX = 20;
 
+/** Who may post in a channel. */
+export interface Posting {
+  mode: "everyone" | "members" | "admins";
+  /** Further people and bots who may. */
+  users: string[];
+  /** Whether everyone may reply. */
+  threads: boolean;
+}
+
 /** Slack's conversation object. The fields from `members` on come only with the first load. */
 export interface SlackConversation {
   id: string;
@@ -25,6 +34,7 @@ export interface SlackConversation {
   num_members?: number;
   topic?: { value: string };
   purpose?: { value: string };
+  posting?: Posting;
   members?: string[];
   is_open?: boolean;
   seq?: number;
@@ -105,6 +115,12 @@ export async function refreshConversation(id: string): Promise<Conversation> {
   return addConversation(channel);
 }
 
+/** Forgets a conversation that is deleted, or that the user may no longer see. */
+export function forgetConversation(id: string): void {
+  all.delete(id);
+  conversationChanges.soon();
+}
+
 export const isDirect = ({ info }: Conversation) => Boolean(info?.is_im || info?.is_mpim);
 
 export function title(one: Conversation): string {
@@ -144,7 +160,7 @@ export function applyToConversation(id: string, event: LogEvent): void {
     if (purposeSet) info.purpose = { value: purposeSet.purpose ?? "" };
     if (archived || unarchived) info.is_archived = Boolean(archived);
     if (posted) info.is_open = true;
-    if (joined || left) refreshSoon(id);
+    if (joined || left || (event.itemKept ?? event.itemDropped)?.id === "posting") refreshSoon(id);
   }
   conversationChanges.soon();
 }

@@ -31,6 +31,35 @@ const SENTENCES: Record<string, string> = {
   too_many_reactions: "This message cannot take more reactions.",
   query_too_long: "The search is too long. Use fewer words.",
   queue_full: "Too many changes are waiting for a connection. Try again once you are back online.",
+  not_admin: "Only an administrator can do this.",
+  not_owner: "Only an owner of the workspace can do this.",
+  not_authorized: "You are not allowed to do this.",
+  last_owner: "A workspace needs an owner. Make someone else an owner first.",
+  user_is_bot: "This is possible only for a person, not for a bot.",
+  user_is_restricted: "Guests cannot do this. Ask a member.",
+  user_disabled: "This person is deactivated. Reactivate them first.",
+  user_not_found: "This person is not in the workspace.",
+  restricted_action: "The workspace’s permissions do not allow this. Ask an administrator.",
+  restricted_action_read_only_channel: "Only certain people can post in this channel.",
+  edit_window_closed: "This message can no longer be edited.",
+  cant_delete_message: "Only its author or an administrator can delete this message.",
+  cant_delete_file: "Only its uploader or an administrator can delete this file.",
+  file_not_found: "That file no longer exists.",
+  storage_limit_reached: "The storage quota is used up. Delete some files, or ask an administrator.",
+  already_reported: "You have already reported this message.",
+  too_many_reports: "Too many reports are open. Tell an administrator directly.",
+  report_not_found: "This report is already closed.",
+  command_taken: "Another app already has one of these slash commands. Rename it in the manifest.",
+  invalid_name: "Use only lower-case letters, numbers, hyphens and underscores.",
+  invalid_name_required: "Enter a name.",
+  reserved_name: "That name is reserved. Choose another.",
+  name_already_exists: "Another group has that name. Choose another.",
+  handle_already_exists: "That handle is already taken. Choose another.",
+  already_archived: "This channel is already archived.",
+  not_archived: "This channel is not archived.",
+  cant_archive_general: "Everyone stays in this channel, so it cannot be archived.",
+  cant_kick_from_general: "Everyone stays in this channel, so nobody can be removed.",
+  cant_kick_self: "To leave a channel yourself, open it and select its name.",
 };
 
 export function explain(error: unknown): string {
@@ -38,4 +67,10 @@ export function explain(error: unknown): string {
   const code = (error as { code?: unknown } | undefined)?.code;
   if (typeof code !== "string") return "Something went wrong. Try again, or reload the page.";
   return SENTENCES[code] ?? `The server refused this: ${code.replaceAll("_", " ")}.`;
+}
+
+/** Explains why a post or an edit failed. The only permission that applies to its text is for mentions. */
+export function explainPost(error: unknown): string {
+  const isMention = (error as { code?: unknown } | undefined)?.code === "restricted_action";
+  return isMention ? "You may not use @channel, @here or @everyone in this workspace." : explain(error);
 }

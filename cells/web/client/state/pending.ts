@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import { type Commands, newKey, RefusedError } from "@waggle/client";
 import { client } from "./connection";
-import { explain } from "./errors";
+import { explainPost } from "./errors";
 import { myId } from "./http";
 import { fromContent, type Message } from "./message";
 import { load, namesStartingWith, save } from "./storage";
@@ -45,7 +45,7 @@ async function deliver(entry: Pending): Promise<void> {
     if ((client().cursor(ack.channel) ?? 0) >= Number(ack.seq)) discardPending(entry.key);
   } catch (error) {
     const isUnknown = !(error instanceof RefusedError) || error.state === "unknown";
-    if (client().state !== "closed") keep({ ...entry, failure: explain(error), isUnknown });
+    if (client().state !== "closed") keep({ ...entry, failure: explainPost(error), isUnknown });
   }
 }
 

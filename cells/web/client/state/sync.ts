@@ -11,6 +11,7 @@ import {
   conversationChanges,
   conversations,
   ensureConversation,
+  forgetConversation,
   marked,
   mentioned,
   refreshConversation,
@@ -18,7 +19,7 @@ import {
   undescribedConversations,
 } from "./conversations";
 import { customEmoji, refreshCustomEmoji } from "./emoji";
-import { adoptSession, myId, retrying, type Session, web } from "./http";
+import { adoptSession, myId, retrying, type Session, session, web } from "./http";
 import { fromEvent } from "./message";
 import { notify } from "./notifications";
 import { discardPending, restorePending } from "./pending";
@@ -26,6 +27,7 @@ import { isPinned, loadPins, pins } from "./pins";
 import { applyToPrefs, loadPrefs } from "./prefs";
 import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
 import { renewPush } from "./push";
+import { ensureSettings, refreshSettings } from "./rights";
 import { applyToThreads } from "./threads";
 import { timelinesOf } from "./timeline";
 import { addPushedUsers, addUsers, isUserInUse, refreshUser, type SlackUser } from "./users";
@@ -44,6 +46,21 @@ const inBackground = (refresh: Promise<unknown>) => void refresh.catch(() => {})
 
 function reloadTimelines(channel: string): void {
   for (const one of timelinesOf(channel)) if (one.isLoaded) void one.open();
+}
+
+function forgetIfGone(channel: string): void {
+  refreshConversation(channel).catch((error) => {
+    if (error.code === "channel_not_found" && !conversation(channel)?.isMember) forgetConversation(channel);
+  });
+}
+
+function applyToWorkspaceSettings({ itemKept, userChanged }: LogEvent): void {
+  const isMyRole = userChanged?.role && userChanged.user === myId();
+  if (isMyRole || itemKept?.id.startsWith("settings:")) inBackground(refreshSettings());
+  if (itemKept?.id === "workspace_name" && session.value) {
+    const { name, domain } = JSON.parse(String(object(itemKept.item?.preference).value));
+    session.value = { ...session.value, team: { ...session.value.team, name, domain } };
+  }
 }
 
 function conversationEvent(channel: string, event: LogEvent): void {
@@ -71,6 +88,7 @@ function userEvent(event: LogEvent): void {
   } else if (left) {
     Object.assign(ensureConversation(left.channel), { isMember: false, head: undefined, mentions: [] });
     conversationChanges.soon();
+    forgetIfGone(left.channel);
   } else if (event.marked) marked(event);
   else if (event.mentioned) mentioned(event.mentioned.channel, Number(event.mentioned.targetUs));
   else if (whispered) for (const one of timelinesOf(whispered.channel)) one.apply(event);
@@ -78,13 +96,9 @@ function userEvent(event: LogEvent): void {
   else if (itemDropped?.kind === "ITEM_KIND_VIEW") dropModal(itemDropped.id);
 }
 
-function workspaceEvent({
-  userAdded,
-  userChanged,
-  conversationRenamed: renamed,
-  itemKept,
-  itemDropped,
-}: LogEvent): void {
+function workspaceEvent(event: LogEvent): void {
+  const { userAdded, userChanged, conversationRenamed: renamed, itemKept, itemDropped } = event;
+  applyToWorkspaceSettings(event);
   if (userAdded) {
     const { user: id, name, realName, bot, admin } = userAdded;
     addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
@@ -128,6 +142,7 @@ export async function start(): Promise<void> {
   client.on("state", (state) => {
     if (state !== "online") return;
     inBackground(refreshOffers());
+    inBackground(ensureSettings());
     for (const id of undescribedConversations()) inBackground(refreshConversation(id));
     for (const { id } of conversations()) for (const one of timelinesOf(id)) if (one.error) void one.open();
   });

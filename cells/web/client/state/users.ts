@@ -46,12 +46,13 @@ export async function refreshUser(id: string): Promise<void> {
   addUsers([(await api<{ user: SlackUser }>("users.info", { user: id })).user]);
 }
 
-function fromNative({ id, name, realName, displayName, deactivated, bot, admin, profile = {} }: User): SlackUser {
+function fromNative({ id, name, realName, displayName, deactivated, bot, profile = {}, ...role }: User): SlackUser {
   const { title, pronouns, statusText, photoUrl } = profile;
   const real_name = realName || name;
   const images = photoUrl ? { image_72: `${photoUrl}/72.png`, image_192: `${photoUrl}/192.png` } : {};
   const details = { real_name, display_name: displayName, title, pronouns, status_text: statusText, ...images };
-  return { id, name, real_name, deleted: deactivated, is_bot: bot, is_admin: admin, profile: details };
+  const roles = { is_admin: role.admin, is_owner: role.owner, is_restricted: role.guest };
+  return { id, name, real_name, deleted: deactivated, is_bot: bot, ...roles, profile: details };
 }
 
 export const addPushedUsers = (pushed: User[]) => addUsers(pushed.map(fromNative));

@@ -54,5 +54,5 @@ export function useLoaded<Value>(load: () => Promise<Value>, inputs: unknown[]) 
     };
   }, [...inputs, round]);
   const placeholder = state.error ? <Failure error={state.error} retry={reload} /> : <Skeleton />;
-  return { value: state.value, placeholder, reload };
+  return { value: state.value, error: state.error, placeholder, reload };
 }

@@ -71,7 +71,7 @@ export interface LogEvent {
   unarchived?: object;
   created?: { name?: string; kind: string; members?: string[] };
   userAdded?: { user: string; name: string; realName?: string; bot?: boolean; admin?: boolean };
-  userChanged?: { user: string };
+  userChanged?: { user: string; role?: string };
   conversationAdded?: { channel: string; name?: string; kind: string };
   conversationRenamed?: { channel: string; name?: string; archived?: boolean };
   conversationJoined?: { channel: string; seq?: Int64; kind: string };
@@ -136,6 +136,7 @@ export interface User {
   bot?: boolean;
   botId?: string;
   admin?: boolean;
+  owner?: boolean;
   guest?: boolean;
   deactivated?: boolean;
   profile?: Partial<Record<"title" | "phone" | "pronouns" | "photoUrl" | "statusText" | "statusEmoji" | "tz", string>>;

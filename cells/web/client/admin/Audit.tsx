@@ -1,0 +1,117 @@
+// The workspace's audit log.
+
+import { Info } from "lucide";
+import { useState } from "preact/hooks";
+import { Button, SearchField } from "../ui/controls";
+import { dateAndTime, plural } from "../ui/format";
+import { Dialog, reporting, show } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+import { readChannels } from "./Channels";
+import { read, readList } from "./commands";
+import { Badge, Facts, Section } from "./parts";
+import { actionOf, actorOf, type Entry, type Names } from "./sentences";
+import { Table } from "./Table";
+
+const PAGE_ENTRIES = 200;
+
+interface Page {
+  entries: Entry[];
+  next?: string;
+}
+
+const readPage = (before?: string) => read<Page>("workspace.audit", { limit: PAGE_ENTRIES, before });
+
+async function readNames(): Promise<Names> {
+  const lists = await Promise.all([
+    readChannels(),
+    readList<{ id: string; name: string }>("usergroup.list", "usergroups"),
+  ]);
+  return new Map(lists.flatMap(({ rows }) => rows.map(({ id, name }) => [id, name] as const)));
+}
+
+function showDetails({ at_us, who, via, verb, args, id, outcome, error }: Entry): void {
+  const facts = {
+    Time: new Date(at_us / 1000).toISOString(),
+    By: `${who} (${via})`,
+    Command: verb,
+    Arguments: JSON.stringify(args),
+    ...(id && { Object: id }),
+    Outcome: error ?? outcome,
+  };
+  show(
+    <Dialog label="Audit entry">
+      <Facts of={facts} />
+    </Dialog>,
+  );
+}
+
+interface Row {
+  id: string;
+  entry: Entry;
+  actor: string;
+  action: string;
+}
+
+const sentence = ({ actor, action }: Row) => `${actor} ${action}`;
+const COLUMNS = {
+  Event: ({ entry: { outcome }, actor, action }: Row) => (
+    <>
+      <strong>
+        <bdi>{actor}</bdi>
+      </strong>{" "}
+      {action} {outcome === "refused" && <Badge look="bad">Refused</Badge>}
+      {outcome === "unknown" && <Badge look="warn">Outcome unknown</Badge>}
+    </>
+  ),
+  Time: ({ entry }: Row) => dateAndTime(entry.at_us),
+};
+
+function Entries({ first, names }: { first: Page; names: Names }) {
+  const [{ entries, next }, setLoaded] = useState(first);
+  const [query, setQuery] = useState("");
+  const loadOlder = async () => {
+    const older = await readPage(next);
+    setLoaded({ entries: [...entries, ...older.entries], next: older.next });
+  };
+  // The table's own search would order the entries by relevance.
+  const rows = entries
+    .map((entry, index) => ({ id: String(index), entry, actor: actorOf(entry), action: actionOf(entry, names) }))
+    .filter((row) => `${sentence(row)} ${row.entry.verb}`.toLowerCase().includes(query.trim().toLowerCase()));
+  const tools = (
+    <>
+      <SearchField
+        label={next ? `Search the latest ${plural(entries.length, "entry", "entries")}` : "Search the log"}
+        onText={setQuery}
+      />
+      {next && <Button onClick={() => reporting(loadOlder())}>Load older entries</Button>}
+    </>
+  );
+  return (
+    <div class="admin-audit">
+      <Table
+        label="Audit log"
+        rows={rows}
+        columns={COLUMNS}
+        name={sentence}
+        tools={tools}
+        actions={({ entry }) => [{ label: "Details", icon: Info, act: () => showDetails(entry) }]}
+        empty={query ? "Nothing matches your search." : "The log is empty."}
+      />
+    </div>
+  );
+}
+
+export function Audit() {
+  const { value, placeholder } = useLoaded(() => Promise.all([readPage(), readNames()]), []);
+  const hint = (
+    <>
+      People and channels appear under their current names. <a href="/client/admin/retention">Retention</a> says how
+      long entries are kept.
+    </>
+  );
+  return (
+    <Section title="Sign-ins and administrative actions" hint={hint}>
+      {value ? <Entries first={value[0]} names={value[1]} /> : placeholder}
+    </Section>
+  );
+}

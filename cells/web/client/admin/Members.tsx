@@ -1,0 +1,65 @@
+// The members of a channel or a user group, in a dialog.
+
+import { UserPlus } from "lucide";
+import { useState } from "preact/hooks";
+import { Avatar } from "../messages/Avatar";
+import { PeoplePicker } from "../screens/people";
+import { displayName, user } from "../state/users";
+import { Button } from "../ui/controls";
+import { Dialog, reporting, show } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+import { Named } from "./parts";
+import { Table } from "./Table";
+
+interface MembersProps {
+  name: string;
+  load(): Promise<string[]>;
+  add(users: string[]): Promise<unknown>;
+  /** Absent if nobody can be removed. */
+  remove?(user: string): Promise<unknown>;
+}
+
+export function Members(props: MembersProps) {
+  const { name, load, add, remove } = props;
+  const { value, placeholder } = useLoaded(load, []);
+  const [removed, setRemoved] = useState<string[]>([]);
+  const members = value?.filter((id) => !removed.includes(id));
+  const addAndReturn = (users: string[]) => add(users).then(() => show(<Members {...props} />));
+  const pick = () =>
+    show(<PeoplePicker title={`Add people to ${name}`} submit="Add" excluded={members} onSubmit={addAndReturn} />);
+  const row = (id: string) => (
+    <div class="toolbar">
+      <Named name={displayName(id)} detail={`@${user(id)?.name ?? ""}`} picture={<Avatar id={id} size={32} />} />
+      {remove && (
+        <Button
+          look="small"
+          aria-label={`Remove ${displayName(id)}`}
+          onClick={() => reporting(remove(id).then(() => setRemoved((before) => [...before, id])))}
+        >
+          Remove
+        </Button>
+      )}
+    </div>
+  );
+  return (
+    <Dialog label={`Members of ${name}`} look="tall">
+      {members ? (
+        <Table
+          label="Members"
+          rows={members}
+          columns={{ Name: row }}
+          name={(id) => id}
+          words={(id) => `${user(id)?.name ?? ""} ${displayName(id)}`}
+          tools={
+            <Button icon={UserPlus} onClick={pick}>
+              Add people
+            </Button>
+          }
+          empty="There are no members yet."
+        />
+      ) : (
+        placeholder
+      )}
+    </Dialog>
+  );
+}

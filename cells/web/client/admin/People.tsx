@@ -1,0 +1,229 @@
+// The workspace's people: roles, names, sign-in and deactivation.
+
+import { Crown, Info, LogOut, Mail, Pencil, Shield, ShieldOff, Trash, UserCheck, UserPlus, UserX } from "lucide";
+import { useMemo, useState } from "preact/hooks";
+import { Avatar } from "../messages/Avatar";
+import { Invitations } from "../screens/Invitations";
+import { myId } from "../state/http";
+import { isOwner } from "../state/rights";
+import { withoutBidiControls } from "../state/users";
+import { Button, Field } from "../ui/controls";
+import { plural } from "../ui/format";
+import { Dialog, show } from "../ui/overlay";
+import { admin, useAdmin, useList } from "./commands";
+import { DeletionDialog } from "./deletion";
+import { ask, Badge, Facts, Named, Section, SelectField, Toggle } from "./parts";
+import { type Actions, sortedBy, Table } from "./Table";
+
+const ROLES = {
+  owner: { label: "Owner", hint: "Also manages other owners, sign-in rules, retention and erasure." },
+  admin: { label: "Administrator", hint: "Manages people, channels, apps and permissions, and moderates." },
+  member: { label: "Member", hint: "Finds and joins public channels." },
+  guest: { label: "Guest", hint: "Sees only the conversations to which they are added." },
+};
+const ROLE_FILTERS = { "": "All roles", owner: "Owners", admin: "Administrators", member: "Members", guest: "Guests" };
+const STATE_FILTERS = { "": "Any status", active: "Active", deactivated: "Deactivated" };
+
+interface Person {
+  id: string;
+  name: string;
+  real_name: string;
+  display_name: string;
+  email: string;
+  role: keyof typeof ROLES;
+  deactivated: boolean;
+  erased?: boolean;
+}
+
+/** Shows a confirmed change without loading the whole list again. */
+type Update = (fields: Partial<Person>) => void;
+
+const nameOf = (person: Person) => withoutBidiControls(person.real_name || person.name);
+
+function changeRole(person: Person, update: Update): void {
+  const offered = Object.entries(ROLES).filter(([role]) => role !== "owner" || isOwner.value);
+  const body = (
+    <fieldset>
+      <legend class="visually-hidden">Role</legend>
+      {offered.map(([role, texts]) => {
+        const isCurrent = role === person.role;
+        return (
+          <Toggle
+            key={role}
+            type="radio"
+            name="role"
+            value={role}
+            defaultChecked={isCurrent}
+            autofocus={isCurrent}
+            {...texts}
+          />
+        );
+      })}
+      {person.id === myId() && <p class="note">If you lower your own role, you cannot raise it again yourself.</p>}
+    </fieldset>
+  );
+  ask({ title: `Role of ${nameOf(person)}`, body, submit: "Save", done: "Role changed" }, async ({ role }) =>
+    update(await admin<Partial<Person>>("user.role", { user: person.id, role })),
+  );
+}
+
+function rename(person: Person, update: Update): void {
+  const body = (
+    <>
+      <Field label="Full name" name="real_name" defaultValue={person.real_name} required autofocus />
+      <Field label="Display name (optional)" name="display_name" defaultValue={person.display_name} />
+    </>
+  );
+  ask({ title: `Rename ${nameOf(person)}`, body, submit: "Save" }, async (names) => {
+    await admin("user.rename", { user: person.id, ...names });
+    update(names);
+  });
+}
+
+function transfer(person: Person, reload: () => void): void {
+  const body = `${nameOf(person)} becomes an owner, and you become an administrator. Only an owner can undo this.`;
+  ask({ title: "Transfer ownership?", body, submit: "Transfer ownership", look: "danger" }, () =>
+    admin("workspace.transfer", { to: person.id }).then(reload),
+  );
+}
+
+function erase(person: Person, reload: () => void): void {
+  show(
+    <DeletionDialog
+      title={`Erase ${nameOf(person)}`}
+      effect="Their profile and credentials are removed for good. What you keep is shown as from “Deleted user”."
+      verb="user.erase"
+      args={{ user: person.id }}
+      options={{ messages: "Also delete their messages", files: "Also delete their files" }}
+      submit="Erase"
+      onChange={reload}
+    />,
+  );
+}
+
+interface Account {
+  has_password: boolean;
+  two_factor: boolean;
+  sessions: number;
+  mail_to: string;
+  email_verified: boolean;
+}
+
+function SignInDetails({ person }: { person: Person }) {
+  const { value, placeholder } = useAdmin<Account>("user.account", { user: person.id });
+  const facts = value && {
+    "User name": person.name,
+    "Links go to": value.mail_to ? `${value.mail_to}${value.email_verified ? "" : " (not verified)"}` : "No address",
+    Password: value.has_password ? "Set" : "Not set",
+    "Two-factor sign-in": value.two_factor ? "On" : "Off",
+    "Signed in": plural(value.sessions, "browser"),
+  };
+  return <Dialog label={nameOf(person)}>{facts ? <Facts of={facts} /> : placeholder}</Dialog>;
+}
+
+function signInActions(person: Person): Actions {
+  const name = nameOf(person);
+  const confirmed = (label: string, verb: string, body: string, done: string) => ({
+    label,
+    act: () => ask({ title: `${label}?`, body, submit: label, done }, () => admin(verb, { user: person.id })),
+  });
+  const link = `${name} gets a one-time link by email, with which they can sign in and set a new password.`;
+  const sessions = `${name} is signed out of every browser, and can sign in again.`;
+  const twoFactor = `The authenticator and recovery codes of ${name} stop working. Make sure that they asked for this.`;
+  return [
+    { icon: Mail, ...confirmed("Send a sign-in link", "user.send_link", link, "Link sent") },
+    { icon: LogOut, ...confirmed("End sessions", "user.end_sessions", sessions, "Sessions ended") },
+    { icon: ShieldOff, ...confirmed("Reset two-factor", "user.reset_two_factor", twoFactor, "Two-factor was reset") },
+  ];
+}
+
+function setDeactivated(person: Person, deactivated: boolean, update: Update): void {
+  const submit = deactivated ? "Deactivate" : "Reactivate";
+  const body = deactivated
+    ? "They are signed out, and their password and tokens stop working. Their messages and files stay."
+    : "They can use the workspace again. Send them a sign-in link afterwards, because their password is gone.";
+  ask({ title: `${submit} ${nameOf(person)}?`, body, submit, look: deactivated ? "danger" : undefined }, async () => {
+    await admin(deactivated ? "user.deactivate" : "user.reactivate", { user: person.id });
+    update({ deactivated });
+  });
+}
+
+function actionsFor(person: Person, update: Update, reload: () => void): Actions {
+  if (person.erased || (person.role === "owner" && !isOwner.value)) return [];
+  const isOther = person.id !== myId();
+  const isBelowOwner = isOwner.value && person.role !== "owner";
+  const erasure = isBelowOwner && { label: "Erase", icon: Trash, isDanger: true, act: () => erase(person, reload) };
+  const toggle = () => setDeactivated(person, !person.deactivated, update);
+  if (person.deactivated) return [{ label: "Reactivate", icon: UserCheck, act: toggle }, erasure];
+  return [
+    { label: "Change role", icon: Shield, act: () => changeRole(person, update) },
+    { label: "Rename", icon: Pencil, act: () => rename(person, update) },
+    { label: "Sign-in details", icon: Info, act: () => show(<SignInDetails person={person} />) },
+    ...(isOther ? signInActions(person) : []),
+    isBelowOwner && { label: "Transfer ownership", icon: Crown, act: () => transfer(person, reload) },
+    isOther && { label: "Deactivate", icon: UserX, isDanger: true, act: toggle },
+    erasure,
+  ];
+}
+
+const COLUMNS = {
+  Name: (person: Person) => (
+    <Named
+      name={nameOf(person)}
+      detail={`@${person.name}${person.id === myId() ? " · you" : ""}`}
+      picture={<Avatar id={person.id} size={32} />}
+    />
+  ),
+  Email: (person: Person) => person.email,
+  Role: ({ role, deactivated, erased }: Person) =>
+    deactivated ? (
+      <Badge look="bad">{erased ? "Erased" : "Deactivated"}</Badge>
+    ) : (
+      <Badge look={role === "owner" || role === "admin" ? "warn" : ""}>{ROLES[role].label}</Badge>
+    ),
+};
+
+export function People() {
+  const { value, placeholder, reload } = useList<Person>("user.list", "users", { role: "person", limit: 250 });
+  const [role, setRole] = useState("");
+  const [state, setState] = useState("");
+  const [, setUpdates] = useState(0);
+  const all = useMemo(() => sortedBy(value?.rows ?? [], nameOf), [value]);
+  if (!value) return placeholder;
+  const updater =
+    (person: Person): Update =>
+    (fields) => {
+      Object.assign(person, fields);
+      setUpdates((count) => count + 1);
+    };
+  const isShown = (person: Person) =>
+    (!role || person.role === role) && (!state || person.deactivated === (state === "deactivated"));
+  return (
+    <Section
+      title={plural(all.filter((person) => !person.deactivated).length, "active person", "active people")}
+      hint="No role gives access to other people’s private conversations."
+      actions={
+        <Button look="primary" icon={UserPlus} onClick={() => show(<Invitations />)}>
+          Invite people
+        </Button>
+      }
+    >
+      <Table
+        label="People"
+        rows={all.filter(isShown)}
+        isCut={value.isCut}
+        columns={COLUMNS}
+        name={nameOf}
+        words={(person) => `${person.name} ${person.real_name} ${person.display_name} ${person.email}`}
+        actions={(person) => actionsFor(person, updater(person), reload)}
+        tools={
+          <>
+            <SelectField label="Filter by role" isBare options={ROLE_FILTERS} onPick={setRole} />
+            <SelectField label="Filter by status" isBare options={STATE_FILTERS} onPick={setState} />
+          </>
+        }
+        empty="Nobody matches these filters."
+      />
+    </Section>
+  );
+}

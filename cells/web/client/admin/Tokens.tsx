@@ -1,0 +1,179 @@
+// Incoming webhooks and API tokens.
+
+import { KeyRound, Plus, Trash, Webhook } from "lucide";
+import { useState } from "preact/hooks";
+import { myId } from "../state/http";
+import { displayName } from "../state/users";
+import { Button, Field } from "../ui/controls";
+import { dateAndTime } from "../ui/format";
+import { reporting } from "../ui/overlay";
+import { CurrentToken } from "./Apps";
+import { readChannels } from "./Channels";
+import { admin, readList, useList } from "./commands";
+import { ask, Emblem, Named, Section, SelectField, showSecrets } from "./parts";
+import { type Actions, Table } from "./Table";
+
+const NEW_BOT = "new";
+const KINDS = { user: "User token", bot: "Bot token", app: "App-level token" };
+
+interface Issued {
+  id: string;
+  user: string;
+  created: number;
+}
+type Hook = Issued & { channel_name: string };
+type Token = Issued & { kind: keyof typeof KINDS; scopes: string };
+
+/** Returns the bots as options, and a function that gives the id of the user whom a form names. */
+async function bots() {
+  const args = { role: "bot", state: "active", limit: 250 };
+  const { rows } = await readList<{ id: string; name: string }>("user.list", "users", args);
+  const options = { [NEW_BOT]: "A new bot", ...Object.fromEntries(rows.map(({ id, name }) => [id, `@${name}`])) };
+  // If the step after the creation fails, the next attempt uses the same bot.
+  const created = new Map<string, string>();
+  const chosen = async ({ user, name = "" }: Record<string, string>) => {
+    if (user !== NEW_BOT) return user;
+    if (!created.has(name)) created.set(name, (await admin<{ id: string }>("user.create", { name, bot: true })).id);
+    return created.get(name);
+  };
+  return { options, chosen };
+}
+
+function UserFields(props: { label: string; options: Record<string, string>; asksProof?: boolean }) {
+  const [user, setUser] = useState(NEW_BOT);
+  return (
+    <>
+      <SelectField label={props.label} name="user" options={props.options} onPick={setUser} />
+      {user === NEW_BOT && (
+        <Field label="Name of the bot" name="name" required autocomplete="off" placeholder="alerts" />
+      )}
+      {props.asksProof && user !== NEW_BOT && user !== myId() && <CurrentToken />}
+    </>
+  );
+}
+
+async function createWebhook(reload: () => void): Promise<void> {
+  const [{ options, chosen }, channels] = await Promise.all([bots(), readChannels({ state: "active" })]);
+  const body = (
+    <>
+      <SelectField
+        label="Channel"
+        name="channel"
+        options={Object.fromEntries(channels.rows.map(({ id, name }) => [id, name]))}
+      />
+      <UserFields label="Posts as" options={options} />
+    </>
+  );
+  ask({ title: "Create a webhook", body, submit: "Create" }, async (values) => {
+    const { url } = await admin<{ url: string }>("webhook.create", {
+      channel: values.channel,
+      user: await chosen(values),
+    });
+    showSecrets("Webhook created", { "Webhook URL": url });
+    reload();
+  });
+}
+
+async function createToken(reload: () => void): Promise<void> {
+  const { options, chosen } = await bots();
+  const body = (
+    <>
+      <UserFields label="Acts as" options={{ ...options, [myId()]: "You" }} asksProof />
+      <Field
+        label="Scopes (optional)"
+        name="scopes"
+        autocomplete="off"
+        placeholder="chat:write, channels:read"
+        hint="Without scopes, the token has the default ones. The admin.* scopes must be named."
+      />
+    </>
+  );
+  ask({ title: "Create a token", body, submit: "Create" }, async (values) => {
+    const scope = values.scopes?.split(/[\s,]+/).filter(Boolean);
+    const args = { user: await chosen(values), scope, current_token: values.current_token || undefined };
+    showSecrets("Token created", { Token: (await admin<{ token: string }>("token.create", args)).token });
+    reload();
+  });
+}
+
+function revocation(what: string, { id, user }: Issued, reload: () => void): Actions {
+  const body = `Programs that use this ${what} of ${displayName(user)} stop working at once.`;
+  const act = () =>
+    ask({ title: `Revoke the ${what}?`, body, submit: "Revoke", look: "danger" }, () =>
+      admin("token.revoke", { token: id }).then(reload),
+    );
+  return [{ label: "Revoke", icon: Trash, isDanger: true, act }];
+}
+
+const holder = ({ user }: Issued) => displayName(user);
+const newestFirst = <Row extends Issued>(rows: Row[]) => [...rows].sort((a, b) => b.created - a.created);
+const Created = ({ created }: Issued) => dateAndTime(created * 1e6);
+const HOOK_COLUMNS = {
+  "Posts as": (hook: Hook) => <Named name={holder(hook)} picture={<Emblem of={Webhook} />} />,
+  Channel: (hook: Hook) => (hook.channel_name ? `#${hook.channel_name}` : "A private conversation"),
+  Created,
+};
+const TOKEN_COLUMNS = {
+  "Acts as": (token: Token) => (
+    <Named name={holder(token)} detail={KINDS[token.kind]} picture={<Emblem of={KeyRound} />} />
+  ),
+  Scopes: ({ scopes }: Token) => (scopes === "default" ? "Default scopes" : scopes.replaceAll(",", ", ")),
+  Created,
+};
+
+export function Tokens() {
+  const hooks = useList<Hook>("webhook.list", "webhooks");
+  const tokens = useList<Token>("token.list", "tokens");
+  return (
+    <>
+      <Section
+        title="Incoming webhooks"
+        hint="A webhook is a secret address through which a program posts to one channel."
+        actions={
+          <Button icon={Plus} onClick={() => reporting(createWebhook(hooks.reload))}>
+            Create webhook
+          </Button>
+        }
+      >
+        {hooks.value ? (
+          <Table<Hook>
+            label="Webhooks"
+            rows={newestFirst(hooks.value.rows)}
+            isCut={hooks.value.isCut}
+            columns={HOOK_COLUMNS}
+            name={holder}
+            words={(hook) => `${holder(hook)} ${hook.channel_name}`}
+            actions={(hook) => revocation("webhook", hook, hooks.reload)}
+            empty="There are no webhooks yet."
+          />
+        ) : (
+          hooks.placeholder
+        )}
+      </Section>
+      <Section
+        title="API tokens"
+        hint="You can create a token for yourself or for a bot."
+        actions={
+          <Button icon={Plus} onClick={() => reporting(createToken(tokens.reload))}>
+            Create token
+          </Button>
+        }
+      >
+        {tokens.value ? (
+          <Table<Token>
+            label="Tokens"
+            rows={newestFirst(tokens.value.rows)}
+            isCut={tokens.value.isCut}
+            columns={TOKEN_COLUMNS}
+            name={holder}
+            words={(token) => `${holder(token)} ${token.scopes}`}
+            actions={(token) => revocation("token", token, tokens.reload)}
+            empty="There are no tokens yet."
+          />
+        ) : (
+          tokens.placeholder
+        )}
+      </Section>
+    </>
+  );
+}

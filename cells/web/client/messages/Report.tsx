@@ -1,0 +1,51 @@
+// Reports a message to the workspace's administrators.
+
+import { ensureConversation, isDirect } from "../state/conversations";
+import { web } from "../state/http";
+import { toTs } from "../state/message";
+import { Field, Form } from "../ui/controls";
+import { closeOverlay, Dialog, toast } from "../ui/overlay";
+
+const NOTE_CHARS_MAX = 500;
+
+export const REPORT_KINDS = {
+  spam: "Spam",
+  abuse: "Abuse or harassment",
+  inappropriate: "Inappropriate content",
+  other: "Something else",
+};
+
+export function ReportDialog({ channel, us }: { channel: string; us: number }) {
+  const where = ensureConversation(channel);
+  const send = async ({ kind, note }: Record<string, string>) => {
+    await web("admin/message.report", { channel, ts: toTs(us), kind, note: note || undefined });
+    closeOverlay();
+    toast("The message is reported.");
+  };
+  return (
+    <Dialog label="Report message">
+      <Form submit="Report" onSubmit={send}>
+        <fieldset>
+          <legend>What is wrong with it?</legend>
+          {Object.entries(REPORT_KINDS).map(([kind, label]) => (
+            <label key={kind} class="toggle">
+              <input type="radio" name="kind" value={kind} required /> {label}
+            </label>
+          ))}
+        </fieldset>
+        <Field
+          label="Note (optional)"
+          name="note"
+          maxLength={NOTE_CHARS_MAX}
+          autocomplete="off"
+          hint="The administrators see your name, the author’s name and this note."
+        />
+        {(isDirect(where) || where.info?.is_private) && (
+          <p class="callout">
+            Administrators outside this private conversation cannot read the message. Describe it in the note.
+          </p>
+        )}
+      </Form>
+    </Dialog>
+  );
+}
