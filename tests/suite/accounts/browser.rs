@@ -5,13 +5,13 @@ use serde_json::{Value, json};
 use tests::client::{Client, ClientOptions};
 use tests::harness::{HttpReply, Node, http, step};
 
-pub(super) const PASSWORD: &str = "correct horse battery";
+pub(crate) const PASSWORD: &str = "correct horse battery";
 
 #[derive(Clone)]
 pub(crate) struct Browser {
-    pub(super) base_url: String,
+    pub(crate) base_url: String,
     /// `NAME=VALUE`, or empty.
-    pub(super) cookie: String,
+    pub(crate) cookie: String,
 }
 
 /// Returns the last segment of a link.
@@ -19,17 +19,17 @@ pub(crate) fn code(link: &str) -> &str {
     link.trim().rsplit('/').next().unwrap_or_default()
 }
 
-pub(super) fn text(value: &Value) -> String {
+pub(crate) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
 /// Creates a sign-in link for a user of the workspace `demo`.
-pub(super) async fn link(node: &Node, name: &str) -> Result<String> {
+pub(crate) async fn link(node: &Node, name: &str) -> Result<String> {
     node.admin(&["user", "link", "--workspace", "demo", name]).await
 }
 
 /// Creates a member of #general and signs that user in.
-pub(super) async fn member(node: &Node, name: &str) -> Result<Browser> {
+pub(crate) async fn member(node: &Node, name: &str) -> Result<Browser> {
     node.admin(&["user", "create", "--workspace", "demo", name]).await?;
     node.admin(&["channel", "join", "--workspace", "demo", "--channel", "general", "--user", name]).await?;
     Browser::signed_in(node, name).await
@@ -40,7 +40,7 @@ impl Browser {
         Self { base_url: base_url.to_owned(), cookie: String::new() }
     }
 
-    pub(super) async fn signed_in(node: &Node, name: &str) -> Result<Self> {
+    pub(crate) async fn signed_in(node: &Node, name: &str) -> Result<Self> {
         let mut browser = Self::at(&node.base_url);
         browser.ok("link/confirm", json!({ "code": code(&link(node, name).await?) })).await?;
         Ok(browser)
@@ -68,7 +68,7 @@ impl Browser {
     }
 
     /// Calls `/web/ACTION` as the web client does, and stores the cookie of the response.
-    pub(super) async fn post(&mut self, action: &str, body: Value) -> Result<HttpReply> {
+    pub(crate) async fn post(&mut self, action: &str, body: Value) -> Result<HttpReply> {
         let headers =
             [("origin", self.origin()), ("content-type", "application/json"), ("user-agent", "Test/1")];
         let reply = self.send("POST", &format!("web/{action}"), &headers, &body.to_string()).await?;
@@ -92,12 +92,12 @@ impl Browser {
         Ok(format!("{} {}", reply.status, text(&answer["error"])))
     }
 
-    pub(super) async fn token(&mut self) -> Result<String> {
+    pub(crate) async fn token(&mut self) -> Result<String> {
         self.ok("token", json!({})).await?["token"].as_str().map(str::to_owned).context("a token")
     }
 
     /// Opens a native socket with a new token.
-    pub(super) async fn socket(&mut self) -> Result<Client> {
+    pub(crate) async fn socket(&mut self) -> Result<Client> {
         let options = ClientOptions::new(http::socket_url(&self.base_url, "connect"), self.token().await?);
         Ok(step("connecting", Client::connect(ClientOptions { token_in_hello: true, ..options })).await??)
     }
