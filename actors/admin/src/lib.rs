@@ -15,6 +15,7 @@ mod find;
 mod limits;
 mod page;
 mod retention;
+pub mod revocations;
 mod settings;
 pub mod sign_in;
 mod tokens;
@@ -40,6 +41,7 @@ const TABLES: &[&[Definition<Context>]] = &[
     limits::COMMANDS,
     retention::COMMANDS,
     write_behind::COMMANDS,
+    revocations::COMMANDS,
     audit::COMMANDS,
     audit::workspace::COMMANDS,
     users::COMMANDS,

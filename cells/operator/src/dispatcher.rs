@@ -44,6 +44,10 @@ impl Dispatcher {
         Self { host, service, audit, series: Arc::default() }
     }
 
+    pub(super) fn context(&self) -> &actors_context::Context {
+        &self.service.node.context
+    }
+
     /// Runs a request for a caller.
     pub(super) async fn dispatch(&self, caller: &Caller, request: &Request) -> Reply {
         // A request for an unknown command is recorded too.
@@ -95,7 +99,7 @@ impl Dispatcher {
         caller: &Caller,
         request: &Request,
     ) -> Result<(OpenEntry, Option<WorkspaceEntry>), StoreError> {
-        let (context, typed) = (&self.service.node.context, self.action(caller, request));
+        let (context, typed) = (self.context(), self.action(caller, request));
         let Some((command, id)) =
             describe(&request.verb).zip(workspace::named_by(context, &request.args).await?)
         else {

@@ -3,7 +3,7 @@
 //! A connection carries one request:
 //!
 //! 1. The command connects to the node's cluster address, and both sides verify certificates.
-//! 2. The node checks the `operator` role and sends a [`Greeting`].
+//! 2. The node checks the `operator` role and the list of revoked certificates, and sends a [`Greeting`].
 //! 3. Each side attaches the connection to its `NodeServer`.
 //! 4. The command calls the node's operator actor with the greeting's ticket and the request.
 //!
@@ -13,6 +13,7 @@
 mod actor;
 pub mod address;
 pub(super) mod client;
+mod revocation;
 pub(super) mod server;
 
 use super::REPLY_BYTES_MAX;
@@ -39,6 +40,8 @@ enum Greeting {
     Ticket(String),
     /// The certificate is not an operator's.
     NotAnOperator,
+    /// The certificate has been revoked.
+    Revoked,
     /// The node serves its maximum number of connections.
     Busy,
 }

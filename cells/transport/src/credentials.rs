@@ -9,7 +9,7 @@ mod issue;
 mod operator;
 
 pub use issue::{CertificateAuthority, IssuedCertificate};
-pub use operator::{OPERATOR_ROLE, operator_of};
+pub use operator::{OPERATOR_ROLE, operator_certificate_id, operator_of};
 
 use cluster::node::{CellId, NameError, NodeId};
 use cluster::transport::link::roles::Roles;

@@ -5,6 +5,7 @@ mod console;
 mod drain;
 mod hot_spots;
 mod remote;
+mod revocation;
 
 use crate::serve::{text, waggle};
 use anyhow::{Context, Result, ensure};

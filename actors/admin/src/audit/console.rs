@@ -208,7 +208,7 @@ impl Command for Link {
 
 arguments! {
     /// End the console's sessions and unused links.
-    pub(super) struct Revoke {
+    pub(crate) struct Revoke {
         /// End only those of this operator.
         #[arg(long)]
         name: Option<String>,
@@ -244,6 +244,6 @@ impl Command for Revoke {
 }
 
 #[derive(serde::Serialize)]
-pub(super) struct Revoked {
+pub(crate) struct Revoked {
     sessions_ended: u64,
 }

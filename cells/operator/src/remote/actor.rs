@@ -5,6 +5,7 @@
 //! May lose: a reply, if the connection ends first. The request still runs to its end and is recorded.
 //! Never does: wait for a request in its message loop, or run a request without a ticket.
 
+use super::revocation::RevocationCheck;
 use super::{Pipe, node_server};
 use crate::dispatcher::Dispatcher;
 use crate::{LINE_BYTES_MAX, OperatorErrorKind, REPLY_BYTES_MAX, Reply, Request};
@@ -27,6 +28,7 @@ pub(super) enum OperatorMessage {
 /// The right of one connection to run one request.
 pub(super) struct Admission {
     pub(super) caller: Caller,
+    pub(super) certificate: String,
     /// The connection's place in the limit. A running request keeps it after the connection has ended.
     pub(super) _permit: Arc<OwnedSemaphorePermit>,
 }
@@ -36,12 +38,14 @@ pub(super) struct Admission {
 pub(super) struct Operator {
     pub(super) host: Host,
     dispatcher: Dispatcher,
+    pub(super) revocations: Arc<RevocationCheck>,
     tickets: Arc<Mutex<BTreeMap<String, Admission>>>,
 }
 
 impl Operator {
     pub(super) fn new(host: Host, dispatcher: Dispatcher) -> Self {
-        Self { host, dispatcher, tickets: Arc::default() }
+        let revocations = Arc::new(RevocationCheck::new(dispatcher.context().clone()));
+        Self { host, dispatcher, revocations, tickets: Arc::default() }
     }
 
     /// Returns the unused tickets.
@@ -69,14 +73,17 @@ impl Actor for Operator {
             respond(port, &Reply::refused(OperatorErrorKind::Usage, "a connection carries only one request"));
             return Ok(());
         };
-        let dispatcher = self.dispatcher.clone();
+        let (dispatcher, revocations) = (self.dispatcher.clone(), self.revocations.clone());
         self.host.spawn("operator", async move {
             let reply = match serde_json::from_slice::<Request>(&request) {
                 _ if request.len() > LINE_BYTES_MAX => {
                     let why = format!("a request must have at most {LINE_BYTES_MAX} bytes");
                     Reply::refused(OperatorErrorKind::Usage, why)
                 }
-                Ok(request) => dispatcher.dispatch(&admission.caller, &request).await,
+                Ok(request) => match revocations.refusal(&admission.certificate, &request).await {
+                    Some(refusal) => refusal,
+                    None => dispatcher.dispatch(&admission.caller, &request).await,
+                },
                 Err(error) => Reply::refused(OperatorErrorKind::Usage, format!("invalid request: {error}")),
             };
             respond(port, &reply);

@@ -80,6 +80,10 @@ async fn exchange(address: &RemoteAddress, request: &Request) -> Result<Reply, F
     let ticket = match greeting {
         Greeting::Ticket(ticket) => ticket,
         Greeting::Busy => return Ok(Reply::busy()),
+        Greeting::Revoked => {
+            let file = address.certificate.display();
+            return Err(denied(format!("the certificate {file} has been revoked; {ISSUE_HINT}")).into());
+        }
         Greeting::NotAnOperator => {
             let file = address.certificate.display();
             return Err(

@@ -47,8 +47,9 @@ pub(crate) fn serve(host: &Host, links: &StreamLinks<TlsTransport>, dispatcher: 
 
 impl Server {
     async fn serve_connection(&self, connection: OperatorConnection) -> io::Result<()> {
+        let certificate = connection.certificate_id();
         let OperatorConnection { mut stream, address, operator } = connection;
-        let Some(who) = operator else {
+        let Some((who, certificate)) = operator.zip(certificate) else {
             metrics::counter!("waggle_operators_denied_total").increment(1);
             tracing::warn!(%address, "rejected an operator connection: its certificate lacks the operator role");
             return self.greet(&mut stream, &Greeting::NotAnOperator).await;
@@ -57,9 +58,17 @@ impl Server {
             metrics::counter!("waggle_operators_refused_total").increment(1);
             return self.greet(&mut stream, &Greeting::Busy).await;
         };
+        if self.operator.revocations.is_revoked(&certificate).await == Some(true) {
+            drop(permit);
+            metrics::counter!("waggle_operators_denied_total").increment(1);
+            tracing::warn!(%address, certificate, "rejected an operator connection: its certificate is revoked");
+            return self.greet(&mut stream, &Greeting::Revoked).await;
+        }
         let (supervisor, ticket) = (self.supervisor().await?, random_text()?);
         let caller = Caller { who, via: "tls", from: address.ip().to_string() };
-        self.operator.tickets().insert(ticket.clone(), Admission { caller, _permit: permit.clone() });
+        self.operator
+            .tickets()
+            .insert(ticket.clone(), Admission { caller, certificate, _permit: permit.clone() });
         let serving = Box::pin(async {
             self.greet(&mut stream, &Greeting::Ticket(ticket.clone())).await?;
             let (pipe, copying) = relay(&mut stream);

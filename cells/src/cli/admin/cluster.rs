@@ -60,6 +60,14 @@ fn role(text: &str) -> Result<String, String> {
     found.ok_or_else(|| format!("the roles are {} and {OPERATOR_ROLE}", ROLES.join(", ")))
 }
 
+/// Returns the id of the operator's certificate in a file.
+pub(super) fn read_certificate_id(path: &str) -> Result<String, String> {
+    let certificate =
+        folder::read_certificate(&expand_home(&PathBuf::from(path))).map_err(|error| error.to_string())?;
+    credentials::operator_certificate_id(&certificate)
+        .ok_or_else(|| "the certificate is not an operator's".to_owned())
+}
+
 impl Cluster {
     /// Returns whether the command asks for a certificate that is both an operator's and a node's.
     pub(super) fn mixes_roles(&self) -> bool {

@@ -1,12 +1,12 @@
 //! Derives the subcommands of `waggle admin` from the definitions of the operator commands.
 
-use super::{SpecialCommand, app};
+use super::{SpecialCommand, app, cluster};
 use actors::node::commands::descriptions;
 use cells_operator::Request;
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand};
 
 /// The help for the first word of the commands, in the order shown.
-const GROUPS: [(&str, &str); 9] = [
+const GROUPS: &[(&str, &str)] = &[
     ("workspace", "Manage workspaces"),
     ("user", "Manage users and bots"),
     ("token", "Manage tokens. Each token is shown only once"),
@@ -15,6 +15,7 @@ const GROUPS: [(&str, &str); 9] = [
     ("webhook", "Manage incoming webhooks"),
     ("emoji", "Manage a workspace's custom emoji"),
     ("search", "Watch and control search indexing on all nodes"),
+    ("operator", "Revoke the certificates of remote operators"),
     ("console", "Sign operators in to the console in the browser"),
 ];
 
@@ -49,7 +50,7 @@ impl Subcommand for AdminCommand {
     fn augment_subcommands(admin: Command) -> Command {
         let new_group =
             |name: &'static str| Command::new(name).subcommand_required(true).arg_required_else_help(true);
-        let admin = admin.subcommands(GROUPS.map(|(name, about)| new_group(name).about(about)));
+        let admin = admin.subcommands(GROUPS.iter().map(|&(name, about)| new_group(name).about(about)));
         let mut admin = SpecialCommand::augment_subcommands(admin);
         for command in descriptions() {
             let Some((group, name)) = command.words.split_once(' ') else { continue };
@@ -74,7 +75,11 @@ impl Subcommand for AdminCommand {
 
 /// Makes an argument that names a file stand for the file's content, which is what the node needs.
 fn read_files(arg: Arg) -> Arg {
-    if arg.get_id() == "manifest" { arg.value_parser(app::read_manifest) } else { arg }
+    match arg.get_id().as_str() {
+        "manifest" => arg.value_parser(app::read_manifest),
+        "revoked" => arg.value_parser(cluster::read_certificate_id),
+        _ => arg,
+    }
 }
 
 #[cfg(test)]

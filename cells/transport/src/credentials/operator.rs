@@ -8,6 +8,7 @@ use cluster::node::NodeId;
 use proto::ts::Micros;
 use rcgen::{CertificateParams, DnType, Error, ExtendedKeyUsagePurpose, KeyPair, KeyUsagePurpose, SanType};
 use rustls::pki_types::CertificateDer;
+use sha2::{Digest, Sha256};
 
 /// The role that permits operator requests.
 pub const OPERATOR_ROLE: &str = "operator";
@@ -18,6 +19,13 @@ pub fn operator_of(certificate: &CertificateDer<'_>) -> Option<String> {
     let has_role = uri_names(certificate, ROLE_URI).ok()?.iter().any(|role| role == OPERATOR_ROLE);
     let [name] = <[String; 1]>::try_from(uri_names(certificate, OPERATOR_URI).ok()?).ok()?;
     has_role.then_some(name)
+}
+
+/// Returns the id under which an operator's certificate is revoked: the name, and the hash of the public key. A hash of
+/// the whole certificate would not do, because its holder can derive another valid ECDSA signature.
+pub fn operator_certificate_id(certificate: &CertificateDer<'_>) -> Option<String> {
+    let key = webpki::EndEntityCert::try_from(certificate).ok()?.subject_public_key_info();
+    Some(format!("{}:{}", operator_of(certificate)?, hex::encode(Sha256::digest(&*key))))
 }
 
 impl CertificateAuthority {

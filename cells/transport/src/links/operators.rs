@@ -2,7 +2,7 @@
 //! application protocol that TLS negotiates (ALPN).
 
 use super::HandshakeError;
-use crate::credentials::{Credentials, NODES, operator_of};
+use crate::credentials::{Credentials, NODES, operator_certificate_id, operator_of};
 use rustls::{pki_types::ServerName, version::TLS13};
 use std::{
     io,
@@ -23,6 +23,13 @@ pub struct OperatorConnection {
     pub address: SocketAddr,
     /// The operator's name, or `None` if the certificate lacks the operator role.
     pub operator: Option<String>,
+}
+
+impl OperatorConnection {
+    /// Returns the [id](operator_certificate_id) of the operator's certificate.
+    pub fn certificate_id(&self) -> Option<String> {
+        operator_certificate_id(self.stream.get_ref().1.peer_certificates()?.first()?)
+    }
 }
 
 /// Ends the link handshake of a connection that is an operator's.

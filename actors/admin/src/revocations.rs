@@ -1,0 +1,101 @@
+//! The revocation of operators' certificates.
+//!
+//! The list is a log beside the audit logs, with one entry for each revocation. It has no owner, so every node can read
+//! and extend it whichever other nodes are down.
+
+use crate::audit::console;
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments};
+use actors_audit::appender::{Appender, Write};
+use actors_context::Context;
+use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, audit_log};
+use parking_lot::Mutex;
+use proto::ts::Micros;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Revoke>(), define::<List>()];
+
+/// A node's copy of the list: the time of the revocation, by the certificate's id.
+#[derive(Default)]
+pub struct Revocations(Mutex<BTreeMap<String, Micros>>);
+
+impl Revocations {
+    /// Reads the revocations that are newer than the copy.
+    pub async fn refresh(&self, context: &Context) -> Result<(), StoreError> {
+        let mut from_us = self.0.lock().values().max().map_or(0, |us| us + 1);
+        loop {
+            let range =
+                MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
+            let rows = context.store.messages(&audit_log::revocations(), range).await?;
+            let Some(last) = rows.last() else { return Ok(()) };
+            from_us = last.us + 1;
+            self.0.lock().extend(rows.into_iter().filter_map(|row| Some((row.content?.text, row.us))));
+        }
+    }
+
+    /// Returns whether the copy lists a certificate.
+    pub fn contains(&self, id: &str) -> bool {
+        self.0.lock().contains_key(id)
+    }
+}
+
+arguments! {
+    /// Revoke one operator's certificate on all nodes, and end that operator's console sessions.
+    struct Revoke {
+        /// The certificate's .pem file. Its key is not needed.
+        #[arg(value_name = "FILE")]
+        revoked: String,
+    }
+
+    /// List the revoked certificates.
+    struct List {}
+}
+
+#[derive(Serialize)]
+struct Revoked {
+    id: String,
+    revoked_us: Micros,
+}
+
+impl Command for Revoke {
+    const VERB: &'static str = "operator.revoke";
+    const WORDS: &'static str = "operator revoke";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Revoked;
+
+    async fn run(self, context: &Context) -> Result<Revoked, AdminError> {
+        let id = self.revoked;
+        let Some((name, _)) = id.split_once(':') else {
+            return Err(AdminError::Usage("revoked must be a certificate's id, NAME:KEY_HASH".to_owned()));
+        };
+        let row = Appender::shared(context, audit_log::revocations()).write(Write::new(id.clone())).await?;
+        // The certificate is revoked by now, so a failure must not say that nothing was changed.
+        let ended = Box::pin(console::Revoke { name: Some(name.to_owned()) }.run(context)).await;
+        ended.map_err(|_| proto::refusal::Refusal::Unknown)?;
+        Ok(Revoked { id, revoked_us: row.us })
+    }
+}
+
+#[derive(Serialize)]
+struct Listed {
+    certificates: Vec<Revoked>,
+}
+
+impl Command for List {
+    const VERB: &'static str = "operator.revoked";
+    const WORDS: &'static str = "operator revoked";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Listed;
+
+    async fn run(self, context: &Context) -> Result<Listed, AdminError> {
+        let all = Revocations::default();
+        all.refresh(context).await?;
+        let certificates = all.0.into_inner().into_iter().map(|(id, revoked_us)| Revoked { id, revoked_us });
+        Ok(Listed { certificates: certificates.collect() })
+    }
+}
