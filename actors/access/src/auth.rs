@@ -162,8 +162,13 @@ pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login,
 /// Checks that a login's token is still valid and its user not deactivated. A session that only now subscribes to the
 /// user's log would miss an earlier revocation. Refusals: `token_revoked`, and store errors.
 pub async fn check_token(context: &Context, login: &Login) -> Result<(), Refusal> {
+    revalidate(context, login).await.map(drop)
+}
+
+/// Like [`check_token`], and returns whether the user is a guest now.
+pub async fn revalidate(context: &Context, login: &Login) -> Result<bool, Refusal> {
     if login.token_hash.is_empty() {
-        return Ok(());
+        return Ok(login.is_guest);
     }
     let (token, user) =
         (context.store.token(&login.token_hash), context.store.user(&login.workspace, &login.user));
@@ -174,6 +179,11 @@ pub async fn check_token(context: &Context, login: &Login) -> Result<(), Refusal
 /// Like [`check_token`], and also for a login without a token. The read is batched with other login lookups, because
 /// all of a node's sessions may need it at once.
 pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<(), Refusal> {
+    confirm(context, login).await.map(drop)
+}
+
+/// Like [`check_token_and_user`], and returns whether the user is a guest now.
+pub async fn confirm(context: &Context, login: &Login) -> Result<bool, Refusal> {
     let arrival = match login.token_hash.as_str() {
         "" => None,
         hash => context.arrivals.look_up(hash.to_owned()).await.map_err(refusal)?,
@@ -184,10 +194,11 @@ pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<()
     }
 }
 
-fn check_rows(token: Option<TokenRow>, user: Option<UserRow>) -> Result<(), Refusal> {
+fn check_rows(token: Option<TokenRow>, user: Option<UserRow>) -> Result<bool, Refusal> {
+    let is_guest = user.as_ref().is_some_and(|user| user.guest);
     let issued_us = token.as_ref().map_or(u64::MAX, |token| token.created_us);
     let is_withdrawn = user.is_some_and(|user| access::may_use_credential(&user, issued_us).is_err());
-    if is_withdrawn || token.as_ref().is_some_and(is_revoked) { Err(REVOKED) } else { Ok(()) }
+    if is_withdrawn || token.as_ref().is_some_and(is_revoked) { Err(REVOKED) } else { Ok(is_guest) }
 }
 
 /// Returns a user as the access policy sees them now, or `None` if there is no such user.

@@ -3,13 +3,14 @@
 //! While a user is deactivated, the access policy refuses everything that acts for them. Reactivation restores the
 //! account and its memberships, but nothing that was issued to it or scheduled by it before.
 
+use crate::roles::change_user;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
-use actors_model::workspace_log::profile::{CREDENTIALS_SINCE, DEACTIVATED};
+use actors_model::workspace_log::profile::{CREDENTIALS_SINCE, DEACTIVATED, LAST_OWNER};
 use actors_store::{LogId, READ_ROWS_MAX};
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -17,22 +18,87 @@ use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, KeptFile, Settled};
 
-/// Deactivates a user and closes their sockets. It can be repeated after a failure.
+/// Deactivates a user and closes their sockets. It can be repeated after a failure. It refuses the last active owner
+/// with `last_owner`.
 pub async fn deactivate(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
-    change_user(context, workspace, user, vec![(DEACTIVATED, "true".to_owned())]).await?;
+    set_inactive(context, workspace, None, user, "").await
+}
+
+/// Like [`deactivate`], in the name of an administrator, whose right the workspace's log checks.
+pub async fn deactivate_as(
+    context: &Context,
+    workspace: &WorkspaceId,
+    by: &UserId,
+    user: &UserId,
+) -> Result<(), Refusal> {
+    set_inactive(context, workspace, Some(by), user, "").await
+}
+
+/// Like [`deactivate`], but accepts a last owner whose role was never assigned. Operators' scripts lock the first
+/// workspace's `admin` in this way.
+pub async fn deactivate_for_operator(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<(), Refusal> {
+    set_inactive(context, workspace, None, user, "unassigned").await
+}
+
+/// Like [`deactivate`], for a workspace that is being deleted and needs no owner.
+pub async fn deactivate_with_workspace(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<(), Refusal> {
+    set_inactive(context, workspace, None, user, "any").await
+}
+
+async fn set_inactive(
+    context: &Context,
+    workspace: &WorkspaceId,
+    by: Option<&UserId>,
+    user: &UserId,
+    last_owner: &str,
+) -> Result<(), Refusal> {
+    change_user(context, workspace, by, user, &[(DEACTIVATED, "true"), (LAST_OWNER, last_owner)]).await?;
     // The user is deactivated now, so no later failure means that nothing was changed.
     withdraw_all(context, workspace, user).await.map(drop).map_err(|_| Refusal::Unknown)
 }
 
 /// Reactivates a user, who then needs new tokens or a new sign-in link. It does nothing to an active user.
 pub async fn reactivate(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
+    set_active(context, workspace, None, user).await
+}
+
+/// Like [`reactivate`], in the name of an administrator, whose right the workspace's log checks.
+pub async fn reactivate_as(
+    context: &Context,
+    workspace: &WorkspaceId,
+    by: &UserId,
+    user: &UserId,
+) -> Result<(), Refusal> {
+    set_active(context, workspace, Some(by), user).await
+}
+
+async fn set_active(
+    context: &Context,
+    workspace: &WorkspaceId,
+    by: Option<&UserId>,
+    user: &UserId,
+) -> Result<(), Refusal> {
     if !context.store.user(workspace, user).await.map_err(refusal)?.is_some_and(|row| row.deactivated) {
         return Ok(());
     }
     // The deactivation may have been interrupted, imported, or made by a release that withdrew less.
-    let since_us = withdraw_all(context, workspace, user).await?;
-    let fields = vec![(DEACTIVATED, "false".to_owned()), (CREDENTIALS_SINCE, since_us.to_string())];
-    change_user(context, workspace, user, fields).await
+    let since_us = withdraw_all(context, workspace, user).await?.to_string();
+    change_user(
+        context,
+        workspace,
+        by,
+        user,
+        &[(DEACTIVATED, "false"), (CREDENTIALS_SINCE, since_us.as_str())],
+    )
+    .await
 }
 
 /// Cancels the scheduled messages and reminders in a log if its user may not act. A timer calls it before it fires.
@@ -47,17 +113,6 @@ pub async fn cancel_forbidden_timers(context: &Context, log: &LogId) -> Result<(
         }
         _ => Ok(()),
     }
-}
-
-async fn change_user(
-    context: &Context,
-    workspace: &WorkspaceId,
-    user: &UserId,
-    fields: Vec<(&str, String)>,
-) -> Result<(), Refusal> {
-    let fields = fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-    let change = Command::system("", Operation::ChangeUser { user: user.clone(), fields });
-    context.execute(Context::workspace(workspace), change).await.map(drop)
 }
 
 /// Removes a user's timers, password, sessions, links, OAuth codes and invitations.

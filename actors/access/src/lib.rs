@@ -5,5 +5,8 @@
 
 pub mod auth;
 pub mod deactivation;
+pub mod moderation;
+pub mod roles;
 pub mod session_key;
+pub mod settings;
 pub mod visibility;

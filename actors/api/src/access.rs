@@ -1,13 +1,15 @@
 //! Resolves the arguments that name conversations, checks scopes, and asks the access policy.
 
 use crate::{Call, args};
+use actors_access::settings;
 use actors_conversations::create_conversation;
 use actors_edge::edge_cache;
+use actors_model::access::posting::{Requirements, Rights};
 use actors_model::access::{InConversation, InWorkspace};
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use proto::id::{ConversationId, UserId};
-use proto::v1::ConversationKind;
+use proto::v1::{Content, ConversationKind};
 
 /// Returns the conversation named by the `channel` argument if the caller can see it. A conversation that is hidden
 /// from the caller, belongs to another workspace or does not exist gives the same `channel_not_found`.
@@ -109,6 +111,21 @@ pub async fn writable_conversation(call: &Call, text: &str) -> Result<VisibleCon
     let conversation = call.visible(channel).await?.ok_or_else(Failure::channel_not_found)?;
     call.require_in(&conversation, InConversation::Change)?;
     Ok(conversation)
+}
+
+/// Checks a message against the posting rule and the settings, for a method that stores something before it posts. The
+/// conversation's owner checks again when the message arrives.
+pub(crate) async fn check_post(
+    call: &Call,
+    conversation: &VisibleConversation,
+    is_in_thread: bool,
+    content: &Content,
+) -> Result<(), Failure> {
+    let needs = Requirements::of_message(&conversation.row, call.user().as_str(), is_in_thread, content);
+    if !needs.is_empty() {
+        Rights::new(call.me.actor(), settings::read(&call.context, call.workspace()).await?).meet(needs)?;
+    }
+    Ok(())
 }
 
 /// Returns the conversation with this name if the caller can see it.

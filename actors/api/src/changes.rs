@@ -16,14 +16,14 @@ use serde_json::json;
 
 /// `conversations.archive`.
 pub async fn archive(call: &Call) -> ApiResult {
-    let conversation = managed_channel(call, InConversation::Archive).await?;
+    let conversation = managed_channel(call, InWorkspace::ArchiveChannels, InConversation::Archive).await?;
     call.execute_in(&conversation.id, Operation::Archive).await?;
     Ok(Object::new())
 }
 
 /// `conversations.unarchive`.
 pub async fn unarchive(call: &Call) -> ApiResult {
-    let conversation = managed_channel(call, InConversation::Attend).await?;
+    let conversation = managed_channel(call, InWorkspace::ArchiveChannels, InConversation::Attend).await?;
     call.execute_in(&conversation.id, Operation::Unarchive).await?;
     Ok(Object::new())
 }
@@ -32,7 +32,7 @@ pub async fn unarchive(call: &Call) -> ApiResult {
 pub async fn rename(call: &Call) -> ApiResult {
     let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
     let name = names::compose(&name);
-    let conversation = managed_channel(call, InConversation::Rename).await?;
+    let conversation = managed_channel(call, InWorkspace::RenameChannels, InConversation::Rename).await?;
     let verb = Operation::RenameConversation { channel: conversation.id.clone(), name: name.clone() };
     let log = Context::workspace(call.workspace());
     let done = call.execute(log.clone(), Command::by(call.user(), verb)).await?;
@@ -57,7 +57,7 @@ pub async fn set_purpose(call: &Call) -> ApiResult {
 
 /// `conversations.kick`.
 pub async fn kick(call: &Call) -> ApiResult {
-    let conversation = managed_channel(call, InConversation::Kick).await?;
+    let conversation = managed_channel(call, InWorkspace::RemoveMembers, InConversation::Kick).await?;
     let (user, _) = users::require_user(call, &args::required(&call.args, "user")?).await?;
     if user == *call.user() {
         return Err(Failure::named("cant_kick_self"));
@@ -72,8 +72,12 @@ pub async fn kick(call: &Call) -> ApiResult {
 }
 
 /// Returns the requested channel if the caller may manage it in this way.
-async fn managed_channel(call: &Call, action: InConversation) -> Result<VisibleConversation, Failure> {
-    call.require(InWorkspace::ManageChannels)?;
+async fn managed_channel(
+    call: &Call,
+    right: InWorkspace,
+    action: InConversation,
+) -> Result<VisibleConversation, Failure> {
+    call.require_setting(right).await?;
     let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
     call.require_in(&conversation, action)?;
     Ok(conversation)

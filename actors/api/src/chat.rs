@@ -7,6 +7,7 @@ pub mod stream;
 pub mod unfurl;
 
 use crate::{ApiResult, Call, access, account, args};
+use actors_access::moderation;
 use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_slack::failure::Failure;
@@ -111,10 +112,21 @@ async fn edit(call: &Call, retain: impl FnOnce(Content) -> Content) -> ApiResult
     Ok(json::object(head))
 }
 
-/// `chat.delete`.
+/// `chat.delete`: administrators may also delete other users' messages.
 pub async fn delete(call: &Call) -> ApiResult {
     let (channel, us) = target_message(call, "ts")?;
-    execute_message_command(call, &channel, Operation::Delete { target_us: us }, String::new()).await?;
+    let (context, log) = (&call.context, call.log(&channel));
+    let mut command =
+        Command { reach: call.reach, ..Command::by(call.user(), Operation::Delete { target_us: us }) };
+    // Both attempts have one key, so that a retry of the call finds either.
+    command.key = context.once.as_ref().map(|once| once.key(&log, &command.verb)).unwrap_or_default();
+    match context.execute(log.clone(), command.clone()).await {
+        Err(refused) if moderation::can_override(&refused) => {
+            Box::pin(moderation::override_refusal(context, log, command, refused)).await?
+        }
+        done => done?,
+    };
+    call.mark_applied();
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(us) })))
 }
 

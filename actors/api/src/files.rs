@@ -2,6 +2,7 @@
 //! ([`actors_files`]).
 
 pub mod list;
+pub mod removal;
 mod share;
 
 pub use list::{list, newest};
@@ -10,13 +11,11 @@ pub use share::{complete_upload_external, upload};
 use crate::items::ItemErrors as ItemNames;
 use crate::{ApiResult, Call, account, args};
 use actors_access::auth;
-use actors_context::Context;
+use actors_context::{Context, changes};
 use actors_files::access::AccessibleFile;
 use actors_files::upload::{FileUploadError, UploadMetadata};
-use actors_files::{BlobNames, FileStore, access, content, scan, upload};
-use actors_model::access::OnFile;
-use actors_model::command::{Command, Operation};
-use actors_model::conversation::files::share_id;
+use actors_files::{BlobNames, FileStore, access, scan, upload};
+use actors_model::access::{InWorkspace, OnFile};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -24,7 +23,7 @@ use actors_slack::json::file::FileShare;
 use actors_slack::json::{Object, file};
 use proto::id::FileId;
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, File, ItemKind, KeptFile};
+use proto::v1::{ConversationKind, File, KeptFile};
 use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "file_not_found" };
@@ -71,31 +70,31 @@ pub async fn info(call: &Call) -> ApiResult {
     Ok(answer)
 }
 
-/// `files.delete`: only the owner may delete a file. Messages that contained it then show it as deleted.
+/// `files.delete`: for the file's owner, and for administrators who may read it.
 pub async fn delete(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, OnFile::Delete).await?;
-    let (store, names) = (store(call)?, BlobNames::new(call.workspace(), &id));
-    store.record_deletion(&names).await?;
-    for channel in &found.channels {
-        for share in access::sharing_messages(&call.context, call.workspace(), channel, &id).await? {
-            let drop = Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
-            match call.execute(call.log(channel), Command::system("", drop)).await {
-                // The message was deleted in the meantime.
-                Err(failure) if failure.code == "item_not_found" => {}
-                done => _ = done?,
-            }
-        }
+    audit_moderation(call, "file.delete", &found).await?;
+    let deletion = Box::pin(removal::delete(&call.context, call.workspace(), &id, &found.channels));
+    let (result, has_changed) = changes::track(deletion).await;
+    if has_changed {
+        call.mark_applied();
     }
-    let log = Context::user(call.workspace(), call.user());
-    ITEM_ERRORS.remove(call, log, ItemKind::File, id.to_string()).await?;
-    Box::pin(content::release(&call.context, store, call.workspace(), &id)).await?;
-    store.blobs.remove(&names.deletion_record()).await?;
-    Ok(Object::new())
+    result.map(|()| Object::new())
+}
+
+/// Records an action in the audit log if it concerns another user's file.
+async fn audit_moderation(call: &Call, verb: &str, found: &AccessibleFile) -> Result<(), Failure> {
+    if found.owner != *call.user() {
+        let args = json!({ "file": found.file.id, "user": found.owner.as_str() });
+        Box::pin(actors_audit::record(&call.context, call.workspace(), call.user(), verb, args)).await?;
+    }
+    Ok(())
 }
 
 /// `files.sharedPublicURL`: creates a URL that serves the file without a token.
 pub async fn shared_public_url(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, OnFile::Publish).await?;
+    call.require_setting(InWorkspace::PublishFiles).await?;
     if !found.public.is_empty() {
         return Err(Failure::named("already_public"));
     }
@@ -105,7 +104,10 @@ pub async fn shared_public_url(call: &Call) -> ApiResult {
 /// `files.revokePublicURL`: invalidates the public URL.
 pub async fn revoke_public_url(call: &Call) -> ApiResult {
     let (id, found) = file_for(call, OnFile::Unpublish).await?;
-    publish(call, &id, found, String::new()).await
+    audit_moderation(call, "file.unpublish", &found).await?;
+    Box::pin(removal::unpublish(&call.context, call.workspace(), &id)).await?;
+    let shown = file_json(call, &AccessibleFile { public: String::new(), ..found });
+    Ok(json::object(json!({ "file": shown })))
 }
 
 async fn publish(call: &Call, id: &FileId, found: AccessibleFile, public: String) -> ApiResult {

@@ -42,7 +42,7 @@ pub mod users;
 pub mod webhook;
 
 use actors_access::auth::Identity;
-use actors_access::visibility;
+use actors_access::{settings, visibility};
 use actors_context::Context;
 use actors_model::access::{InConversation, InWorkspace};
 use actors_model::command::{Command, CommandResult, Operation};
@@ -109,7 +109,10 @@ impl Response {
 
 fn plain_status(code: &str) -> u16 {
     match code {
-        "invalid_token" | "action_prohibited" => 403,
+        "invalid_token"
+        | "action_prohibited"
+        | "restricted_action"
+        | "restricted_action_read_only_channel" => 403,
         "channel_not_found" | "no_service" | "expired_url" | "used_url" => 404,
         "channel_is_archived" => 410,
         "ratelimited" => 429,
@@ -210,6 +213,10 @@ impl Call {
     /// Fails unless the access policy lets the caller do this.
     pub fn require(&self, action: InWorkspace) -> Result<(), Failure> {
         Ok(self.me.actor().may(action)?)
+    }
+    /// Like [`Self::require`], for an action that a setting of the workspace governs.
+    pub async fn require_setting(&self, action: InWorkspace) -> Result<(), Failure> {
+        Ok(settings::require(&self.context, self.workspace(), self.me.actor(), action).await?)
     }
     /// Fails unless the access policy lets the caller do this in a conversation.
     pub fn require_in(

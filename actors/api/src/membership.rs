@@ -29,7 +29,7 @@ const WRONG_KIND: &str = "method_not_supported_for_channel_type";
 
 /// `conversations.create`.
 pub async fn create(call: &Call) -> ApiResult {
-    call.require(InWorkspace::ManageChannels)?;
+    call.require_setting(InWorkspace::CreateChannels).await?;
     let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
     let private = args::flag(&call.args, "is_private", false)?;
     let kind = if private { ConversationKind::Private } else { ConversationKind::Public };

@@ -46,7 +46,10 @@ pub async fn add(call: &Call) -> ApiResult {
         Some(channel) => {
             // Both the announcement and the reminder are posted as the caller.
             call.require_scope("chat:write")?;
-            Some(access::writable_conversation(call, &channel).await?.id)
+            let conversation = access::writable_conversation(call, &channel).await?;
+            let content = Content { text: text.clone(), ..Content::default() };
+            access::check_post(call, &conversation, false, &content).await?;
+            Some(conversation.id)
         }
         None => {
             create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;

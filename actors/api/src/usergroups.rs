@@ -153,6 +153,7 @@ async fn check_unique(call: &Call, log: &LogId, own: &str, group: &Usergroup) ->
 }
 
 async fn store_group(call: &Call, id: String, group: Usergroup, when: PutCondition) -> ApiResult {
+    call.require_setting(InWorkspace::EditUsergroups).await?;
     let log = Context::workspace(call.workspace());
     ITEM_ERRORS.put(call, log.clone(), (id.clone(), What::Usergroup(group)), when).await?;
     let row = ITEM_ERRORS.get(call, &log, ItemKind::Usergroup, &id).await?;

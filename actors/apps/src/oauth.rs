@@ -70,14 +70,15 @@ impl OauthClient {
         Ok(Self { workspace, bot, row, app })
     }
 
-    /// Installs the app with these bot scopes in the user's workspace. Only an administrator may install a new app.
+    /// Installs the app with these bot scopes in the user's workspace. A setting says who may install a new app.
     async fn install_as(&self, context: &Context, me: &Identity, scopes: &[String]) -> Result<(), Failure> {
         let workspace = &me.login.workspace;
         let log = Context::user(workspace, &self.bot);
         let is_installed =
             app_settings(context, &log).await?.is_some() && !is_uninstalled(context, &log).await?;
         if !is_installed {
-            me.actor().may(InWorkspace::Administer)?;
+            actors_access::settings::require(context, workspace, me.actor(), InWorkspace::InstallApps)
+                .await?;
         }
         Ok(Box::pin(self.install_with_scopes(context, workspace, scopes)).await?)
     }

@@ -13,6 +13,7 @@ pub mod load;
 pub mod log;
 pub mod recent;
 pub mod replay;
+pub mod rights;
 pub mod subscribers;
 
 mod dispatcher;
@@ -186,9 +187,10 @@ impl Actor for Channel {
         message: ChannelMessage,
         state: &mut ChannelState,
     ) -> Result<(), ActorProcessingErr> {
+        // A command with its sender's rights comes from this actor's own task, and not from the slot.
         let passed = matches!(
             message,
-            ChannelMessage::Do(..)
+            ChannelMessage::Do(_, PendingReply { rights: None, .. })
                 | ChannelMessage::Read(..)
                 | ChannelMessage::Recall(..)
                 | ChannelMessage::Tail(..)

@@ -1,6 +1,7 @@
 //! Limits for ractor's mailboxes, which are unbounded. A sender acquires a permit for each message, and the permit is
 //! released when the message has been handled.
 
+use actors_model::access::posting::Rights;
 use actors_model::command::{CommandResult, Reply, ReplyTo};
 use proto::refusal::Refusal;
 use std::sync::Arc;
@@ -98,17 +99,19 @@ impl MailboxLimiter {
 pub struct PendingReply {
     replies: Vec<ReplyTo>,
     _permit: Option<Permit>,
+    /// The rights of the command's sender, once the channel has read them.
+    pub(crate) rights: Option<Box<Rights>>,
 }
 
 impl PendingReply {
     /// Creates a pending reply for one caller.
     pub fn new(reply: ReplyTo, permit: Option<Permit>) -> Self {
-        Self { replies: vec![reply], _permit: permit }
+        Self { replies: vec![reply], _permit: permit, rights: None }
     }
     /// Moves the callers and the permit out, so that they can get an early reply. No caller remains in
     /// `mailbox_limiter`.
     pub fn take(&mut self) -> Self {
-        std::mem::replace(self, Self { replies: Vec::new(), _permit: None })
+        std::mem::replace(self, Self { replies: Vec::new(), _permit: None, rights: None })
     }
     /// Returns whether no caller is waiting.
     pub fn is_answered(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use actors_access::visibility;
 use actors_context::Context;
-use actors_model::access::{InConversation, OnFile};
+use actors_model::access::{InConversation, InWorkspace, OnFile};
 use actors_model::conversation::files::parse_share_id;
 use actors_model::login::Login;
 use actors_slack::json::file::{FileShare, MessagePosition};
@@ -65,7 +65,8 @@ pub(super) async fn may_be_public(
 ) -> Result<bool, StoreError> {
     let Some(owner) = id.owner() else { return Ok(false) };
     let owner = actors_access::auth::actor(context, workspace, &owner).await?;
-    Ok(owner.is_some_and(|owner| owner.may_with_file(true, OnFile::Publish).is_ok()))
+    let settings = actors_access::settings::read(context, workspace).await?;
+    Ok(owner.is_some_and(|owner| owner.may_under(&settings, InWorkspace::PublishFiles).is_ok()))
 }
 
 /// Returns whether the upload URL of a file still acts for the user who asked for it.

@@ -6,10 +6,17 @@
 //! Two limits lie outside it. An actor can address only the logs of its own workspace, because every log id is built
 //! from its login. A token's scopes can only narrow what the policy allows.
 
+pub mod posting;
+mod role;
+pub mod settings;
+
+pub use role::Role;
+
 use crate::login::Login;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::{ConversationKind, ConversationRow, Reach, UserRow};
+use settings::Settings;
 
 /// The name of the public channel that its members cannot leave, rename or archive.
 pub const GENERAL: &str = "general";
@@ -21,8 +28,7 @@ pub type Verdict = Result<(), Refusal>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Actor {
     is_active: bool,
-    is_admin: bool,
-    is_guest: bool,
+    role: Role,
     is_bot: bool,
 }
 
@@ -40,18 +46,38 @@ pub enum InWorkspace {
     BeAdded,
     /// Finding and joining public channels, and addressing users with whom the actor shares no conversation.
     Explore,
-    /// Creating, renaming and archiving channels, and adding or removing their members.
+    /// Adding members to channels. It is also a condition of every other action that manages a channel.
     ManageChannels,
     /// Reading other users' email addresses.
     SeeEmail,
-    /// Reading and changing user groups.
+    /// Reading user groups.
     UseUsergroups,
     /// Inviting a new user.
     InvitePeople,
-    /// Changing other users' profiles, any email address and other users' invitations, and installing an app.
+    /// Managing the workspace, its settings and its users.
     Administer,
     /// Anything that is reserved for owners.
     Own,
+    /// Deleting other users' messages and files, revoking their public links, and handling reports.
+    Moderate,
+    /// Creating a channel.
+    CreateChannels,
+    /// Renaming a channel.
+    RenameChannels,
+    /// Archiving and unarchiving a channel.
+    ArchiveChannels,
+    /// Removing another member from a channel.
+    RemoveMembers,
+    /// Creating and changing user groups.
+    EditUsergroups,
+    /// Adding, renaming and removing custom emoji.
+    EditEmoji,
+    /// Installing an app.
+    InstallApps,
+    /// Using `@channel`, `@here` or `@everyone` in a channel.
+    MentionEveryone,
+    /// Having public links to files.
+    PublishFiles,
 }
 
 /// A conversation, and the actor's relation to it.
@@ -96,6 +122,8 @@ pub enum InConversation {
     Rename,
     /// Archiving it.
     Archive,
+    /// Deleting any of its messages, even without being a member and even if it is archived.
+    Moderate,
 }
 
 /// An action on a message.
@@ -130,35 +158,64 @@ fn require(condition: bool, code: &'static str) -> Verdict {
 }
 
 impl Actor {
-    /// An ordinary member. A conversation's owner does not read users' rows, so it judges every sender as one. The
-    /// surface that sends a command has asked about the actor's role.
-    pub const MEMBER: Self = Self { is_active: true, is_admin: false, is_guest: false, is_bot: false };
+    /// An ordinary member. A conversation's owner judges every sender as one, except for the rules in [`posting`].
+    /// The surface that sends a command has asked about the actor's role.
+    pub const MEMBER: Self = Self { is_active: true, role: Role::Member, is_bot: false };
     /// An active guest.
-    pub const GUEST: Self = Self { is_guest: true, ..Self::MEMBER };
+    pub const GUEST: Self = Self { role: Role::Guest, ..Self::MEMBER };
 
     /// Returns the actor of a user's row.
     pub fn of(row: &UserRow) -> Self {
-        Self { is_active: !row.deactivated, is_admin: row.admin, is_guest: row.guest, is_bot: row.bot }
+        Self { is_active: !row.deactivated, role: Role::of(row), is_bot: row.bot }
     }
 
     /// Returns the actor of a login, which ends when its user is deactivated. It has no right to administer.
     pub fn of_login(login: &Login) -> Self {
-        Self { is_guest: login.is_guest, is_bot: !login.bot_id.is_empty(), ..Self::MEMBER }
+        let role = if login.is_guest { Role::Guest } else { Role::Member };
+        Self { role, is_bot: !login.bot_id.is_empty(), ..Self::MEMBER }
     }
 
-    /// Decides an action on the workspace.
+    /// Returns the actor's role.
+    pub fn role(self) -> Role {
+        self.role
+    }
+
+    /// Decides an action on a workspace with the default settings. An action that a
+    /// [setting](settings::PERMISSIONS) governs needs [`Self::may_under`].
     pub fn may(self, action: InWorkspace) -> Verdict {
+        self.may_under(&Settings::default(), action)
+    }
+
+    /// Decides an action on a workspace with these settings.
+    pub fn may_under(self, settings: &Settings, action: InWorkspace) -> Verdict {
         use InWorkspace::*;
         require(self.is_active, if action == BeAdded { "user_disabled" } else { "account_inactive" })?;
+        let (is_full, is_admin) = (self.role >= Role::Member, self.role >= Role::Admin);
+        let is_permitted = || settings.audience(action).is_some_and(|audience| audience.includes(self.role));
+        let permitted = || require(is_permitted(), "restricted_action");
         match action {
             Act | BeAdded => Ok(()),
             SignIn | BeNotified => require(!self.is_bot, "user_is_bot"),
-            Explore | ManageChannels | SeeEmail | UseUsergroups => {
-                require(!self.is_guest, "user_is_restricted")
-            }
-            InvitePeople => require(!self.is_guest && !self.is_bot, "not_allowed"),
-            Administer | Own => require(self.is_admin, "not_admin"),
+            Explore | ManageChannels | SeeEmail | UseUsergroups => require(is_full, "user_is_restricted"),
+            CreateChannels | RenameChannels | ArchiveChannels | RemoveMembers | EditUsergroups
+            | PublishFiles => require(is_full, "user_is_restricted").and(permitted()),
+            InvitePeople => require(is_full && !self.is_bot, "not_allowed").and(permitted()),
+            MentionEveryone => permitted(),
+            EditEmoji | InstallApps => require(is_admin || (is_permitted() && !self.is_bot), "not_admin"),
+            Administer => require(is_admin, "not_admin"),
+            Moderate => require(is_admin && !self.is_bot, "not_admin"),
+            Own => require(is_admin, "not_admin").and(require(self.role == Role::Owner, "not_owner")),
         }
+    }
+
+    /// Decides whether the actor may change a user's account. Only owners manage owners, even deactivated ones.
+    pub fn may_manage(self, target: Actor) -> Verdict {
+        self.may_assign(target.role)
+    }
+
+    /// Decides whether the actor may give this role to a user whom it may manage.
+    pub fn may_assign(self, role: Role) -> Verdict {
+        self.may(if role == Role::Owner { InWorkspace::Own } else { InWorkspace::Administer })
     }
 
     /// Decides an action on a conversation. One that the actor may not see is refused as if it did not exist.
@@ -180,6 +237,7 @@ impl Actor {
             Read if self.is_bot => member(),
             Read => Ok(()),
             Attend => member(),
+            Moderate => self.may(InWorkspace::Moderate),
             Write(Reach::Unknown) | Change => member().and(writable()),
             Write(_) | Join => writable(),
             Leave => require(!place.is_general, "cant_leave_general"),
@@ -198,16 +256,15 @@ impl Actor {
         }
     }
 
-    /// Decides an action on a file.
+    /// Decides an action on a file. Any action but reading presumes that the actor may read it.
     pub fn may_with_file(self, is_owner: bool, action: OnFile) -> Verdict {
         self.may(InWorkspace::Act)?;
+        let may_remove = is_owner || self.may(InWorkspace::Moderate).is_ok();
         match action {
             OnFile::Read { is_shared } => require(is_owner || is_shared, "file_not_found"),
-            OnFile::Delete => require(is_owner, "cant_delete_file"),
-            OnFile::Publish => {
-                require(is_owner, "not_allowed").and(require(!self.is_guest, "user_is_restricted"))
-            }
-            OnFile::Unpublish => require(is_owner, "not_allowed"),
+            OnFile::Delete => require(may_remove, "cant_delete_file"),
+            OnFile::Publish => require(is_owner, "not_allowed").and(self.may(InWorkspace::PublishFiles)),
+            OnFile::Unpublish => require(may_remove, "not_allowed"),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A log's state machine: the rules that turn commands into events, and events into view writes. It is pure: no clock,
 //! randomness or I/O.
 
+use crate::access::posting::Rights;
 use crate::command::{Command, EventContext, Operation};
 use crate::conversation::Conversation;
 use crate::conversation::files::parse_share_id;
@@ -165,6 +166,20 @@ impl Aggregate {
     pub fn apply_pending_follow_up(&mut self, event: &Event) {
         if let Self::Workspace(workspace_log) = self {
             workspace_log.apply(event);
+        }
+    }
+    /// Completes a decision with the rules that depend on the sender's role or on the workspace's settings. Returns
+    /// `None` if that needs `rights` and there are none. An ordinary post does not need them.
+    pub fn review(
+        &mut self,
+        command: &Command,
+        decision: Decision,
+        rights: Option<&Rights>,
+        now: Micros,
+    ) -> Option<Decision> {
+        match self {
+            Self::Conversation(conversation) => conversation.review(command, decision, rights, now),
+            _ => Some(decision),
         }
     }
     /// Adds a row that was read from the store.

@@ -111,7 +111,7 @@ pub enum Operation {
         /// A JSON list of attachments with `from_url`.
         attachments: String,
     },
-    /// Deletes the sender's own message. Admins may delete any message.
+    /// Deletes the sender's own message or, for a moderator with [`Reach::Anywhere`], any message.
     Delete {
         /// The message.
         target_us: Micros,
@@ -261,7 +261,8 @@ pub enum Operation {
     },
     /// Revokes a token and closes the live sessions that use it.
     RevokeToken {
-        /// Hex SHA-256 of the token. If empty, all tokens of a deactivated user are revoked.
+        /// Hex SHA-256 of the token. If empty, the user's sessions check their logins, which ends them if the user is
+        /// deactivated.
         hash: String,
     },
     /// Posts an ephemeral message, which only this user sees.

@@ -7,6 +7,7 @@ mod apply;
 pub mod files;
 mod import;
 mod message_cache;
+mod review;
 pub mod stream;
 mod unfurl;
 mod write;

@@ -38,6 +38,13 @@ pub fn derive(log: &LogId, event: &Event, is_member: impl Fn(&UserId) -> bool) -
             let rename = Operation::Rename { name: renamed.name.clone(), by: event.sender.clone() };
             vec![to_conversation(log, channel, event, rename)]
         }
+        // Open sessions and resume caches trust a login until the user's own log tells them to check it.
+        (ChannelId::Workspace(_), Some(Body::UserChanged(changed))) if changed.role != 0 => {
+            let Ok(user) = UserId::parse(&changed.user) else { return Vec::new() };
+            let key = timestamped_key(&format!("role:{}", event.seq), event);
+            let check = Command::system(key, Operation::RevokeToken { hash: String::new() });
+            vec![(LogId::of_user(&log.workspace, &user), check)]
+        }
         (ChannelId::User(user), Some(Body::FellDue(fell))) => {
             fell_due(log, user, event, fell).into_iter().collect()
         }

@@ -3,9 +3,9 @@
 //!
 //! This is the pure core of a channel whose log is `ws:T`.
 
+mod change_user;
 pub mod profile;
 
-use crate::access::{Actor, InWorkspace};
 use crate::aggregate::{Decision, EventDraft, EventEffects, LoadedRow};
 use crate::command::{Command, Operation};
 use crate::item_table;
@@ -109,9 +109,9 @@ impl WorkspaceLog {
                 },
             },
             Operation::ChangeUser { user, fields } => match self.change_user(command, user, fields) {
-                Err(code) => Decision::refuse(code),
+                Err(refusal) => Decision::Refuse(refusal),
                 Ok(None) => Decision::Nothing(None),
-                Ok(Some(row)) => append(Body::UserChanged(profile::event(user.to_string(), row))),
+                Ok(Some(changed)) => append(Body::UserChanged(changed)),
             },
             Operation::Import { what, .. } => self.import(command, what),
             _ => self.items.decide(command),
@@ -138,39 +138,10 @@ impl WorkspaceLog {
             Body::UserChanged(changed) => {
                 let known = UserId::parse(&changed.user).ok().and_then(|user| self.users.get(&user));
                 let Some(row) = known else { return Decision::refuse("user_not_found") };
-                // A repeated import must not undo a deactivation, which would revive the user's tokens.
-                let deactivated = changed.deactivated || row.deactivated;
-                append(Body::UserChanged(v1::UserChanged { deactivated, ..changed.clone() }))
+                append(Body::UserChanged(change_user::imported(row, changed)))
             }
             _ => self.items.decide(command),
         }
-    }
-
-    /// Returns the user's row with the fields applied, or `None` if nothing changes. Only admins may change other users
-    /// or email addresses.
-    fn change_user(
-        &self,
-        command: &Command,
-        user: &UserId,
-        fields: &[(String, String)],
-    ) -> Result<Option<UserRow>, &'static str> {
-        let row = self.users.get(user).ok_or("user_not_found")?;
-        let next = profile::with_fields(row, fields)?;
-        let requester = command.sender.as_ref().map(|sender| self.users.get(sender));
-        let may_administer = |row: &UserRow| Actor::of(row).may(InWorkspace::Administer).is_ok();
-        let is_admin = requester.is_none_or(|requester| requester.is_some_and(may_administer));
-        let is_own = command.sender.as_ref() == Some(user) && next.email == row.email;
-        let access = |row: &UserRow| (row.deactivated, row.guest, row.credentials_since_us);
-        let access_change_allowed = access(&next) == access(row) || command.sender.is_none();
-        if !access_change_allowed || (!is_admin && !is_own) {
-            return Err("not_admin");
-        }
-        let is_taken = !next.email.is_empty()
-            && self.emails.get(&next.email.to_lowercase()).is_some_and(|owner| owner != user);
-        if is_taken {
-            return Err("email_taken");
-        }
-        Ok((next != *row).then_some(next))
     }
 
     /// Caches an item that was read from the store.
@@ -287,6 +258,7 @@ impl WorkspaceLog {
         let user = UserId::parse(&changed.user).ok()?;
         let mut row = self.users.get(&user)?.clone();
         self.emails.remove(&row.email.to_lowercase());
+        self.user_names.remove(&row.name.to_lowercase());
         profile::apply_change(&mut row, changed);
         row.updated_us = event.us;
         self.index_user(user.clone(), row.clone());

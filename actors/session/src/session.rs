@@ -20,6 +20,7 @@ mod handshake;
 mod in_flight;
 mod liveness;
 mod login;
+mod moderation;
 pub mod pings;
 mod presence;
 mod requests;

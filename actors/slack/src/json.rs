@@ -5,6 +5,7 @@ pub mod file;
 pub mod message;
 pub mod stored;
 
+use actors_model::access::Role;
 use actors_model::login;
 use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
@@ -69,7 +70,7 @@ pub fn user(workspace: &WorkspaceId, id: &UserId, row: &UserRow, viewer: Viewer)
         "tz_label": zone.map_or("Coordinated Universal Time", |zone| &zone.tz_label),
         "tz_offset": zone.map_or(0, |zone| zone.tz_offset),
         "is_admin": row.admin,
-        "is_owner": row.admin,
+        "is_owner": Role::of(row) == Role::Owner,
         "is_primary_owner": false,
         "is_restricted": row.guest,
         "is_ultra_restricted": false,

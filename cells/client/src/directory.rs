@@ -45,6 +45,13 @@ impl Users {
         user.real_name.clone_from(&changed.real_name);
         user.display_name.clone_from(&changed.display_name);
         (user.deactivated, user.guest) = (changed.deactivated, changed.guest);
+        if changed.role() != v1::WorkspaceRole::Unknown {
+            user.owner = changed.role() == v1::WorkspaceRole::Owner;
+            user.admin = user.owner || changed.role() == v1::WorkspaceRole::Admin;
+        }
+        if !changed.name.is_empty() {
+            user.name.clone_from(&changed.name);
+        }
         if changed.profile.is_some() {
             user.profile.clone_from(&changed.profile);
             if !user.email.is_empty() {

@@ -112,7 +112,7 @@ impl WorkspaceFold {
             updated_us: event.us,
             profile: None,
             guest: false,
-            credentials_since_us: 0,
+            ..UserRow::default()
         };
         self.users.insert(who, row);
         Ok(())

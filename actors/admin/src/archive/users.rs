@@ -8,6 +8,7 @@ use super::{ImportCounts, Mode, execute_with_retry, import_command, items, numbe
 use crate::{AdminError, find};
 use actors_context::Context;
 use actors_edge::edge_cache;
+use actors_model::access::Role;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::NAME_CHARS_MAX;
 use proto::id::{UserId, WorkspaceId};
@@ -150,7 +151,7 @@ async fn create(
             real_name: real_name(user),
             email: email.clone(),
             bot_id: bot_id.clone(),
-            admin: user["is_admin"] == true,
+            admin: false,
         };
         match execute_with_retry(context, &log, Command::system("", add)).await {
             Ok(_) => return import_profile(context, workspace, id, user, email).await,
@@ -170,7 +171,7 @@ fn real_name(user: &Value) -> String {
     if own.is_empty() { text(&user["profile"]["real_name"], FIELD_CHARS_MAX) } else { own }
 }
 
-/// Imports a user's profile and time zone, and their deactivated and guest status.
+/// Imports a user's profile and time zone, and their role and deactivation.
 async fn import_profile(
     context: &Context,
     workspace: &WorkspaceId,
@@ -180,6 +181,8 @@ async fn import_profile(
 ) -> Result<(), Refusal> {
     let (log, profile) = (Context::workspace(workspace), &user["profile"]);
     let field = |name: &str| text(&profile[name], FIELD_CHARS_MAX);
+    let roles = [("is_owner", Role::Owner), ("is_admin", Role::Admin)];
+    let role = roles.into_iter().find_map(|(flag, role)| (user[flag] == true).then_some(role));
     let changed = UserChanged {
         user: id.to_string(),
         real_name: real_name(user),
@@ -201,7 +204,8 @@ async fn import_profile(
         }),
         email,
         guest: user["is_restricted"] == true,
-        credentials_since_us: 0,
+        role: role.map_or(0, |role| role.to_wire().into()),
+        ..UserChanged::default()
     };
     execute_with_retry(context, &log, import_command(None, 0, 0, Body::UserChanged(changed))).await?;
     Ok(())

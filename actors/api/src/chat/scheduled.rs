@@ -41,7 +41,9 @@ pub async fn schedule(call: &Call) -> ApiResult {
     }
     let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
     let reply_broadcast = args::flag(&call.args, "reply_broadcast", false)?;
-    let channel = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?.id;
+    let conversation = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?;
+    access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
+    let channel = conversation.id;
     check_capacity(call, &channel, post_at_us).await?;
     // Open the author's conversation with themselves, which receives a notice if posting fails.
     create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;

@@ -76,13 +76,16 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
     if text.chars().count() > call.context.config.text_chars_max {
         return Err(Failure::named("msg_too_long"));
     }
+    let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
+    let mut content = Content { text, ..rtm::author(&call.me.login) };
+    for conversation in &to {
+        access::check_post(call, conversation, thread_us != 0, &content).await?;
+    }
     let mut files = Vec::with_capacity(named.len());
     for (id, title) in &named {
         files.push(Box::pin(complete(call, id, title.clone(), &to)).await?);
     }
-    let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
-    let shown = files.iter().map(pipeline::for_message).collect();
-    let content = Content { text, files: shown, ..rtm::author(&call.me.login) };
+    content.files = files.iter().map(pipeline::for_message).collect();
     // The pipeline may have changed these files since an earlier attempt posted them.
     let may_differ = files.iter().any(|file| file.scan != 0 || thumbs::is_image(file));
     for conversation in &to {

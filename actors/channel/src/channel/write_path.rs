@@ -113,7 +113,12 @@ impl ChannelState {
             reply.answer(Err(command.refused(refusal)));
             return Ok(());
         }
-        match hot.aggregate.decide(&command, now) {
+        let decision = hot.aggregate.decide(&command, now);
+        let Some(decision) = hot.aggregate.review(&command, decision, reply.rights.as_deref(), now) else {
+            self.read_rights(command, reply);
+            return Ok(());
+        };
+        match decision {
             Decision::Need(need) => return Err(Box::new((need, command, reply))),
             Decision::Refuse(refusal) => self.reply_from_memory(command, reply, Err(refusal)),
             Decision::Nothing(message) => {

@@ -3,7 +3,7 @@
 use super::EdgeCache;
 use super::directory::{Directory, User, phrase};
 use actors_channel::channel::load;
-use actors_model::access::{Actor, InWorkspace};
+use actors_model::access::{Actor, InWorkspace, Role};
 use actors_model::login::{Login, refusal};
 use actors_model::names;
 use actors_slack::json::Viewer;
@@ -45,6 +45,7 @@ pub fn describe_user((id, row): User<'_>, viewer: Viewer) -> DirectoryUser {
         bot: row.bot,
         bot_id: row.bot_id.clone(),
         admin: row.admin,
+        owner: Role::of(row) == Role::Owner,
         guest: row.guest,
         deactivated: row.deactivated,
         profile,
@@ -54,7 +55,15 @@ pub fn describe_user((id, row): User<'_>, viewer: Viewer) -> DirectoryUser {
 /// Describes a conversation for a native client.
 pub fn describe_channel(VisibleConversation { id, row, member }: VisibleConversation) -> DirectoryChannel {
     let (kind, archived, member_count) = (row.kind, row.archived, row.members);
-    DirectoryChannel { id: id.to_string(), name: row.name, kind, member, archived, member_count }
+    DirectoryChannel {
+        id: id.to_string(),
+        name: row.name,
+        kind,
+        member,
+        archived,
+        member_count,
+        posting: row.posting,
+    }
 }
 
 fn check_limits(query: &DirectoryQuery) -> Result<(), Refusal> {

@@ -1,6 +1,7 @@
 //! Applies events to a conversation's state and computes the resulting view writes.
 
 use super::{Conversation, REPLY_USERS_MAX, files};
+use crate::access::posting;
 use crate::aggregate::EventEffects;
 use crate::command::EventContext;
 use actors_store::row_keys::bucket_of;
@@ -48,6 +49,12 @@ impl Conversation {
                     &pin.target_us.to_string(),
                     views,
                 )
+            }
+            Some(Body::ItemKept(kept)) if kept.id == posting::ITEM_ID && event.sender.is_empty() => {
+                self.set_posting_rule(kept);
+                let mut effects = self.items.apply(event);
+                effects.views.push(self.row_write());
+                effects
             }
             _ => self.items.apply(event),
         }

@@ -1,5 +1,6 @@
 //! User profile fields: their names, their length limits and the dependencies between them.
 
+use crate::access::Role;
 use proto::ts::Micros;
 use proto::v1::{UserAdded, UserChanged, UserProfile, UserRow};
 
@@ -10,12 +11,19 @@ const STATUS_CHARS_MAX: usize = 100;
 /// The default emoji for a status that has none.
 const STATUS_EMOJI: &str = ":speech_balloon:";
 
-/// The field that blocks a user from signing in: `true` or `false`. Only operators can set it.
+/// The field that blocks a user from signing in: `true` or `false`. Only administrators can set it.
 pub const DEACTIVATED: &str = "deactivated";
-/// The field that limits a user to the conversations of which they are a member. Only operators can set it.
+/// The field that limits a user to the conversations of which they are a member. [`ROLE`] supersedes it.
 pub const GUEST: &str = "guest";
 /// The field that revokes the user's earlier tokens: a time in microseconds. Only reactivation sets it.
 pub const CREDENTIALS_SINCE: &str = "credentials_since";
+/// The field that assigns a role, by its [name](Role::name).
+pub const ROLE: &str = "role";
+/// The field that changes the user's handle. Only administrators can set it.
+pub const HANDLE: &str = "handle";
+/// The field with which the system may remove the last owner: `any`, or `unassigned` for one whose role was never
+/// assigned.
+pub const LAST_OWNER: &str = "last_owner";
 
 /// The field that holds the URL of the profile photo. Only the photo methods set it.
 pub const PHOTO_URL: &str = "photo_url";
@@ -83,6 +91,12 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
     for (name, is) in [(DEACTIVATED, &mut next.deactivated), (GUEST, &mut next.guest)] {
         *is = new(name).map_or(*is, |value| value == "true");
     }
+    if let Some(role) = new(ROLE) {
+        Role::parse(role).ok_or("invalid_profile")?.assign_to(&mut next);
+    }
+    if let Some(handle) = new(HANDLE) {
+        handle.clone_into(&mut next.name);
+    }
     if let Some(since_us) = new(CREDENTIALS_SINCE) {
         next.credentials_since_us =
             row.credentials_since_us.max(since_us.parse().or(Err("invalid_profile"))?);
@@ -130,12 +144,22 @@ fn normalize_status(before: &UserRow, next: &mut UserRow) -> Result<(), &'static
     }
 }
 
-/// Builds the change event, which carries all mutable fields of the user.
+/// Builds the change event, which carries all mutable fields of the user except the role and the handle.
 pub(super) fn event(user: String, row: UserRow) -> UserChanged {
     let UserRow { real_name, display_name, deactivated, profile, email, guest, credentials_since_us, .. } =
         row;
     let profile = Some(profile.unwrap_or_default());
-    UserChanged { user, real_name, display_name, deactivated, profile, email, guest, credentials_since_us }
+    UserChanged {
+        user,
+        real_name,
+        display_name,
+        deactivated,
+        profile,
+        email,
+        guest,
+        credentials_since_us,
+        ..UserChanged::default()
+    }
 }
 
 /// Returns the row of a user who was added at this time.
@@ -159,6 +183,12 @@ pub fn apply_change(row: &mut UserRow, changed: &UserChanged) {
     row.display_name.clone_from(&changed.display_name);
     (row.deactivated, row.guest) = (changed.deactivated, changed.guest);
     row.credentials_since_us = row.credentials_since_us.max(changed.credentials_since_us);
+    if let Some(role) = Role::from_wire(changed.role()) {
+        role.assign_to(row);
+    }
+    if !changed.name.is_empty() {
+        row.name.clone_from(&changed.name);
+    }
     if changed.profile.is_some() {
         row.profile.clone_from(&changed.profile);
         row.email.clone_from(&changed.email);

@@ -112,6 +112,13 @@ impl Session {
                     self.cursors.position(channel).is_some_and(|cursor| cursor >= left.seq)
                 }));
             }
+            Some(Body::UserChanged(changed))
+                if changed.role != 0 && changed.user == self.login.user.as_str() =>
+            {
+                // A restriction holds from this event on. Only the store can lift one, because this may be a replay.
+                self.login.is_guest |= changed.guest;
+                self.needs_login_confirmation = true;
+            }
             _ if self.is_revoked_by(delivery) => self.end(CloseCode::Revoked),
             _ if revokes_all_tokens(delivery) => self.needs_login_confirmation = true,
             _ => {}

@@ -201,7 +201,7 @@ impl Session {
         manual: bool,
         cursors: &BTreeMap<ChannelId, u64>,
     ) -> Result<(), Refusal> {
-        auth::check_token(self.context(), &self.login).await?;
+        self.login.is_guest = auth::revalidate(self.context(), &self.login).await?;
         let mut joined = self.joined().await?;
         if manual {
             joined.retain(|(channel, _)| cursors.contains_key(&ChannelId::from(channel.clone())));

@@ -1,5 +1,5 @@
 //! Checks in the store whether a session's login is still valid, when the user's log cannot be relied on to report a
-//! revocation. Delivery to the session waits during the check.
+//! revocation, or has reported a change of role. Delivery to the session waits during the check.
 
 use super::Session;
 use actors_access::auth;
@@ -21,8 +21,8 @@ impl Session {
     /// Checks the login in the store if a check is due, and ends the session if the check fails.
     pub(super) async fn check_login(&mut self) {
         let ending = match (take(&mut self.needs_login_confirmation), take(&mut self.needs_login_check)) {
-            (true, _) => confirm_login(self.permit.context(), &self.login).await,
-            (false, true) => revalidate_login(self.permit.context(), &self.login).await,
+            (true, _) => confirm_login(self.permit.context(), &mut self.login).await,
+            (false, true) => revalidate_login(self.permit.context(), &mut self.login).await,
             (false, false) => None,
         };
         if let Some(code) = ending {
@@ -33,11 +33,14 @@ impl Session {
 
 /// Runs a mandatory login check and returns the close code if the session must end. The session also ends if the store
 /// does not respond in time.
-async fn confirm_login(context: &Context, login: &Login) -> Option<CloseCode> {
+async fn confirm_login(context: &Context, login: &mut Login) -> Option<CloseCode> {
     let confirmed = async {
         loop {
-            match auth::check_token_and_user(context, login).await {
-                Ok(()) => return None,
+            match auth::confirm(context, login).await {
+                Ok(is_guest) => {
+                    login.is_guest = is_guest;
+                    return None;
+                }
                 Err(REVOKED) => return Some(CloseCode::Revoked),
                 Err(_) => context.host.sleep(CONFIRM_RETRY_DELAY).await,
             }
@@ -48,7 +51,10 @@ async fn confirm_login(context: &Context, login: &Login) -> Option<CloseCode> {
 
 /// Runs a best-effort login check and returns the close code if the token is revoked. The session continues if the
 /// store does not respond.
-async fn revalidate_login(context: &Context, login: &Login) -> Option<CloseCode> {
-    let result = context.host.timeout(REVALIDATE_TIMEOUT, auth::check_token(context, login)).await;
+async fn revalidate_login(context: &Context, login: &mut Login) -> Option<CloseCode> {
+    let result = context.host.timeout(REVALIDATE_TIMEOUT, auth::revalidate(context, login)).await;
+    if let Ok(Ok(is_guest)) = result {
+        login.is_guest = is_guest;
+    }
     (result == Ok(Err(REVOKED))).then_some(CloseCode::Revoked)
 }

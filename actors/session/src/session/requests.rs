@@ -162,7 +162,8 @@ impl Session {
         }
         self.watch_for_overdue(number);
         let reply = SessionReply { permit: Some(permit), number };
-        self.context().router.submit(log, command, Box::new(reply));
+        let reply = super::moderation::reply_for(self.context(), log, &command, Box::new(reply));
+        self.context().router.submit(log, command, reply);
     }
 
     fn handle_session_frame(&mut self, re: u64, frame: Frame) {

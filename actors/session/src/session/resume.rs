@@ -68,6 +68,8 @@ impl Session {
         state: &ResumeState,
         cursors: &BTreeMap<ChannelId, u64>,
     ) -> Result<(), Refusal> {
+        // A ticket's login may be older than the state.
+        self.login.is_guest = state.login.is_guest;
         let from = state.places.iter().map(|position| {
             let cursor = cursors.get(&position.channel).unwrap_or(&position.cursor);
             (position.channel.clone(), StartPosition::After(*cursor))

@@ -1,7 +1,7 @@
 //! Renders channels, groups and direct conversations.
 
 use super::{Object, object};
-use actors_model::access::{Actor, InConversation, Place, Verdict};
+use actors_model::access::{Actor, InConversation, Place, Verdict, posting};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::{ConversationKind, ConversationRow};
 use serde_json::{Value, json};
@@ -66,6 +66,9 @@ pub fn conversation(
     match row.kind() {
         ConversationKind::Im => fields.extend(im(membership)),
         kind => fields.extend(channel(id, row, kind, membership)),
+    }
+    if let Some(rule) = &row.posting {
+        fields.insert("posting".into(), posting::to_json(Some(rule)));
     }
     fields
 }

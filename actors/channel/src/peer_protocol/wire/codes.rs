@@ -2,10 +2,14 @@
 //! str`.
 
 /// All codes, sorted. Obsolete codes stay in the list, because an owner that runs an older version may return them.
-pub const CODES: [&str; 44] = [
+pub const CODES: [&str; 54] = [
+    "account_inactive",
     "already_archived",
     "already_reacted",
+    "cant_archive_general",
     "cant_delete_message",
+    "cant_kick_from_general",
+    "cant_leave_general",
     "cant_update_message",
     "channel_not_found",
     "edit_window_closed",
@@ -22,6 +26,7 @@ pub const CODES: [&str; 44] = [
     "item_exists",
     "item_not_found",
     "item_too_large",
+    "last_owner",
     "message_not_found",
     "message_not_in_streaming_state",
     "message_not_owned_by_app",
@@ -35,17 +40,22 @@ pub const CODES: [&str; 44] = [
     "not_admin",
     "not_archived",
     "not_in_channel",
+    "not_owner",
     "out_of_turn",
     "profile_status_set_failed_not_emoji_syntax",
     "profile_status_set_failed_too_long",
     "profile_too_long",
     "resent_out_of_turn",
     "reserved_name",
+    "restricted_action",
+    "restricted_action_read_only_channel",
     "team_not_found",
     "thread_not_found",
     "token_not_found",
     "too_long",
     "too_many_emoji",
+    "user_disabled",
+    "user_is_bot",
     "user_not_found",
 ];
 

@@ -1,0 +1,27 @@
+//! Asks the access policy about actions that depend on a workspace's settings.
+
+use actors_channel::channel::rights;
+use actors_context::Context;
+use actors_model::access::settings::Settings;
+use actors_model::access::{Actor, InWorkspace, Verdict};
+use actors_model::login::refusal;
+use actors_store::StoreError;
+use proto::id::WorkspaceId;
+
+/// Reads a workspace's current settings.
+pub async fn read(context: &Context, workspace: &WorkspaceId) -> Result<Settings, StoreError> {
+    rights::settings(&*context.store, workspace).await
+}
+
+/// Decides any action on a workspace. It reads the store only if a setting governs the action.
+pub async fn require(
+    context: &Context,
+    workspace: &WorkspaceId,
+    actor: Actor,
+    action: InWorkspace,
+) -> Verdict {
+    if Settings::default().audience(action).is_none() {
+        return actor.may(action);
+    }
+    actor.may_under(&read(context, workspace).await.map_err(refusal)?, action)
+}

@@ -1,0 +1,71 @@
+//! Deletes files and revokes their public links, for the Web API and for commands. The caller checks the access.
+
+use actors_context::Context;
+use actors_files::upload::FileUploadError;
+use actors_files::{BlobNames, access, content};
+use actors_model::command::{Command, Operation};
+use actors_model::conversation::files::share_id;
+use actors_model::item_table::PutCondition;
+use actors_slack::failure::Failure;
+use proto::id::{ConversationId, FileId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow, KeptFile};
+
+const NOT_FOUND: Refusal = Refusal::Named("file_not_found");
+
+/// Deletes a file that was shared in these conversations. Messages that contained it then show it as deleted.
+pub async fn delete(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    channels: &[ConversationId],
+) -> Result<(), Failure> {
+    let store = context.files.store().ok_or_else(|| FileUploadError::Off.failure())?;
+    let names = BlobNames::new(workspace, id);
+    store.record_deletion(&names).await?;
+    for channel in channels {
+        for share in access::sharing_messages(context, workspace, channel, id).await? {
+            let drop = Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
+            match context.execute(Context::conversation(workspace, channel), Command::system("", drop)).await
+            {
+                // The message was deleted in the meantime.
+                Err(Refusal::Named("item_not_found")) => {}
+                done => _ = done?,
+            }
+        }
+    }
+    as_owner(context, workspace, id, Operation::Drop { kind: ItemKind::File, id: id.to_string() }).await?;
+    Box::pin(content::release(context, store, workspace, id)).await?;
+    store.blobs.remove(&names.deletion_record()).await?;
+    Ok(())
+}
+
+/// Revokes a file's public link, if it has one.
+pub async fn unpublish(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Refusal> {
+    let stored =
+        access::stored_metadata(context, workspace, id).await.map_err(actors_model::login::refusal)?;
+    let what = Some(What::KeptFile(KeptFile { public: String::new(), ..stored.ok_or(NOT_FOUND)? }));
+    let item = ItemRow { what, ..ItemRow::default() };
+    as_owner(
+        context,
+        workspace,
+        id,
+        Operation::Keep { id: id.to_string(), item, when: PutCondition::Present },
+    )
+    .await
+}
+
+/// Changes a file's item in its owner's name, because the log takes changes of access from no one else.
+async fn as_owner(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    verb: Operation,
+) -> Result<(), Refusal> {
+    let owner = id.owner().ok_or(NOT_FOUND)?;
+    match context.execute(Context::user(workspace, &owner), Command::by(&owner, verb)).await {
+        Err(Refusal::Named("item_not_found")) => Err(NOT_FOUND),
+        done => done.map(drop),
+    }
+}
