@@ -43,6 +43,9 @@ enum Command {
     /// Print the text of the document on standard input. A node runs this as a child process.
     #[command(hide = true)]
     ExtractText(cells_files::pipeline::text::ExtractText),
+    /// Write or read the archive of an export or import. A node runs this as a child process.
+    #[command(hide = true)]
+    ArchiveWorker,
 }
 
 impl Cli {
@@ -56,6 +59,7 @@ impl Cli {
             Command::Config(config) => config.run(),
             Command::Completions(completions) => completions.run(),
             Command::ExtractText(extract) => extract.run(),
+            Command::ArchiveWorker => cells_data::archive::worker::run(),
         }
     }
 }

@@ -4,9 +4,12 @@
 //! Archive content is untrusted. Entries that cannot be imported are counted by reason, and the import continues.
 
 pub mod commands;
+pub mod confined;
+pub mod contents;
 mod conversations;
 mod export;
 mod files;
+pub(crate) mod jobs;
 mod message;
 mod messages;
 mod users;

@@ -18,12 +18,16 @@ mod retention;
 pub mod revocations;
 mod settings;
 pub mod sign_in;
+mod storage;
 mod tokens;
 mod users;
 mod workspaces;
 mod write_behind;
 
-pub use archive::{commands as archive_commands, convert_archive_message};
+pub use archive::{
+    commands as archive_commands, confined as archive_confined, contents as archive_contents,
+    convert_archive_message,
+};
 pub use bootstrap::{Bootstrap, bootstrap};
 pub use find::log;
 
@@ -51,6 +55,9 @@ const TABLES: &[&[Definition<Context>]] = &[
     app::COMMANDS,
     emoji::COMMANDS,
     archive::commands::COMMANDS,
+    archive::contents::COMMANDS,
+    archive::jobs::COMMANDS,
+    storage::COMMANDS,
 ];
 
 /// The reason an admin command failed.

@@ -1,8 +1,8 @@
 //! Serves file content to authorized callers.
 
 use super::blobs::BlobReader;
-use super::{BlobNames, FileStore, access, cdn, photos, scan};
-use actors_access::auth;
+use super::{BlobNames, FileStore, access, archives, cdn, photos, scan};
+use actors_access::{auth, session_key};
 use actors_context::Context;
 use actors_slack::failure::Failure;
 use proto::v1::File;
@@ -43,6 +43,15 @@ impl Download {
         let (workspace, id) = BlobNames::parse(names).ok_or_else(not_found)?;
         if workspace != me.login.workspace {
             return Err(not_found());
+        }
+        // An export is served only to a browser, because an app's token may have narrower scopes than its user.
+        if token.starts_with(session_key::TOKEN_PREFIX)
+            && address.split_once('/').is_some_and(|(_, rest)| rest.starts_with(archives::PATH_PART))
+        {
+            let job = Box::pin(archives::for_download(context, &me, &id)).await?;
+            let (store, blob, name, size) = (store.clone(), job.blob(), job.file_name(), job.status.bytes);
+            let mimetype = "application/zip".to_owned();
+            return Ok(Self { store, blob, name, mimetype, size, signable: None, cache_seconds: None });
         }
         let found = access::find(context, &me.login, &id).await?.ok_or_else(not_found)?;
         let side = address.split('/').nth(1).and_then(|part| part.strip_prefix("thumb_")?.parse().ok());

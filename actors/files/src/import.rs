@@ -6,12 +6,13 @@
 use super::records::Table;
 use super::shares::{self, Share};
 use super::upload::{FileUpload, FileUploadError, UploadMetadata};
-use super::{BlobNames, FileStore, access, pipeline};
+use super::{BlobNames, FileStore, access, pipeline, quota};
 use crate::pipeline::Pipeline;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
+use actors_store::StoreError;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use futures::StreamExt;
 use parking_lot::{Mutex, MutexGuard};
@@ -117,8 +118,7 @@ pub async fn advance(
     if linked.is_some() && shares::get(&*context.store, &log, &link.id, link.us).await?.is_some() {
         return Ok(Progress::Known);
     }
-    let local = Table::Imports.rows(&link.workspace, &link.id).get(&*context.store, "").await?;
-    if let Some(id) = local.and_then(|local| FileId::parse(&local.file).ok())
+    if let Some(id) = link.local_id(context).await?
         && (linked.is_some() || shown.iter().any(|file| file.id == id.as_str()))
         && let Some(kept) = access::stored_metadata(context, &link.workspace, &id).await?
     {
@@ -129,6 +129,7 @@ pub async fn advance(
     let Some(owner) = link.owner(context, &linked, &sender).await? else {
         return Ok(Progress::Skipped("file_no_owner".into()));
     };
+    Box::pin(quota::check(context, &link.workspace, &owner, linked.size, None)).await?;
     if is_in_archive {
         let upload = Box::pin(link.begin(context, &owner, &linked)).await?;
         let is_added = Pipeline::of(store).transfers.add(link, Transfer::Receiving(Box::new(upload)));
@@ -171,6 +172,16 @@ pub async fn receive(
     transfers.add(link, Transfer::Receiving(upload)).then_some(()).ok_or_else(interrupted)
 }
 
+/// Returns the conversations that show a link's file, if an earlier import has stored it.
+pub async fn conversations_of(
+    context: &Context,
+    link: &Link,
+) -> Result<Option<Vec<ConversationId>>, StoreError> {
+    let Some(id) = link.local_id(context).await? else { return Ok(None) };
+    let kept = access::stored_metadata(context, &link.workspace, &id).await?;
+    Ok(kept.map(|kept| kept.channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect()))
+}
+
 fn upload_failure(error: FileUploadError) -> Failure {
     match error {
         FileUploadError::TooLarge(_) => Failure::named("file_too_large"),
@@ -193,6 +204,12 @@ async fn run_download(context: Context, store: FileStore, link: Link, owner: Use
 }
 
 impl Link {
+    /// Returns the id under which an import has stored the file.
+    async fn local_id(&self, context: &Context) -> Result<Option<FileId>, StoreError> {
+        let local = Table::Imports.rows(&self.workspace, &self.id).get(&*context.store, "").await?;
+        Ok(local.and_then(|local| FileId::parse(&local.file).ok()))
+    }
+
     /// Returns the message's files, without deleted ones, and its sender.
     async fn message(&self, context: &Context) -> Result<Option<(Vec<File>, String)>, Failure> {
         let row =

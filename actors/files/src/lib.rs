@@ -7,6 +7,7 @@
 //! identical bytes share one blob ([`content`]), and the [`pipeline`] scans and indexes completed files.
 
 pub mod access;
+pub mod archives;
 mod compat;
 pub mod content;
 pub mod download;
@@ -16,6 +17,7 @@ pub mod memory;
 pub mod photos;
 pub mod pipeline;
 mod pool;
+pub mod quota;
 mod records;
 pub mod scan;
 mod shares;
@@ -23,6 +25,7 @@ pub mod sweep;
 pub mod text;
 pub mod thumbs;
 pub mod upload;
+pub mod usage;
 
 pub use actors_context::SharedFileStore;
 pub use actors_files_contract::{BlobNames, FileLimits, FileStore, blobs, cdn};

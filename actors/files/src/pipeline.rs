@@ -11,7 +11,7 @@ pub use actors_files_contract::PipelineOptions;
 use super::pool::Pool;
 use super::records::{Rows, key};
 use super::text::TextFormat;
-use super::{BlobNames, FileStore, content, import, thumbs, upload};
+use super::{BlobNames, FileStore, content, import, quota, thumbs, upload, usage};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -40,6 +40,7 @@ pub(super) struct Pipeline {
     pub(super) thumbnails: Pool,
     pub(super) texts: Pool,
     pub(super) transfers: import::Transfers,
+    pub(super) usage: usage::UsageCache,
     jobs: Mutex<Jobs>,
 }
 
@@ -65,6 +66,7 @@ impl Pipeline {
             thumbnails: Pool::new(options.thumbnail_workers, metrics::gauge!("waggle_thumbnail_queue_depth")),
             texts: Pool::new(TEXT_WORKERS, depth("text")),
             transfers: import::Transfers::default(),
+            usage: usage::UsageCache::default(),
             jobs: Mutex::default(),
         }
     }
@@ -85,7 +87,7 @@ pub fn for_message(file: &File) -> File {
 }
 
 /// Moves a received upload to its place, and returns the metadata to store. With a scanner, nothing decodes the content
-/// yet. The caller stores the file, shares it, and then calls [`start`].
+/// yet. The caller stores the file, shares it, and then calls [`start`]. An upload that exceeds a quota is discarded.
 pub async fn prepare(
     context: &Context,
     store: &FileStore,
@@ -94,8 +96,19 @@ pub async fn prepare(
     arrived: Upload,
 ) -> Result<File, Failure> {
     let (names, options) = (BlobNames::new(workspace, id), store.options());
-    store.blobs.rename(&arrived.bytes, &names.original()).await?;
     let mut file = arrived.file.unwrap_or_default();
+    if let Some(owner) = id.owner()
+        && let Err(failure) = Box::pin(quota::check(context, workspace, &owner, file.size, Some(id))).await
+    {
+        if failure.code == quota::EXCEEDED {
+            // An earlier attempt may have moved the content already.
+            store.record_deletion(&names).await?;
+            store.blobs.remove(&names.arrival_record()).await?;
+            store.blobs.remove(&arrived.bytes).await?;
+        }
+        return Err(failure);
+    }
+    store.blobs.rename(&arrived.bytes, &names.original()).await?;
     file.url = upload::private_url(context, &names, &file.name);
     if options.deduplicate && !file.sha256.is_empty() {
         match Box::pin(content::find_holder(context, store, workspace, id, &file)).await {

@@ -15,6 +15,8 @@ use proto::v1::{FileRecord, ItemKind, ItemRow};
 
 /// Length of a row's key, in hex digits.
 const KEY_DIGITS: usize = 32;
+/// Number of rows in one read of a list. It is small, because the read continues into the rows of other keys.
+const PAGE_ROWS: usize = 32;
 
 /// A workspace's table. It is spread over 16 logs by the first digit of the key.
 #[derive(Debug, Clone, Copy)]
@@ -27,7 +29,7 @@ pub(super) enum Table {
     Holders,
     /// For each file, the parts of its text.
     Texts,
-    /// For each file id of an archive, the local file.
+    /// For each file id of an archive, the local file. Also what an uploaded archive has created.
     Imports,
 }
 
@@ -44,6 +46,11 @@ pub(super) fn key(id: &str) -> String {
 
 fn log(workspace: &WorkspaceId, name: &str) -> LogId {
     Context::user(workspace, &UserId::parse(&format!("WFILE{name}")).expect("the name is upper-case"))
+}
+
+fn shared_log(name: &str) -> LogId {
+    // No workspace has this id, because generated ids are longer.
+    log(&WorkspaceId::parse("TFILES").expect("the constant is a valid id"), name)
 }
 
 impl Table {
@@ -64,9 +71,13 @@ impl Table {
 impl Rows {
     /// Returns the unfinished jobs of all workspaces. They share one log, so that one read finds them.
     pub(super) fn jobs() -> Self {
-        // No workspace has this id, because generated ids are longer.
-        let workspace = WorkspaceId::parse("TFILES").expect("the constant is a valid id");
-        Self { log: log(&workspace, "JOBS"), prefix: "job:".to_owned() }
+        Self { log: shared_log("JOBS"), prefix: "job:".to_owned() }
+    }
+
+    /// Returns the exports and imports of one workspace, or of all.
+    pub(super) fn archives(workspace: Option<&WorkspaceId>) -> Self {
+        let workspace = workspace.map(|workspace| key(workspace.as_str())).unwrap_or_default();
+        Self { log: shared_log("ARCHIVES"), prefix: format!("zip:{workspace}") }
     }
 
     fn id(&self, suffix: &str) -> String {
@@ -93,6 +104,18 @@ impl Rows {
             Some((id.strip_prefix(self.prefix.as_str())?.to_owned(), row.created_us, record_of(row)?))
         };
         Ok(page.rows.into_iter().map_while(own).collect())
+    }
+
+    /// Returns all rows, each with its suffix.
+    pub(super) async fn all(&self, store: &dyn Store) -> Result<Vec<(String, FileRecord)>, StoreError> {
+        let mut all: Vec<(String, FileRecord)> = Vec::new();
+        loop {
+            let page = self.list(store, all.last().map_or("", |(suffix, _)| suffix), PAGE_ROWS).await?;
+            if page.is_empty() {
+                return Ok(all);
+            }
+            all.extend(page.into_iter().map(|(suffix, _, record)| (suffix, record)));
+        }
     }
 
     /// Stores a row. Returns false if the condition does not hold.

@@ -1,4 +1,4 @@
-//! Removes the leftovers of abandoned uploads and interrupted deletions.
+//! Removes the leftovers of abandoned uploads and interrupted deletions, and expired archives.
 
 use super::blobs::BlobError;
 use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content};
@@ -36,6 +36,7 @@ impl Work for Sweep {
         if files > 0 {
             tracing::info!(files, "removed abandoned uploads");
         }
+        Box::pin(super::archives::sweep(&self.0, &self.1)).await?;
         Ok(Next::AsScheduled)
     }
 }

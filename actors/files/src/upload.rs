@@ -111,6 +111,17 @@ pub async fn reserve_exactly(
     metadata: UploadMetadata,
     length: u64,
 ) -> Result<(FileId, String), FileUploadError> {
+    Box::pin(super::quota::check(context, &me.login.workspace, &me.login.user, length, None)).await?;
+    reserve_without_quota(context, me, metadata, length).await
+}
+
+/// Like [`reserve_exactly`], for an archive to import. The quotas still apply if the upload is completed as a file.
+pub async fn reserve_without_quota(
+    context: &Context,
+    me: &Identity,
+    metadata: UploadMetadata,
+    length: u64,
+) -> Result<(FileId, String), FileUploadError> {
     let store = context.files.store().ok_or(FileUploadError::Off)?;
     let id = new_id(context, &me.login.user);
     let names = BlobNames::new(&me.login.workspace, &id);

@@ -1,4 +1,4 @@
-//! Imports and exports Slack export ZIP files through a node's operator socket.
+//! Imports and exports Slack export ZIP files through a node's operator socket, or as a job of a gateway.
 //!
 //! This module reads, orders and writes the data, one day of one conversation at a time. The node interprets it.
 
@@ -7,9 +7,11 @@ pub(crate) mod export;
 pub(crate) mod import;
 mod layout;
 mod reader;
+pub mod runner;
 mod scan;
+pub mod worker;
 
-pub use export::export;
+pub use export::{ExportOptions, export, export_with};
 pub use import::{check_import, import, import_with_files};
 pub use scan::scan;
 
@@ -68,8 +70,15 @@ pub struct AdminClient<'a> {
     pub workspace: &'a str,
 }
 
-impl AdminClient<'_> {
+/// The node that serves an import or export.
+trait Node {
     /// Sends one request and returns its result.
+    fn request(&self, verb: &str, args: Value) -> Result<Value, ArchiveError>;
+    /// Reports how many steps of the work are done.
+    fn advance(&self, _done: u64, _total: u64) {}
+}
+
+impl Node for AdminClient<'_> {
     fn request(&self, verb: &str, mut args: Value) -> Result<Value, ArchiveError> {
         args["workspace"] = self.workspace.into();
         let reply = send_request(self.operator, &Request { verb: verb.to_owned(), args })?;

@@ -43,11 +43,12 @@ pub(super) async fn open_for_node(
     }
 }
 
-/// Enables uploads on a gateway, and starts retention.
+/// Enables uploads, exports and imports on a gateway, and starts retention.
 pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn BlobStore>>) {
     if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
     }
+    cells_data::archive::runner::enable(context, &config.node.data);
     context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
 }
 

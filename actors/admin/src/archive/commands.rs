@@ -76,6 +76,9 @@ arguments! {
         /// The ids of those who must not be matched with an existing user.
         #[arg(skip)]
         separate: Value,
+        /// The ids of existing users who must not get the archive's profile, even if they have none.
+        #[arg(skip)]
+        unchanged: Value,
     }
 }
 
@@ -359,7 +362,7 @@ impl Command for ListConversations {
     type Output = Value;
 
     async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        export::conversations(context, &self).await
+        export::conversations(context, &self, None).await
     }
 }
 

@@ -5,6 +5,7 @@ use super::{message, target};
 use crate::{AdminError, find};
 use actors_channel::channel::load;
 use actors_context::Context;
+use actors_model::access::{Actor, InConversation, Place};
 use actors_model::archive::ConversationList;
 use actors_slack::json;
 use actors_slack::json::conversation::ViewerMembership;
@@ -14,7 +15,7 @@ use actors_store::{LogId, MessageRange, READ_ROWS_MAX, ReactionCount, message_pa
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
-use proto::v1::{ConversationKind, ConversationRow, ItemKind, MessageRow, Pin};
+use proto::v1::{ConversationKind, ConversationRow, ItemKind, MessageRow, Pin, UserRow};
 use serde_json::{Value, json};
 
 /// Maximum number of users, conversations or messages in a page.
@@ -35,17 +36,22 @@ pub(super) async fn users(context: &Context, args: &commands::ListUsers) -> Resu
 }
 
 /// Returns a page of conversations, each with the archive list that it belongs to. Only public channels are included
-/// unless `all` is set. Members are requested separately.
+/// unless `all` is set, and only those that the `reader` may read. Members are requested separately.
 pub(super) async fn conversations(
     context: &Context,
     args: &commands::ListConversations,
+    reader: Option<&UserId>,
 ) -> Result<Value, AdminError> {
     let (workspace, all) = (find::workspace(context, &args.workspace).await?, args.all);
     let after = ConversationId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.conversations(&workspace, after, PAGE_ROWS_MAX).await?;
     let next = page.rows.last().filter(|_| page.more).map(|(channel, _)| channel.to_string());
-    let mut shown = Vec::with_capacity(page.rows.len());
-    for (id, row) in &page.rows {
+    let rows = match reader {
+        Some(user) => readable(context, &workspace, user, page.rows).await?,
+        None => page.rows,
+    };
+    let mut shown = Vec::with_capacity(rows.len());
+    for (id, row) in &rows {
         if all || row.kind() == ConversationKind::Public {
             let list = ConversationList::of(row.kind()).name();
             shown.push(
@@ -54,6 +60,24 @@ pub(super) async fn conversations(
         }
     }
     Ok(json!({ "conversations": shown, "next": next }))
+}
+
+/// Keeps the conversations that a user may read. A deactivated user counts as active, so that an operator can still
+/// export their data.
+pub(super) async fn readable(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+    rows: Vec<(ConversationId, ConversationRow)>,
+) -> Result<Vec<(ConversationId, ConversationRow)>, AdminError> {
+    let Some(row) = context.store.user(workspace, user).await? else { return Ok(Vec::new()) };
+    let actor = Actor::of(&UserRow { deactivated: false, ..row });
+    let ids = rows.iter().map(|(id, _)| id.clone()).collect();
+    let memberships = context.store.memberships(workspace, user, ids).await?;
+    let allowed = rows.into_iter().zip(memberships).filter_map(|((id, row), member)| {
+        actor.may_in(Place::new(&row, member.is_some()), InConversation::Read).is_ok().then_some((id, row))
+    });
+    Ok(allowed.collect())
 }
 
 async fn conversation(

@@ -30,9 +30,13 @@ pub(super) fn check(context: &Context) -> Result<Value, AdminError> {
     Ok(json!({ "size_max": store(context)?.limits.size_max }))
 }
 
-fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link {
+pub(super) fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link {
     let (us, id) = (time(&file["ts"]).unwrap_or_default(), text(&file["id"], ID_CHARS_MAX));
     Link { workspace: workspace.clone(), channel: channel.clone(), us, id }
+}
+
+fn explained(why: &str) -> &str {
+    if why == actors_files::quota::EXCEEDED { "the storage is full, or a quota is reached" } else { why }
 }
 
 /// Handles `files`, each with `ts`, `id` and `in_archive`. Besides the counts, the response lists the files that are
@@ -55,7 +59,7 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
                 Progress::Known => counts.known += 1,
                 Progress::Downloading => unfinished.push(file),
                 Progress::Wanted => wanted.push(file),
-                Progress::Skipped(why) => failed.push(json!({ "id": link.id, "why": why })),
+                Progress::Skipped(why) => failed.push(json!({ "id": link.id, "why": explained(&why) })),
             }
         }
         if unfinished.is_empty() || !wanted.is_empty() || context.host.monotonic() >= deadline {
@@ -77,6 +81,6 @@ pub(super) async fn receive(context: &Context, args: &commands::FileContent) -> 
     let (offset, content) = (args.offset.unwrap_or(0), args.content.as_str().unwrap_or(""));
     Ok(match Box::pin(import::receive(context, store, &link, offset, content)).await {
         Ok(()) => json!({}),
-        Err(failure) => json!({ "failed": failure.code }),
+        Err(failure) => json!({ "failed": explained(&failure.code) }),
     })
 }

@@ -93,6 +93,7 @@ pub(super) async fn import_users(
             if mode == Mode::Write
                 && local_id.as_str() == archive_id
                 && known.without_profile.contains(local_id)
+                && !items(&args.unchanged).contains(&user["id"])
             {
                 let row = context.store.user(&workspace, local_id).await?.unwrap_or_default();
                 import_profile(context, &workspace, local_id, user, row.email).await?;

@@ -1,29 +1,63 @@
 //! `waggle admin export`: writes the users, the conversation lists, and then one file per conversation and day.
 
 mod day;
+mod files;
 
-use super::{AdminClient, ArchiveError, ArchiveSummary};
+use super::{AdminClient, ArchiveError, ArchiveSummary, Node};
 use actors_admin::archive_commands::{self as commands};
+use actors_admin::archive_contents::{ListReadable, Person, PersonalItems};
 use actors_admin::command::Command;
 use actors_model::archive::{ConversationList, USERS, days};
 use day::Day;
 use proto::ts;
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{
     cmp::Reverse,
-    collections::BinaryHeap,
+    collections::{BTreeSet, BinaryHeap},
     fs::File,
-    io::{BufWriter, Write},
+    io::{BufWriter, Seek, Write},
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
 };
 use zip::{ZipWriter, write::SimpleFileOptions};
+
+/// What an export contains besides the users and the public channels.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ExportOptions {
+    /// Private channels and direct conversations.
+    pub all: bool,
+    /// The contents of files.
+    pub files: bool,
+    /// Limits the export to the profile, settings, messages and files of the user with this name or id.
+    pub user: Option<String>,
+}
 
 /// Exports a workspace's public channels, or all its conversations. Reports progress through the callback.
 pub fn export(
     file: &Path,
     client: AdminClient<'_>,
     all: bool,
+    progress: &mut dyn FnMut(String),
+) -> Result<ArchiveSummary, ArchiveError> {
+    export_with(file, client, ExportOptions { all, ..ExportOptions::default() }, progress)
+}
+
+/// Like [`export`], with further choices.
+pub fn export_with(
+    file: &Path,
+    client: AdminClient<'_>,
+    options: ExportOptions,
+    progress: &mut dyn FnMut(String),
+) -> Result<ArchiveSummary, ArchiveError> {
+    run(file, &client, options, progress)
+}
+
+pub(super) fn run(
+    file: &Path,
+    client: &dyn Node,
+    options: ExportOptions,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
     // Write to a temporary file, so an older archive of this name survives until the new one is complete. The mode is
@@ -33,7 +67,8 @@ pub fn export(
     let part = PathBuf::from(part);
     let begun = File::options().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
     let day = Day::create(&part.with_extension(format!("day-{}", std::process::id())));
-    let written = day.map_err(ArchiveError::from).and_then(|day| write(begun, day, client, all, progress));
+    let written =
+        day.map_err(ArchiveError::from).and_then(|day| write(begun, day, client, options, progress));
     match &written {
         Ok(_) => std::fs::rename(&part, file)?,
         // A partial file is useless. Ignore a failure to remove it and report the export error.
@@ -45,55 +80,63 @@ pub fn export(
 fn write(
     file: File,
     day: Day,
-    client: AdminClient<'_>,
-    all: bool,
+    client: &dyn Node,
+    options: ExportOptions,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
-    let zip = ZipWriter::new(BufWriter::new(file));
-    let mut export = Export { client, zip, day, summary: ArchiveSummary::default(), progress };
-    export.list(USERS, "users", |client, after| page(client, commands::ListUsers::VERB, "users", after))?;
-    for list in ConversationList::ALL.into_iter().filter(|list| all || *list == ConversationList::Channels) {
-        export.list(list.file(), "conversations", |client, after| conversations(client, list, after))?;
+    let (zip, (summary, written_files)) = (ZipWriter::new(BufWriter::new(file)), Default::default());
+    let mut export = Export { client, options, zip, day, written_files, summary, progress };
+    match export.options.user.clone() {
+        Some(user) => export.person(&user)?,
+        None => export.list(USERS, "users", |after| {
+            page(client, commands::ListUsers::VERB, "users", json!({ "after": after }))
+        })?,
     }
-    let mut after = Value::Null;
+    let (user, all) = (export.options.user.clone(), export.options.all || export.options.user.is_some());
+    let verb = if user.is_some() { ListReadable::VERB } else { commands::ListConversations::VERB };
+    let listing = |all: bool, after: Value| {
+        page(client, verb, "conversations", json!({ "all": all, "user": user, "after": after }))
+    };
+    for list in ConversationList::ALL.into_iter().filter(|list| all || *list == ConversationList::Channels) {
+        let read = |after| with_members(client, list, listing(list != ConversationList::Channels, after)?);
+        export.list(list.file(), "conversations", read)?;
+    }
+    let (mut after, mut done, total) = (Value::Null, 0, export.summary.counts["conversations"].0);
     loop {
-        let mut answer =
-            client.request(commands::ListConversations::VERB, json!({ "all": all, "after": after }))?;
-        for listed in answer["conversations"].as_array().into_iter().flatten() {
+        let (rows, next) = listing(all, after)?;
+        for listed in rows {
             let list = ConversationList::from_name(listed["list"].as_str().unwrap_or_default())
                 .unwrap_or(ConversationList::Channels);
             export.conversation(list, &listed["conversation"])?;
+            done += 1;
+            client.advance(done, total);
         }
-        after = answer["next"].take();
+        after = next;
         if after.is_null() {
             break;
         }
     }
-    export.zip.finish()?.into_inner().map_err(std::io::IntoInnerError::into_error)?.sync_all()?;
+    let mut file = export.zip.finish()?.into_inner().map_err(std::io::IntoInnerError::into_error)?;
+    // A file that was deleted while it was being written can leave bytes after the end.
+    let end = file.stream_position()?;
+    file.set_len(end)?;
+    file.sync_all()?;
     Ok(export.summary)
 }
 
 /// One page of a listing, and the cursor for the next page.
 type Page = (Vec<Value>, Value);
 
-fn page(client: AdminClient<'_>, verb: &str, name: &str, after: Value) -> Result<Page, ArchiveError> {
-    let mut answer = client.request(verb, json!({ "after": after }))?;
+fn page(client: &dyn Node, verb: &str, name: &str, args: Value) -> Result<Page, ArchiveError> {
+    let mut answer = client.request(verb, args)?;
     let rows = answer[name].as_array_mut().map(std::mem::take).unwrap_or_default();
     Ok((rows, answer["next"].take()))
 }
 
-/// Returns a page of the conversations in `list`, with their members.
-fn conversations(
-    client: AdminClient<'_>,
-    list: ConversationList,
-    after: Value,
-) -> Result<Page, ArchiveError> {
-    let mut answer = client.request(
-        commands::ListConversations::VERB,
-        json!({ "all": list != ConversationList::Channels, "after": after }),
-    )?;
+/// Keeps a page's conversations that are in `list`, and adds their members.
+fn with_members(client: &dyn Node, list: ConversationList, (all, next): Page) -> Result<Page, ArchiveError> {
     let mut rows = Vec::new();
-    for listed in answer["conversations"].as_array_mut().into_iter().flatten() {
+    for mut listed in all {
         if listed["list"] != list.name() {
             continue;
         }
@@ -111,29 +154,75 @@ fn conversations(
         conversation["members"] = members.into();
         rows.push(conversation);
     }
-    Ok((rows, answer["next"].take()))
+    Ok((rows, next))
+}
+
+/// The fields of a message that decide what is exported.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Outline {
+    user: Option<String>,
+    files: Vec<Value>,
 }
 
 struct Export<'a> {
-    client: AdminClient<'a>,
+    client: &'a dyn Node,
+    options: ExportOptions,
+    written_files: BTreeSet<String>,
     zip: ZipWriter<BufWriter<File>>,
     day: Day,
     summary: ArchiveSummary,
     progress: &'a mut dyn FnMut(String),
 }
 
-impl<'a> Export<'a> {
+impl Export<'_> {
+    /// Writes one user's profile, lists and files.
+    fn person(&mut self, name: &str) -> Result<(), ArchiveError> {
+        let (client, mut files) = (self.client, Vec::new());
+        let profile = client.request(Person::VERB, json!({ "user": name }))?;
+        let user = profile["id"].as_str().unwrap_or_default();
+        self.options.user = Some(user.to_owned());
+        self.list(USERS, "users", |_| Ok((vec![profile.clone()], Value::Null)))?;
+        for (list, _) in PersonalItems::LISTS {
+            let has_contents = self.options.files && list == "files";
+            self.list(&format!("{}.json", list.replace(' ', "_")), list, |after| {
+                let args = json!({ "user": user, "list": list, "after": after });
+                let (rows, next) = page(client, PersonalItems::VERB, "items", args)?;
+                if has_contents {
+                    files.extend(rows.iter().filter_map(|file| file["id"].as_str().map(str::to_owned)));
+                }
+                Ok((rows, next))
+            })?;
+        }
+        files.iter().try_for_each(|id| self.file(id, &Value::Null))
+    }
+
+    /// Adds a message to its day if the export covers it, and writes its files.
+    fn message(&mut self, channel: &Value, us: u64, json: &str) -> Result<(), ArchiveError> {
+        let outline = || serde_json::from_str::<Outline>(json).map_err(std::io::Error::from);
+        if self.options.user.is_some() {
+            if outline()?.user != self.options.user {
+                return Ok(());
+            }
+        } else if self.options.files {
+            for file in outline()?.files.iter().filter(|file| file["mode"] != "tombstone") {
+                self.file(file["id"].as_str().unwrap_or_default(), channel)?;
+            }
+        }
+        Ok(self.day.add(us, json)?)
+    }
+
     /// Writes a file at the root of the archive, page by page.
     fn list(
         &mut self,
         name: &str,
         what: &'static str,
-        read: impl Fn(AdminClient<'a>, Value) -> Result<Page, ArchiveError>,
+        mut read: impl FnMut(Value) -> Result<Page, ArchiveError>,
     ) -> Result<(), ArchiveError> {
         self.zip.start_file(name, SimpleFileOptions::default())?;
         let (mut after, mut count) = (Value::Null, 0);
         loop {
-            let (rows, next) = read(self.client, after)?;
+            let (rows, next) = read(after)?;
             for row in rows {
                 self.zip.write_all(if count == 0 { b"[\n" } else { b",\n" })?;
                 serde_json::to_writer(&mut self.zip, &row).map_err(std::io::Error::from)?;
@@ -171,9 +260,9 @@ impl<'a> Export<'a> {
                         cursors.push(Reverse((us + 1, us)));
                     }
                     match message["json"].as_str() {
-                        Some(json) => self.day.add(us, json)?,
+                        Some(json) => self.message(id, us, json)?,
                         // An older node ignores `as_text`.
-                        None => self.day.add(us, &message.to_string())?,
+                        None => self.message(id, us, &message.to_string())?,
                     }
                 }
                 cursors

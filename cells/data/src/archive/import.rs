@@ -6,7 +6,7 @@ mod users;
 
 use super::layout::Layout;
 use super::reader::ArchiveReader;
-use super::{AdminClient, ArchiveError, ArchiveSummary};
+use super::{AdminClient, ArchiveError, ArchiveSummary, Node};
 use actors_admin::archive_commands::{self as commands, Step};
 use actors_admin::command::Command;
 use actors_model::archive::days::ZONE_OFFSET_MAX_US;
@@ -42,7 +42,7 @@ pub fn import(
     client: AdminClient<'_>,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
-    Import::new(client, false, progress).run(file)
+    run(file, &client, false, false, progress)
 }
 
 /// Predicts the summary of [`import`] without changing the workspace.
@@ -51,7 +51,7 @@ pub fn check_import(
     client: AdminClient<'_>,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
-    let summary = Import::new(client, true, progress).run(file)?;
+    let summary = run(file, &client, true, false, progress)?;
     progress("this was a dry run: nothing was changed".to_owned());
     Ok(summary)
 }
@@ -64,17 +64,28 @@ pub fn import_with_files(
     dry_run: bool,
     progress: &mut dyn FnMut(String),
 ) -> Result<ArchiveSummary, ArchiveError> {
-    let import =
-        Import { files: Some(files::AttachedFiles::default()), ..Import::new(client, dry_run, progress) };
-    let summary = import.run(file)?;
+    let summary = run(file, &client, dry_run, true, progress)?;
     if dry_run {
         progress("this was a dry run: nothing was changed".to_owned());
     }
     Ok(summary)
 }
 
+pub(super) fn run(
+    file: &Path,
+    client: &dyn Node,
+    dry_run: bool,
+    has_files: bool,
+    progress: &mut dyn FnMut(String),
+) -> Result<ArchiveSummary, ArchiveError> {
+    Import { files: has_files.then(files::AttachedFiles::default), ..Import::new(client, dry_run, progress) }
+        .run(file)
+}
+
 struct Import<'a> {
-    client: AdminClient<'a>,
+    client: &'a dyn Node,
+    /// The number of day files that have been read, and of all.
+    days: (u64, u64),
     dry_run: bool,
     /// Set if the contents of files are imported.
     files: Option<files::AttachedFiles>,
@@ -135,11 +146,12 @@ struct ConversationImport {
 }
 
 impl<'a> Import<'a> {
-    fn new(client: AdminClient<'a>, dry_run: bool, progress: &'a mut dyn FnMut(String)) -> Self {
+    fn new(client: &'a dyn Node, dry_run: bool, progress: &'a mut dyn FnMut(String)) -> Self {
         let (ids, summary, [taken_users, taken_channels, pending_users]) = Default::default();
         Self {
             client,
             dry_run,
+            days: (0, 0),
             files: None,
             ids,
             taken_users,
@@ -158,6 +170,7 @@ impl<'a> Import<'a> {
         self.client.request(commands::Users::CHECK_VERB, json!({}))?;
         self.find_files(&source, &mut layout)?;
         let planned = self.plan(&mut source, &layout)?;
+        self.days.1 = planned.iter().map(|conversation| conversation.days.len() as u64).sum();
         if layout.user_lists.is_empty() {
             self.require_known_members(&planned)?;
         }
@@ -200,6 +213,8 @@ impl<'a> Import<'a> {
             let next =
                 days.get(at + 1).map_or(u64::MAX, |next| next.from_us.saturating_sub(ZONE_OFFSET_MAX_US));
             self.send_ready(&mut state, next)?;
+            self.days.0 += 1;
+            self.client.advance(self.days.0, self.days.1);
         }
         self.send(&mut state, true)?;
         let local_id = match self.begin(&mut state, None)? {

@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The folder that holds the workspaces of an Enterprise Grid export.
 const TEAMS: &[u8] = b"teams/";
+/// The folder that holds the contents of files, as `ID/NAME`.
+pub(super) const UPLOADS: &str = "__uploads";
 /// Files that operating systems add to folders, in lower case. macOS also adds files that start with `._`.
 const SYSTEM_FILES: [&str; 3] = [".ds_store", "thumbs.db", "desktop.ini"];
 
@@ -72,6 +74,10 @@ impl<'a> EntryPath<'a> {
     fn is_system_file(&self) -> bool {
         self.is_in(b"__MACOSX") || self.file.starts_with("._") || SYSTEM_FILES.contains(&self.file.as_str())
     }
+    /// An uploaded file can have the name of a list or of a day.
+    fn is_upload(&self) -> bool {
+        self.directory.rsplit(|byte| *byte == b'/').nth(2) == Some(UPLOADS.as_bytes())
+    }
     fn is_user_list(&self) -> bool {
         self.file == USERS || self.file == ORG_USERS
     }
@@ -91,7 +97,7 @@ impl Layout {
             }
             if path.is_system_file() {
                 layout.system_files += 1;
-            } else if path.is_in(b"..") {
+            } else if path.is_in(b"..") || path.is_upload() {
                 layout.others.push(path.entry);
             } else {
                 files.push(path);

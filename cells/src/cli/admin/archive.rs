@@ -33,6 +33,12 @@ pub(super) struct Export {
     /// Also export private channels and direct messages.
     #[arg(long)]
     all: bool,
+    /// Also export the contents of files. `import --fetch-files` stores them again.
+    #[arg(long)]
+    files: bool,
+    /// Export only the profile, settings and messages of this user, by name or id.
+    #[arg(long, conflicts_with = "all")]
+    user: Option<String>,
 }
 
 impl Import {
@@ -54,7 +60,9 @@ impl Export {
     pub(super) fn run(self, node: Option<PathBuf>, json: bool) -> ExitCode {
         let operator = node.unwrap_or_else(request::default_operator);
         let desk = AdminClient { operator: &operator, workspace: &self.workspace };
-        report(archive::export(&self.file, desk, self.all, &mut print_progress), json)
+        let mut options = archive::ExportOptions::default();
+        (options.all, options.files, options.user) = (self.all, self.files, self.user);
+        report(archive::export_with(&self.file, desk, options, &mut print_progress), json)
     }
 }
 

@@ -1,0 +1,197 @@
+//! The requests with which an export reads the contents of files, and one user's own data.
+
+use super::jobs::unavailable;
+use super::{commands, export};
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find};
+use actors_context::Context;
+use actors_files::upload::FileUploadError;
+use actors_files::{BlobNames, access, scan};
+use actors_slack::json::{self, Viewer};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use proto::id::{ConversationId, FileId};
+use proto::ts;
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow};
+use serde_json::{Value, json};
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<ReadFile>(), define::<ListReadable>(), define::<Person>(), define::<PersonalItems>()];
+
+/// Size of the content in one response, before base64.
+const PIECE_BYTES: u64 = 512 * 1024;
+/// Maximum number of items in a page. That many of the largest size fit in a response.
+const PAGE_ITEMS_MAX: usize = 25;
+
+arguments! {
+    /// Asks for a part of a file. The result has `name`, `content` and `next`, or the reason why it is `missing`.
+    pub struct ReadFile {
+        /// Workspace name or id.
+        workspace: String,
+        /// The file's id.
+        file: String,
+        /// The conversation in which the file must be shared.
+        #[arg(skip)]
+        channel: Option<String>,
+        /// Without a conversation, the id of the user who must own the file.
+        #[arg(skip)]
+        user: Option<String>,
+        /// The position of the part, in bytes.
+        #[arg(skip)]
+        offset: u64,
+    }
+}
+
+impl Command for ReadFile {
+    const VERB: &'static str = "archive.read_file";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        const LINK: &str = "it is only a link, or it has been deleted";
+        let missing = |why: &str| Ok(json!({ "missing": why }));
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let off =
+            || AdminError::Usage(format!("an export of files needs a gateway: {}", FileUploadError::Off));
+        let store = context.files.store().ok_or_else(off)?;
+        let Ok(id) = FileId::parse(&self.file) else { return missing(LINK) };
+        // An id in a message proves nothing, because an imported message can name any file.
+        let belongs = match self.channel.as_deref().and_then(|channel| ConversationId::parse(channel).ok()) {
+            Some(channel) => !access::sharing_messages(context, &workspace, &channel, &id).await?.is_empty(),
+            None => id.owner().is_some_and(|owner| self.user.as_deref() == Some(owner.as_str())),
+        };
+        let kept = access::stored_metadata(context, &workspace, &id).await?;
+        let Some(file) = kept.and_then(|kept| kept.file).filter(|_| belongs) else { return missing(LINK) };
+        if scan::check(&file).is_err() {
+            return missing("it has not passed the virus scan");
+        }
+        let end = file.size.min(self.offset.saturating_add(PIECE_BYTES));
+        let blob = BlobNames::new(&workspace, &id).content(&file);
+        let Some(reader) =
+            store.blobs.read(&blob, Some(self.offset.min(end)..end)).await.map_err(unavailable)?
+        else {
+            return missing("its content is missing from the file storage");
+        };
+        let content = BASE64_STANDARD.encode(reader.read_to_end().await.map_err(unavailable)?);
+        let next = (end < file.size).then_some(end);
+        Ok(json!({ "name": file.name, "size": file.size, "content": content, "next": next }))
+    }
+}
+
+arguments! {
+    /// Asks for a page of the conversations that a user may read.
+    pub struct ListReadable {
+        /// Workspace name or id.
+        workspace: String,
+        /// User name or id.
+        user: String,
+        /// Whether to include private and direct ones.
+        #[arg(skip)]
+        all: bool,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl Command for ListReadable {
+    const VERB: &'static str = "archive.list_readable";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let Self { workspace, user, all, after } = self;
+        let user = find::user(context, &find::workspace(context, &workspace).await?, &user).await?;
+        export::conversations(context, &commands::ListConversations { workspace, all, after }, Some(&user))
+            .await
+    }
+}
+
+arguments! {
+    /// Asks for one user's full profile.
+    pub struct Person {
+        /// Workspace name or id.
+        workspace: String,
+        /// User name or id.
+        user: String,
+    }
+}
+
+impl Command for Person {
+    const VERB: &'static str = "archive.person";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let user = find::user(context, &workspace, &self.user).await?;
+        let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
+        Ok(json!(json::user(&workspace, &user, &row, Viewer { email: true, now_us: context.host.now_us() })))
+    }
+}
+
+arguments! {
+    /// Asks for a page of one of a user's lists.
+    pub struct PersonalItems {
+        /// Workspace name or id.
+        workspace: String,
+        /// User name or id.
+        user: String,
+        /// The name of the list.
+        list: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl PersonalItems {
+    /// The name of each list, and the kind of its items.
+    pub const LISTS: [(&'static str, ItemKind); 5] = [
+        ("files", ItemKind::File),
+        ("preferences", ItemKind::Preference),
+        ("reminders", ItemKind::Reminder),
+        ("saved items", ItemKind::Star),
+        ("scheduled messages", ItemKind::Scheduled),
+    ];
+}
+
+impl Command for PersonalItems {
+    const VERB: &'static str = "archive.personal_items";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let log = Context::user(&workspace, &find::user(context, &workspace, &self.user).await?);
+        let found = Self::LISTS.into_iter().find(|(name, _)| *name == self.list);
+        let (_, kind) = found.ok_or(AdminError::NotFound { kind: "list", name: self.list })?;
+        let page = context.store.items(&log, kind, self.after, PAGE_ITEMS_MAX).await?;
+        let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
+        Ok(json!({ "items": page.rows.into_iter().filter_map(item).collect::<Value>(), "next": next }))
+    }
+}
+
+fn item((id, row): (String, ItemRow)) -> Option<Value> {
+    Some(match row.what? {
+        What::KeptFile(kept) => json::file::file(&kept.file?).into(),
+        What::Preference(preference) => json!({ "name": id, "value": preference.value }),
+        What::Reminder(reminder) => json!({ "text": reminder.text, "time": reminder.at_us / 1_000_000 }),
+        What::Star(star) => {
+            json!({ "channel": star.channel, "ts": (star.target_us != 0).then(|| ts::format(star.target_us)) })
+        }
+        What::Scheduled(message) => {
+            let (content, post_at) = (message.content?, message.post_at_us / 1_000_000);
+            json!({ "channel": message.channel, "post_at": post_at, "text": content.text, "blocks": content.blocks })
+        }
+        _ => return None,
+    })
+}

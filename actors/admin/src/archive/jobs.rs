@@ -1,0 +1,327 @@
+//! The commands that start, list and remove the exports and imports that run on a gateway.
+
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find};
+use actors_access::auth::Identity;
+use actors_context::Context;
+use actors_files::archives::{Job, Kind, SharedRunner};
+use actors_files::quota::format_size;
+use actors_files::{BlobNames, FileStore, upload};
+use actors_model::access::InWorkspace;
+use proto::id::FileId;
+use proto::refusal::Refusal;
+use serde_json::{Value, json};
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[
+    define::<Export>(),
+    define::<PersonalExport>(),
+    define::<Upload>(),
+    define::<Import>(),
+    define::<List>(),
+    define::<Delete>(),
+];
+
+/// Maximum number of an administrator's exports, and of their imports.
+const USER_JOBS_MAX: usize = 5;
+/// A workspace gets no further job of a kind once it has this many, or once their ZIP files have this size.
+const WORKSPACE_JOBS_MAX: usize = 250;
+const WORKSPACE_BYTES_MAX: u64 = 50_000_000_000;
+
+fn usage<T>(text: impl Into<String>) -> Result<T, AdminError> {
+    Err(AdminError::Usage(text.into()))
+}
+
+fn only_in_browser(instead: &str) -> Result<Value, AdminError> {
+    usage(format!("this command acts for a signed-in user; an operator runs `waggle admin {instead}`"))
+}
+
+pub(super) fn unavailable(error: impl ToString) -> AdminError {
+    Refusal::Unavailable(error.to_string()).into()
+}
+
+fn services(context: &Context) -> Result<(&FileStore, SharedRunner), AdminError> {
+    let found = context.files.store().zip(context.router.extensions().get::<SharedRunner>());
+    found.map_or_else(
+        || usage("This server has no file storage for archives. Ask its operator to set it up."),
+        Ok,
+    )
+}
+
+/// Fails if a job would exceed a limit. Returns its user's other jobs of the same kind.
+async fn check_limits(context: &Context, job: &Job) -> Result<Vec<Job>, AdminError> {
+    let kind = job.status.kind;
+    let mut others = Job::list(context, &job.workspace).await?;
+    others.retain(|other| other.id != job.id && other.status.kind == kind);
+    let what = if kind == Kind::Import { "import" } else { "export" };
+    if others.iter().any(|other| other.is_active() && (kind != Kind::Personal || other.user == job.user)) {
+        return usage(format!("Another {what} is still running. Try again when it has finished."));
+    }
+    let bytes: u64 = others.iter().map(|other| other.status.bytes).sum();
+    if others.len() >= WORKSPACE_JOBS_MAX || bytes >= WORKSPACE_BYTES_MAX {
+        return usage(format!(
+            "The workspace has no room for another {what}. Delete one, or try again tomorrow."
+        ));
+    }
+    others.retain(|other| other.user == job.user);
+    if others.len() >= USER_JOBS_MAX && kind != Kind::Personal {
+        return usage(format!("You already have {USER_JOBS_MAX} {what}s. Delete one first."));
+    }
+    Ok(others)
+}
+
+async fn start(context: &Context, mut job: Job) -> Result<Value, AdminError> {
+    let (_, runner) = services(context)?;
+    for earlier in check_limits(context, &job).await? {
+        if job.status.kind == Kind::Personal {
+            earlier.remove(context).await?;
+        }
+    }
+    job.begin(context).await?;
+    let id = json!({ "id": job.id.as_str() });
+    runner.submit(context, job);
+    Ok(id)
+}
+
+fn not_found(id: &str) -> AdminError {
+    AdminError::NotFound { kind: "archive", name: id.to_owned() }
+}
+
+/// Parses the id of one of the caller's own jobs.
+fn own_id(me: &Identity, id: &str) -> Result<FileId, AdminError> {
+    FileId::parse(id)
+        .ok()
+        .filter(|id| id.owner().as_ref() == Some(&me.login.user))
+        .ok_or_else(|| not_found(id))
+}
+
+arguments! {
+    /// Starts an export of the caller's workspace.
+    struct Export {
+        /// Whether to include the private conversations that the caller is in.
+        #[arg(skip)]
+        all: bool,
+        /// Whether to include the contents of files.
+        #[arg(skip)]
+        files: bool,
+    }
+}
+
+impl Command for Export {
+    const VERB: &'static str = "export.start";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, _: &Context) -> Result<Value, AdminError> {
+        only_in_browser("export")
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+        let mut job = Job::new(context, me, Kind::Export);
+        (job.status.all, job.status.files) = (self.all, self.files);
+        start(context, job).await
+    }
+}
+
+arguments! {
+    /// Starts an export of the caller's own data, which replaces an earlier one.
+    struct PersonalExport {}
+}
+
+impl Command for PersonalExport {
+    const VERB: &'static str = "export.personal";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, _: &Context) -> Result<Value, AdminError> {
+        only_in_browser("export --user")
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+        let mut job = Job::new(context, me, Kind::Personal);
+        (job.status.all, job.status.files) = (true, true);
+        start(context, job).await
+    }
+}
+
+arguments! {
+    /// Returns the path to which the caller uploads an archive, and the id under which to import it.
+    struct Upload {
+        /// The archive's size.
+        #[arg(skip)]
+        bytes: u64,
+    }
+}
+
+impl Command for Upload {
+    const VERB: &'static str = "import.upload";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, _: &Context) -> Result<Value, AdminError> {
+        only_in_browser("import")
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+        let size_max = services(context)?.0.limits.size_max;
+        if self.bytes == 0 {
+            return usage("The file is empty. Choose the ZIP file of an export.");
+        }
+        if self.bytes > size_max {
+            let limit = format_size(size_max);
+            return usage(format!(
+                "This server takes uploads of up to {limit}. Ask its operator to import the file."
+            ));
+        }
+        check_limits(context, &Job::new(context, me, Kind::Import)).await?;
+        let reserved = upload::reserve_without_quota(context, me, Default::default(), self.bytes).await;
+        let (id, address) = reserved.map_err(unavailable)?;
+        Ok(json!({ "id": id.as_str(), "url": format!("/upload/v1/{address}") }))
+    }
+}
+
+arguments! {
+    /// Imports an uploaded archive, for the first time or again.
+    struct Import {
+        /// The id of the upload.
+        id: String,
+        /// Whether to predict the result, and change nothing in the workspace.
+        #[arg(skip)]
+        dry_run: bool,
+        /// Whether to store the messages' files.
+        #[arg(skip)]
+        files: bool,
+    }
+}
+
+impl Command for Import {
+    const VERB: &'static str = "import.start";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, _: &Context) -> Result<Value, AdminError> {
+        only_in_browser("import")
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+        let id = own_id(me, &self.id)?;
+        let mut job = match Job::find(context, &me.login.workspace, &id).await? {
+            Some(job) if job.status.kind != Kind::Import => return Err(not_found(&self.id)),
+            Some(job) if job.is_active() => return usage("This import is already running."),
+            Some(job) => job,
+            None => Box::pin(take_upload(context, me, id)).await?,
+        };
+        (job.status.dry_run, job.status.files) = (self.dry_run, self.files);
+        start(context, job).await
+    }
+}
+
+/// Makes an upload the archive of a new job.
+async fn take_upload(context: &Context, me: &Identity, id: FileId) -> Result<Job, AdminError> {
+    let ((store, _), names) = (services(context)?, BlobNames::new(&me.login.workspace, &id));
+    let Some(arrived) = store.read_record(&names.arrival_record()).await.map_err(unavailable)? else {
+        return usage("The archive is not on the server. Upload it again.");
+    };
+    let (mut job, file) = (Job::new(context, me, Kind::Import), arrived.file.unwrap_or_default());
+    (job.id, job.sha256, job.status.bytes, job.status.dry_run) = (id, file.sha256, file.size, true);
+    check_limits(context, &job).await?;
+    // The row comes first, because the sweep removes an archive that has none.
+    job.begin(context).await?;
+    store.blobs.rename(&arrived.bytes, &job.blob()).await.map_err(unavailable)?;
+    for record in [names.request_record(), names.arrival_record()] {
+        store.blobs.remove(&record).await.map_err(unavailable)?;
+    }
+    Ok(job)
+}
+
+arguments! {
+    /// List the exports and imports that people have started in the browser in the last 24 hours.
+    struct List {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for List {
+    const VERB: &'static str = "archives.list";
+    const WORDS: &'static str = "workspace archives";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::FrequentRead;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let jobs = Job::list(context, &find::workspace(context, &self.workspace).await?).await?;
+        let row = |Job { id, user, status, .. }: Job| {
+            json!({
+                "id": id.as_str(),
+                "user": user.as_str(),
+                "kind": status.kind,
+                "state": status.state,
+                "percent": status.percent,
+                "bytes": status.bytes,
+            })
+        };
+        Ok(json!({ "archives": jobs.into_iter().map(row).collect::<Value>() }))
+    }
+
+    /// A job's progress names private conversations, so users see only their own jobs.
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+        let jobs = Job::list(context, &me.login.workspace).await?;
+        let row = |job: Job| {
+            let mut row = json!(job.status);
+            (row["id"], row["url"]) = (job.id.as_str().into(), job.download_path().into());
+            (row["created_us"], row["expires_us"]) = (job.id.created_us().into(), job.expires_us().into());
+            row
+        };
+        let own: Value = jobs.into_iter().filter(|job| job.user == me.login.user).map(row).collect();
+        Ok(json!({ "archives": own }))
+    }
+}
+
+arguments! {
+    /// Stop an export or import that was started in the browser, and delete its ZIP file.
+    struct Delete {
+        /// The id from `workspace archives`.
+        id: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Delete {
+    const VERB: &'static str = "archives.delete";
+    const WORDS: &'static str = "workspace delete-archive";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let id = FileId::parse(&self.id).map_err(|_| not_found(&self.id))?;
+        let job = Job::find(context, &workspace, &id).await?.ok_or_else(|| not_found(&self.id))?;
+        job.remove(context).await?;
+        Ok(json!({ "id": self.id }))
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+        own_id(me, &self.id)?;
+        self.run(context).await
+    }
+}

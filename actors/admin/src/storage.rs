@@ -1,0 +1,184 @@
+//! The commands that show the storage that files use, and set its quotas.
+
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find, settings};
+use actors_access::auth::{self, Identity};
+use actors_context::Context;
+use actors_files::quota::{Quota, UNLIMITED};
+use actors_files::usage::{self, Usage};
+use actors_model::access::InWorkspace;
+use futures::future::try_join_all;
+use proto::id::{UserId, WorkspaceId};
+use serde_json::{Value, json};
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Show>(), define::<SetQuota>(), define::<SetUserQuota>()];
+
+/// Maximum number of users in a result, and of those whose rows are read concurrently.
+const USERS_MAX: usize = 500;
+const READS_MAX: usize = 16;
+/// The largest quota. It is exact as a JSON number.
+const BYTES_MAX: f64 = 1e15;
+
+arguments! {
+    /// Show the size of a workspace's files, its quotas, and the 500 users who store the most.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Show {
+    const VERB: &'static str = "storage.show";
+    const WORDS: &'static str = "workspace storage";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let mut all = usage::by_user(context, &workspace).await?;
+        let bytes: u64 = all.iter().map(|(_, usage)| usage.bytes).sum();
+        let files: u64 = all.iter().map(|(_, usage)| usage.files).sum();
+        all.sort_by_key(|(_, usage)| std::cmp::Reverse(usage.bytes));
+        all.truncate(USERS_MAX);
+        let mut users = Vec::new();
+        for some in all.chunks(READS_MAX) {
+            let reads: Vec<_> =
+                some.iter().map(|(user, usage)| describe(context, &workspace, user, *usage)).collect();
+            users.extend(try_join_all(reads).await?);
+        }
+        let quota = shown(Quota::Workspace.read(context, &workspace).await?.or(Some(UNLIMITED)));
+        let user_quota = shown(Quota::EachUser.read(context, &workspace).await?.or(Some(UNLIMITED)));
+        Ok(
+            json!({ "bytes": bytes, "files": files, "quota": quota, "user_quota": user_quota, "users": users }),
+        )
+    }
+}
+
+async fn describe(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+    usage: Usage,
+) -> Result<Value, AdminError> {
+    let name = context.store.user(workspace, user).await?.unwrap_or_default().name;
+    let quota = shown(Quota::User(user).read(context, workspace).await?);
+    Ok(
+        json!({ "user": user.as_str(), "name": name, "bytes": usage.bytes, "files": usage.files, "quota": quota }),
+    )
+}
+
+arguments! {
+    /// Limit the total size of a workspace's files. Its administrators cannot change this quota.
+    struct SetQuota {
+        /// A size such as 500MB, 1.5TB or 20GiB, or `unlimited`.
+        #[arg(value_name = "SIZE")]
+        bytes: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for SetQuota {
+    const VERB: &'static str = "storage.quota";
+    const WORDS: &'static str = "workspace quota";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        set(context, &find::workspace(context, &self.workspace).await?, Quota::Workspace, &self.bytes).await
+    }
+}
+
+arguments! {
+    /// Limit the total size of each user's files, or of one user's.
+    struct SetUserQuota {
+        /// A size such as 500MB or 20GiB; `unlimited`; or `default` to remove one user's own quota.
+        #[arg(value_name = "SIZE")]
+        bytes: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// User name or id. Without it, the quota applies to each user who has none of their own.
+        #[arg(long)]
+        user: Option<String>,
+    }
+}
+
+impl Command for SetUserQuota {
+    const VERB: &'static str = "storage.user_quota";
+    const WORDS: &'static str = "user quota";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let Some(user) = &self.user else {
+            return set(context, &workspace, Quota::EachUser, &self.bytes).await;
+        };
+        set(context, &workspace, Quota::User(&find::user(context, &workspace, user).await?), &self.bytes)
+            .await
+    }
+
+    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
+        let workspace = &admin.login.workspace;
+        if let Some(user) = &self.user
+            && let Some(target) =
+                auth::actor(context, workspace, &find::user(context, workspace, user).await?).await?
+            && target.may(InWorkspace::Own).is_ok()
+        {
+            admin.actor().may(InWorkspace::Own)?;
+        }
+        self.run(context).await
+    }
+}
+
+async fn set(
+    context: &Context,
+    workspace: &WorkspaceId,
+    quota: Quota<'_>,
+    size: &str,
+) -> Result<Value, AdminError> {
+    let invalid = || {
+        AdminError::Usage(format!(
+            "{size:?} is not a size, so the quota is unchanged. Give a number and a unit, such as 500 MB or 1.5 GB."
+        ))
+    };
+    let bytes = match size.trim().to_lowercase().as_str() {
+        "default" => None,
+        "unlimited" => Some(UNLIMITED),
+        size => Some(parse_size(size).ok_or_else(invalid)?),
+    };
+    settings::put(context, workspace, &quota.item_id(), bytes.into()).await?;
+    Ok(json!({ "quota": shown(bytes) }))
+}
+
+/// Parses a number and a unit in lower case. The unit is required, because a bare 5 would stop all uploads.
+fn parse_size(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    let prefix = unit.strip_suffix('b').unwrap_or(unit);
+    let power =
+        |prefixes: [&str; 5]| prefixes.iter().position(|known| *known == prefix).map(|power| power as i32);
+    let decimal = power(["", "k", "m", "g", "t"]).map(|power| 1000_f64.powi(power));
+    let binary = power(["", "ki", "mi", "gi", "ti"]).map(|power| 1024_f64.powi(power));
+    let bytes = number.trim().parse::<f64>().ok()? * decimal.or(binary)?;
+    (0.0..=BYTES_MAX).contains(&bytes).then_some(bytes.round() as u64)
+}
+
+fn shown(quota: Option<u64>) -> Value {
+    match quota {
+        None => "default".into(),
+        Some(UNLIMITED) => "unlimited".into(),
+        Some(bytes) => bytes.into(),
+    }
+}

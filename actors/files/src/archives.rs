@@ -1,0 +1,323 @@
+//! The exports and imports that people start in the browser. A job's state is a row in the store, and its ZIP file is
+//! in the file storage, so every gateway can report the one and serve the other.
+//!
+//! One gateway runs a job, and rewrites its row every [`HEARTBEAT`]. Removing the row stops the job. A job's id has the
+//! form of a file's, so it names the job's user and age.
+
+use super::records::{Rows, Table};
+use super::{BlobNames, FileStore};
+use actors_access::auth::{self, Identity};
+use actors_context::Context;
+use actors_model::access::InWorkspace;
+use actors_model::item_table::PutCondition;
+use actors_slack::failure::Failure;
+use actors_store::{READ_ROWS_MAX, StoreError};
+use proto::id::{FileId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::FileRecord;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The folder of the ZIP files.
+const FOLDER: &str = "archives";
+/// The part of a download's path that follows the ids of an archive.
+pub(super) const PATH_PART: &str = "archive/";
+/// Time from a job's creation to its removal.
+const LIFETIME_US: Micros = 24 * 3600 * 1_000_000;
+/// The interval at which an unfinished job's row is written.
+pub const HEARTBEAT: Duration = Duration::from_secs(2);
+/// An unfinished job counts as interrupted if its row is older than this.
+const SILENCE_US_MAX: Micros = 30_000_000;
+
+/// What a job does.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Kind {
+    /// It exports the workspace for an administrator.
+    #[default]
+    Export,
+    /// It exports its user's own data.
+    Personal,
+    /// It imports an uploaded archive.
+    Import,
+}
+
+/// How far a job has come.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum State {
+    /// It waits for other jobs of its gateway.
+    #[default]
+    Queued,
+    /// It is running.
+    Running,
+    /// It has succeeded.
+    Done,
+    /// It has ended with an error.
+    Failed,
+    /// Its gateway has stopped.
+    Interrupted,
+}
+
+/// A job's choices, progress and result, as its user sees them.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Status {
+    /// What the job does.
+    pub kind: Kind,
+    /// Whether an export includes its user's private conversations.
+    pub all: bool,
+    /// Whether the contents of files are included.
+    pub files: bool,
+    /// Whether an import only predicts its result.
+    pub dry_run: bool,
+    /// How far it has come.
+    pub state: State,
+    /// The finished share of the work.
+    pub percent: u64,
+    /// The latest line of progress.
+    pub step: String,
+    /// The first lines about things that were renamed or left out.
+    pub notes: Vec<String>,
+    /// The counts of a job that has succeeded.
+    pub summary: Value,
+    /// The reason why it failed.
+    pub error: String,
+    /// The size of the stored ZIP file, or 0 if there is none.
+    pub bytes: u64,
+}
+
+/// The attempt that has last written a job's row.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Attempt {
+    number: u64,
+    node: String,
+    written_us: Micros,
+}
+
+/// An export or import.
+#[derive(Debug, Clone)]
+pub struct Job {
+    /// Its workspace.
+    pub workspace: WorkspaceId,
+    /// Its id.
+    pub id: FileId,
+    /// The user who started it.
+    pub user: UserId,
+    /// The hash of an uploaded archive.
+    pub sha256: String,
+    /// Its choices, progress and result.
+    pub status: Status,
+    attempt: Attempt,
+}
+
+/// Runs jobs on this node. A gateway with file storage has one, as a [`SharedRunner`] in its router's extensions.
+pub trait Runner: Send + Sync {
+    /// Runs a stored job in the background.
+    fn submit(self: Arc<Self>, context: &Context, job: Job);
+    /// Returns the time at which the runner was created.
+    fn started_us(&self) -> Micros;
+}
+
+/// A node's runner.
+pub type SharedRunner = Arc<dyn Runner>;
+
+impl Job {
+    /// Describes a new job of a user.
+    pub fn new(context: &Context, me: &Identity, kind: Kind) -> Self {
+        let (workspace, user) = (me.login.workspace.clone(), me.login.user.clone());
+        let id = FileId::new(context.host.now_us(), context.host.entropy().next_u64(), &user);
+        let status = Status { kind, ..Status::default() };
+        Self { workspace, id, user, sha256: String::new(), status, attempt: Attempt::default() }
+    }
+
+    /// Reads a row, unless its job has expired.
+    fn of(context: &Context, record: FileRecord) -> Option<Self> {
+        let (workspace, id) =
+            (WorkspaceId::parse(&record.workspace).ok()?, FileId::parse(&record.file).ok()?);
+        let (status, attempt) = serde_json::from_str(&record.text).ok()?;
+        let mut job = Self { workspace, user: id.owner()?, id, sha256: record.sha256, status, attempt };
+        let (now_us, written_us) = (context.host.now_us(), job.attempt.written_us);
+        let runner = context.router.extensions().get::<SharedRunner>();
+        let has_restarted = job.attempt.node == context.router.me().as_str()
+            && runner.is_some_and(|runner| written_us < runner.started_us());
+        if job.is_active() && (has_restarted || written_us + SILENCE_US_MAX < now_us) {
+            job.status.state = State::Interrupted;
+        }
+        (now_us < job.expires_us()).then_some(job)
+    }
+
+    /// Returns the job with this id.
+    pub async fn find(
+        context: &Context,
+        workspace: &WorkspaceId,
+        id: &FileId,
+    ) -> Result<Option<Self>, StoreError> {
+        let record = Rows::archives(Some(workspace)).get(&*context.store, id.as_str()).await?;
+        Ok(record.and_then(|record| Self::of(context, record)))
+    }
+
+    /// Returns a workspace's jobs, newest first.
+    pub async fn list(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Self>, StoreError> {
+        let rows = Rows::archives(Some(workspace)).all(&*context.store).await?;
+        Ok(rows.into_iter().filter_map(|(_, record)| Self::of(context, record)).collect())
+    }
+
+    /// Returns whether the job is queued or running.
+    pub fn is_active(&self) -> bool {
+        matches!(self.status.state, State::Queued | State::Running)
+    }
+
+    /// Returns the time at which the job and its ZIP file cease to be available.
+    pub fn expires_us(&self) -> Micros {
+        self.id.created_us() + LIFETIME_US
+    }
+
+    /// Names the blob of the ZIP file.
+    pub fn blob(&self) -> String {
+        format!("{FOLDER}/{}-{}", self.workspace, self.id)
+    }
+
+    pub(super) fn file_name(&self) -> String {
+        let what = if self.status.kind == Kind::Personal { "my-data" } else { "export" };
+        format!("waggle-{what}-{}.zip", actors_model::archive::days::date(self.id.created_us()))
+    }
+
+    /// Returns the path at which the job's user downloads a finished export.
+    pub fn download_path(&self) -> Option<String> {
+        let is_ready = self.status.state == State::Done && self.status.kind != Kind::Import;
+        is_ready.then(|| format!("/web/files/{}-{}/{PATH_PART}{}", self.workspace, self.id, self.file_name()))
+    }
+
+    /// Fails unless the job's user still has the right that the job needs.
+    pub async fn check_right(&self, context: &Context) -> Result<(), Refusal> {
+        let actor =
+            auth::actor(context, &self.workspace, &self.user).await.map_err(actors_model::login::refusal)?;
+        let action =
+            if self.status.kind == Kind::Personal { InWorkspace::SignIn } else { InWorkspace::Administer };
+        actor.ok_or(Refusal::Named("user_not_found"))?.may(action)
+    }
+
+    /// Stores the job as queued on this node. An earlier attempt stops at its next heartbeat.
+    pub async fn begin(&mut self, context: &Context) -> Result<(), Refusal> {
+        let Status { kind, all, files, dry_run, bytes, .. } = self.status;
+        self.status = Status { kind, all, files, dry_run, bytes, ..Status::default() };
+        self.attempt.number = context.host.entropy().next_u64();
+        self.attempt.node = context.router.me().as_str().to_owned();
+        self.write(context, &self.status, PutCondition::Either).await.map(drop)
+    }
+
+    /// Stores this attempt's status. Returns false if the job has been removed or started again.
+    pub async fn report(&self, context: &Context, status: &Status) -> Result<bool, Failure> {
+        let stored = Self::find(context, &self.workspace, &self.id).await?;
+        let is_current = stored.is_some_and(|stored| stored.attempt.number == self.attempt.number);
+        Ok(is_current && self.write(context, status, PutCondition::Present).await?)
+    }
+
+    async fn write(&self, context: &Context, status: &Status, when: PutCondition) -> Result<bool, Refusal> {
+        let attempt = Attempt { written_us: context.host.now_us(), ..self.attempt.clone() };
+        let record = FileRecord {
+            file: self.id.to_string(),
+            workspace: self.workspace.to_string(),
+            sha256: self.sha256.clone(),
+            text: json!([status, attempt]).to_string(),
+            ..FileRecord::default()
+        };
+        Rows::archives(Some(&self.workspace)).put(context, self.id.as_str(), record, when).await
+    }
+
+    /// Stops the job, and removes it with its ZIP file.
+    pub async fn remove(&self, context: &Context) -> Result<(), Refusal> {
+        Rows::archives(Some(&self.workspace)).remove(context, self.id.as_str()).await?;
+        self.remove_blob(context).await;
+        Ok(())
+    }
+
+    /// Removes the ZIP file. If that fails, the sweep does it once the row is gone.
+    pub async fn remove_blob(&self, context: &Context) {
+        if let Some(store) = context.files.store()
+            && let Err(error) = store.blobs.remove(&self.blob()).await
+        {
+            tracing::warn!(id = %self.id, %error, "cannot remove an archive; the sweep will retry");
+        }
+    }
+
+    /// Records that this job's archive creates the user or conversation with this id.
+    pub async fn record_creation(&self, context: &Context, id: &str) -> Result<(), Refusal> {
+        self.creation(id).put(context, "", FileRecord::default(), PutCondition::Either).await.map(drop)
+    }
+
+    /// Returns whether any import of the same archive has created the user or conversation with this id.
+    pub async fn has_created(&self, context: &Context, id: &str) -> Result<bool, StoreError> {
+        Ok(self.creation(id).get(&*context.store, "").await?.is_some())
+    }
+
+    /// The key has a control character, which the imported id of a file cannot have.
+    fn creation(&self, id: &str) -> Rows {
+        Table::Imports.rows(&self.workspace, &format!("{}\n{id}", self.sha256))
+    }
+}
+
+/// Returns a finished export of the caller, and records its download.
+pub(super) async fn for_download(context: &Context, me: &Identity, id: &FileId) -> Result<Job, Failure> {
+    let not_found = || Failure::named("file_not_found");
+    let job = Job::find(context, &me.login.workspace, id).await?;
+    let job =
+        job.filter(|job| job.user == me.login.user && job.download_path().is_some()).ok_or_else(not_found)?;
+    match job.check_right(context).await {
+        Err(Refusal::Named(_)) => return Err(not_found()),
+        checked => checked?,
+    }
+    actors_audit::record(context, &job.workspace, &job.user, "export.download", json!({ "id": id.as_str() }))
+        .await?;
+    Ok(job)
+}
+
+/// Stops and removes all jobs of a workspace. A deletion calls this, because any archive may hold the deleted content.
+pub async fn forget(context: &Context, workspace: &WorkspaceId) -> Result<(), Failure> {
+    let rows = Rows::archives(Some(workspace));
+    for (suffix, _) in rows.all(&*context.store).await? {
+        rows.remove(context, &suffix).await?;
+    }
+    match context.files.store() {
+        Some(store) => remove_unused_blobs(context, store, &format!("{workspace}-")).await,
+        None => Ok(()),
+    }
+}
+
+/// Removes expired jobs, and the ZIP files that belong to no job.
+pub async fn sweep(context: &Context, store: &FileStore) -> Result<(), Failure> {
+    let (rows, mut after) = (Rows::archives(None), String::new());
+    loop {
+        let page = rows.list(&*context.store, &after, READ_ROWS_MAX).await?;
+        if page.is_empty() {
+            return remove_unused_blobs(context, store, "").await;
+        }
+        for (suffix, created_us, _) in page {
+            if created_us + LIFETIME_US <= context.host.now_us() {
+                rows.remove(context, &suffix).await?;
+            }
+            after = suffix;
+        }
+    }
+}
+
+async fn remove_unused_blobs(context: &Context, store: &FileStore, prefix: &str) -> Result<(), Failure> {
+    for name in store.blobs.list(FOLDER).await? {
+        // The remains of an unfinished write have a suffix.
+        if name.starts_with(prefix)
+            && let Some((workspace, id)) = BlobNames::parse(name.split('#').next().unwrap_or_default())
+            && Job::find(context, &workspace, &id).await?.is_none()
+        {
+            store.blobs.remove(&format!("{FOLDER}/{name}")).await?;
+        }
+    }
+    Ok(())
+}

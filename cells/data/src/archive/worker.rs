@@ -1,0 +1,102 @@
+//! The child process that writes or reads the archive of a job. It has a limit on its memory, so a hostile archive can
+//! harm only that process. It sends its requests as lines on standard output, and reads the responses from standard
+//! input, so it ends with its node.
+
+use super::export::{self, ExportOptions};
+use super::{ArchiveError, ArchiveSummary, Node, import};
+use actors_model::archive::reason;
+use rlimit::Resource;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+/// The child's limits on memory in bytes, and on CPU time in seconds.
+const MEMORY_BYTES_MAX: u64 = 1 << 30;
+const CPU_SECONDS_MAX: u64 = 3600;
+/// Maximum size of a line for people, and maximum number of reasons in a summary. A job's row must fit in an item.
+const TEXT_BYTES_MAX: usize = 300;
+const REASONS_MAX: usize = 30;
+
+/// The first line that the child reads.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Task {
+    Export { file: PathBuf, options: ExportOptions },
+    Import { file: PathBuf, dry_run: bool, files: bool },
+}
+
+/// A line from the child.
+#[derive(Serialize, Deserialize)]
+pub(super) enum Report {
+    /// A verb, whose arguments are the next line. The node responds with a `Result<Value, String>`.
+    Request(String),
+    Line(String),
+    Percent(u64),
+    Finished(Result<Value, String>),
+}
+
+struct Parent;
+
+fn send(line: &impl Serialize) -> io::Result<()> {
+    writeln!(io::stdout(), "{}", serde_json::to_string(line)?)
+}
+
+fn receive<T: serde::de::DeserializeOwned>() -> io::Result<T> {
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    Ok(serde_json::from_str(&line)?)
+}
+
+impl Node for Parent {
+    fn request(&self, verb: &str, args: Value) -> Result<Value, ArchiveError> {
+        send(&Report::Request(verb.to_owned()))?;
+        send(&args)?;
+        receive::<Result<Value, String>>()?.map_err(ArchiveError::Refused)
+    }
+
+    fn advance(&self, done: u64, total: u64) {
+        let _ = send(&Report::Percent(100 * done / total.max(done + 1))); // the next request reports a closed pipe
+    }
+}
+
+/// Runs the task on standard input.
+pub fn run() -> anyhow::Result<ExitCode> {
+    for (resource, limit) in
+        [(Resource::DATA, MEMORY_BYTES_MAX), (Resource::CPU, CPU_SECONDS_MAX), (Resource::CORE, 0)]
+    {
+        let limit = limit.min(resource.get()?.1);
+        resource.set(limit, limit)?;
+    }
+    let progress = &mut |line: String| _ = send(&Report::Line(short(&line)));
+    let result = match receive()? {
+        Task::Export { file, options } => export::run(&file, &Parent, options, progress),
+        Task::Import { file, dry_run, files } => import::run(&file, &Parent, dry_run, files, progress),
+    };
+    send(&Report::Finished(
+        result.map(|summary| describe(&summary)).map_err(|error| short(&error.to_string())),
+    ))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn short(text: &str) -> String {
+    text[..text.floor_char_boundary(TEXT_BYTES_MAX)].replace(char::is_control, " ")
+}
+
+/// Returns the counts, and the most frequent reasons for leaving something out.
+fn describe(summary: &ArchiveSummary) -> Value {
+    let counts =
+        summary.counts.iter().map(|(what, (new, known))| json!({ "what": what, "new": new, "known": known }));
+    let mut all: Vec<(&str, u64)> =
+        summary.skipped.iter().map(|(why, count)| (why.as_str(), *count)).collect();
+    all.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    if all.len() > REASONS_MAX {
+        let rest = all.drain(REASONS_MAX..).map(|(_, count)| count).sum();
+        all.push(("entries: other reasons", rest));
+    }
+    let skipped = all.into_iter().map(|(text, count)| {
+        let (what, why) = text.split_once(": ").unwrap_or((text, ""));
+        json!({ "what": what, "why": short(reason(why)), "count": count })
+    });
+    json!({ "counts": counts.collect::<Value>(), "skipped": skipped.collect::<Value>() })
+}
