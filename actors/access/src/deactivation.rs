@@ -18,6 +18,10 @@ use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, KeptFile, Settled};
 
+/// The id of the credential that says where a user's email goes. Deactivation keeps it, because the profile's address,
+/// which an administrator can change, would otherwise receive the user's sign-in links.
+pub const ADDRESS_ITEM_ID: &str = "email";
+
 /// Deactivates a user and closes their sockets. It can be repeated after a failure. It refuses the last active owner
 /// with `last_owner`.
 pub async fn deactivate(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
@@ -162,7 +166,7 @@ async fn remove_items(
     is_wanted: impl Fn(&What) -> bool,
 ) -> Result<(), Refusal> {
     for (id, what) in items(context, log, kind).await? {
-        if is_wanted(&what) {
+        if is_wanted(&what) && (kind, id.as_str()) != (ItemKind::Credential, ADDRESS_ITEM_ID) {
             change_item(context, log, Command::system("", Operation::Drop { kind, id })).await?;
         }
     }

@@ -1,5 +1,6 @@
 //! Reads and writes `Credential` items. The id of an item is its kind's prefix and a name.
 
+use crate::sessions::Person;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
@@ -9,24 +10,30 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Credential, ItemKind, ItemRow};
+use serde_json::Value;
 use std::time::Duration;
 
 /// Number of random bytes in the secret of a sign-in link or an invitation.
 pub(crate) const SECRET_BYTES: usize = 20;
+/// Maximum number of expired credentials that one call removes.
+const REMOVALS_MAX: usize = 16;
 
 /// The credentials of one kind in one log.
-pub(crate) struct Credentials<'a> {
+pub struct Credentials<'a> {
     pub(crate) context: &'a Context,
     pub(crate) log: LogId,
     pub(crate) prefix: &'static str,
 }
 
 /// A stored credential.
-pub(crate) struct Stored {
+#[non_exhaustive]
+pub struct Stored {
     /// The item's id without its prefix.
-    pub(crate) name: String,
-    pub(crate) created_us: Micros,
-    pub(crate) credential: Credential,
+    pub name: String,
+    /// The time at which it was first stored.
+    pub created_us: Micros,
+    /// The content.
+    pub credential: Credential,
 }
 
 impl Stored {
@@ -35,24 +42,39 @@ impl Stored {
         Some(Self { name: name.to_owned(), created_us: row.created_us, credential })
     }
 
-    pub(crate) fn is_expired(&self, context: &Context) -> bool {
+    /// Returns the JSON in the field `data`, or null.
+    pub fn data(&self) -> Value {
+        serde_json::from_str(&self.credential.data).unwrap_or_default()
+    }
+
+    /// Returns whether the credential's lifetime is over.
+    pub fn is_expired(&self, context: &Context) -> bool {
         (1..=context.host.now_us()).contains(&self.credential.until_us)
     }
 }
 
-impl Credentials<'_> {
+impl<'a> Credentials<'a> {
+    /// Selects the credentials of a log whose ids start with `prefix`.
+    pub fn new(context: &'a Context, log: LogId, prefix: &'static str) -> Self {
+        Self { context, log, prefix }
+    }
+
+    pub(crate) fn of(context: &'a Context, (workspace, user): Person<'_>, prefix: &'static str) -> Self {
+        Self::new(context, Context::user(workspace, user), prefix)
+    }
+
     fn id(&self, name: &str) -> String {
         format!("{}{name}", self.prefix)
     }
 
     /// Returns a credential, unless it has expired.
-    pub(crate) async fn get(&self, name: &str) -> Result<Option<Stored>, StoreError> {
+    pub async fn get(&self, name: &str) -> Result<Option<Stored>, StoreError> {
         let row = self.context.store.item(&self.log, ItemKind::Credential, &self.id(name)).await?;
         Ok(row.and_then(|row| Stored::of(name, row)).filter(|stored| !stored.is_expired(self.context)))
     }
 
     /// Returns all credentials, expired ones included, newest first.
-    pub(crate) async fn all(&self) -> Result<Vec<Stored>, StoreError> {
+    pub async fn all(&self) -> Result<Vec<Stored>, StoreError> {
         let read = |after| self.context.store.items(&self.log, ItemKind::Credential, after, READ_ROWS_MAX);
         let rows = load::all_pages(read).await?.into_iter();
         let mut all: Vec<_> =
@@ -63,27 +85,41 @@ impl Credentials<'_> {
 
     /// Returns the names of the credentials that must go before another one is added: the expired ones, and the
     /// oldest ones beyond `max`.
-    pub(crate) async fn surplus(&self, max: usize) -> Result<Vec<String>, StoreError> {
+    pub async fn surplus(&self, max: usize) -> Result<Vec<String>, StoreError> {
         let all = self.all().await?.into_iter().enumerate();
         let surplus = all.filter(|(newer, stored)| newer + 1 >= max || stored.is_expired(self.context));
         Ok(surplus.map(|(_, stored)| stored.name).collect())
     }
 
-    pub(crate) async fn put(
-        &self,
-        name: &str,
-        credential: Credential,
-        when: PutCondition,
-    ) -> Result<(), Refusal> {
+    /// Removes some of the expired ones among these credentials.
+    pub(crate) async fn remove_expired(&self, all: &[Stored]) -> Result<(), Refusal> {
+        let expired: Vec<&Stored> =
+            all.iter().filter(|one| one.is_expired(self.context)).take(REMOVALS_MAX).collect();
+        for stored in expired {
+            self.remove(&stored.name).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes all credentials.
+    pub(crate) async fn clear(&self) -> Result<(), Refusal> {
+        for stored in self.all().await? {
+            self.remove(&stored.name).await?;
+        }
+        Ok(())
+    }
+
+    /// Stores a credential. Refusals: `item_exists` or `item_not_found` if the condition does not hold.
+    pub async fn put(&self, name: &str, credential: Credential, when: PutCondition) -> Result<(), Refusal> {
         let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
         let keep = Operation::Keep { id: self.id(name), item, when };
-        self.context.execute(self.log.clone(), Command::system("", keep)).await.map(drop)
+        Box::pin(self.context.execute(self.log.clone(), Command::system("", keep))).await.map(drop)
     }
 
     /// Removes a credential. The log's owner orders concurrent calls, so exactly one of them returns true.
-    pub(crate) async fn remove(&self, name: &str) -> Result<bool, Refusal> {
+    pub async fn remove(&self, name: &str) -> Result<bool, Refusal> {
         let remove = Operation::Drop { kind: ItemKind::Credential, id: self.id(name) };
-        match self.context.execute(self.log.clone(), Command::system("", remove)).await {
+        match Box::pin(self.context.execute(self.log.clone(), Command::system("", remove))).await {
             Ok(_) => Ok(true),
             Err(Refusal::Named("item_not_found")) => Ok(false),
             Err(refusal) => Err(refusal),
@@ -92,6 +128,11 @@ impl Credentials<'_> {
 }
 
 /// Returns the time at which something that is created now expires.
-pub(crate) fn expiry(context: &Context, ttl: Duration) -> Micros {
+pub fn expiry(context: &Context, ttl: Duration) -> Micros {
     context.host.now_us() + ttl.as_micros() as u64
+}
+
+/// Returns a credential that holds only JSON.
+pub(crate) fn with_data(data: &Value, until_us: Micros) -> Credential {
+    Credential { until_us, data: data.to_string(), ..Credential::default() }
 }

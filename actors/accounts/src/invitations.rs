@@ -1,187 +1,273 @@
-//! Invitation links. Each one creates one user, whose id is chosen when the invitation is made. The workspace's log
-//! adds an id only once, so an invitation cannot be used twice, and a refused name does not use it up.
+//! Creates, lists and withdraws invitations: links for one person, emails, and reusable links.
 
+pub(crate) mod joining;
+
+use crate::allowance::{self, Allowance};
 use crate::credentials::{Credentials, SECRET_BYTES, Stored, expiry};
-use crate::{Accounts, Request, active_person, after_change, passwords, person_json, sessions, team_json};
-use actors_access::auth;
-use actors_access::session_key::SessionKey;
-use actors_api::{ApiResult, Call, account, args, provision};
+use crate::{admission, audit, email, sessions};
+use actors_access::auth::{self, Identity};
+use actors_api::{ApiResult, Call, account, args};
 use actors_context::Context;
+use actors_edge::edge_cache;
 use actors_model::access::{Actor, InWorkspace};
-use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
-use actors_model::names;
-use actors_model::workspace_log::{NAME_CHARS_MAX, profile};
+use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
-use proto::id::{UserId, WorkspaceId};
-use proto::refusal::Refusal;
-use proto::v1::{ConversationKind, Credential, UserRow};
+use proto::id::WorkspaceId;
+use proto::v1::{Credential, UserRow};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
-/// Lifetime of an invitation.
-const INVITATION_TTL: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Maximum number of open invitations per inviter. Concurrent calls may exceed it by their number.
+const DAY: Duration = Duration::from_secs(24 * 3600);
+/// Lifetime of an invitation, in days, unless its inviter chooses another.
+const DAYS_DEFAULT: u64 = 7;
+/// Maximum lifetime of an invitation, in days.
+const DAYS_MAX: u64 = 90;
+/// Maximum number of a member's open invitations. Concurrent calls may exceed this limit and the next two.
 const PER_INVITER_MAX: usize = 100;
 /// Maximum number of open invitations per workspace.
 const PER_WORKSPACE_MAX: usize = 5000;
-/// Maximum number of expired invitations that one call removes.
-const REMOVALS_MAX: usize = 16;
+/// Maximum number of open invitations to one address.
+const PER_ADDRESS_MAX: usize = 3;
+/// Maximum number of a link's allowed domains.
+const DOMAINS_MAX: usize = 20;
 /// Maximum length of the inviter's note, in characters.
 const NOTE_CHARS_MAX: usize = 200;
-/// The channel that new users join.
-const DEFAULT_CHANNEL: &str = "general";
+/// Invitations that a member may mail.
+const MEMBER_MAILS: Allowance = Allowance::new("limit-invite:", 50, DAY);
+/// Invitations that an administrator may mail.
+const ADMINISTRATOR_MAILS: Allowance = Allowance::new("limit-invite:", 500, DAY);
 
-/// An invitation that has not been used and has not expired.
-struct OpenInvitation {
-    workspace: WorkspaceId,
-    hash: String,
-    invitee: UserId,
-    inviter: (UserId, UserRow),
+/// Whom an invitation admits. The default is one member with any address or none.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct Details {
+    /// The address to which the link is mailed. The inviter does not see it, so using it verifies the address.
+    pub email: String,
+    /// Whether any number of people may use the link.
+    pub reusable: bool,
+    /// The domains, in one of which each user of a reusable link must verify an address.
+    pub domains: Vec<String>,
+    /// Whether the people become guests.
+    pub guest: bool,
+    /// The id of the reusable link through which this invitation was requested.
+    link: String,
+}
+
+impl Details {
+    fn of(invitation: &Credential) -> Self {
+        serde_json::from_str(&invitation.data).unwrap_or_default()
+    }
+
+    fn checked(mut self, context: &Context) -> Result<Self, Failure> {
+        if !self.email.is_empty() || !self.domains.is_empty() {
+            email::require_mail(context)?;
+        }
+        self.reusable |= !self.domains.is_empty();
+        if !self.email.is_empty() {
+            self.email = email::checked(&self.email)?;
+            if self.reusable {
+                return Err(Failure::named("reusable_with_email"));
+            }
+        }
+        self.domains = self.domains.iter().map(|domain| domain.to_lowercase()).collect();
+        if self.domains.len() > DOMAINS_MAX || !self.domains.iter().all(|domain| email::is_domain(domain)) {
+            return Err(Failure::named("invalid_domain"));
+        }
+        Ok(self)
+    }
 }
 
 fn invitations<'a>(context: &'a Context, workspace: &WorkspaceId) -> Credentials<'a> {
-    Credentials { context, log: Context::workspace(workspace), prefix: "invitation:" }
+    Credentials::new(context, Context::workspace(workspace), "invitation:")
 }
 
-/// Creates an invitation. Only a hash of its secret is stored.
-pub(crate) async fn create(call: &Call) -> ApiResult {
-    call.require(InWorkspace::InvitePeople)?;
-    let (context, note) = (&call.context, args::text(&call.args, "note").unwrap_or_default());
+fn is_administrator(user: &Identity) -> bool {
+    user.actor().may(InWorkspace::Administer).is_ok()
+}
+
+/// Checks that a user may make such an invitation.
+async fn check_inviter(
+    context: &Context,
+    workspace: &WorkspaceId,
+    row: &UserRow,
+    details: &Details,
+) -> Result<(), Failure> {
+    actors_access::settings::require(context, workspace, Actor::of(row), InWorkspace::InvitePeople).await?;
+    if details.reusable || details.guest || !details.link.is_empty() {
+        Actor::of(row).may(InWorkspace::Administer)?;
+    }
+    Ok(())
+}
+
+/// Returns the open invitations, if there is room for this further one. Removes some expired ones.
+async fn open_invitations(
+    context: &Context,
+    workspace: &WorkspaceId,
+    next: &Details,
+) -> Result<Vec<Stored>, Failure> {
+    let invitations = invitations(context, workspace);
+    let mut open = invitations.all().await?;
+    invitations.remove_expired(&open).await?;
+    open.retain(|stored| !stored.is_expired(context));
+    if open.len() >= PER_WORKSPACE_MAX {
+        return Err(Failure::named("too_many_invitations"));
+    }
+    let same =
+        open.iter().filter(|one| !next.email.is_empty() && Details::of(&one.credential).email == next.email);
+    if same.count() >= PER_ADDRESS_MAX { Err(Failure::named("already_invited")) } else { Ok(open) }
+}
+
+/// Stores an invitation under a hash of its secret, and either mails or returns its link.
+async fn deliver(
+    context: &Context,
+    workspace: &WorkspaceId,
+    mut invitation: Credential,
+    details: &Details,
+    opening: &str,
+) -> ApiResult {
+    let secret = auth::secret::<SECRET_BYTES>(context);
+    let (id, until_us) = (auth::hash(&secret), invitation.until_us);
+    invitation.data = json!(details).to_string();
+    if !details.reusable {
+        invitation.invitee = context.mint('U');
+    }
+    invitations(context, workspace).put(&id, invitation, PutCondition::Absent).await?;
+    let path = format!("invite/{workspace}-{secret}");
+    let url = format!("{}{path}", account::base_url(context));
+    if details.email.is_empty() {
+        return Ok(json::object(
+            json!({ "id": id, "url": url, "path": format!("/{path}"), "expires_us": until_us }),
+        ));
+    }
+    let text = format!("{opening}\n\n{url}\n\nIf you do not want to join, ignore this email.");
+    if let Err(refusal) = mail::send(context, workspace, &details.email, "Your invitation", &text).await {
+        invitations(context, workspace).remove(&id).await?;
+        return Err(refusal.into());
+    }
+    Ok(json::object(json!({ "id": id, "expires_us": until_us })))
+}
+
+/// Creates an invitation that is valid for `days`. Without an inviter, it is an operator's. The caller audits it.
+pub async fn create(
+    context: &Context,
+    workspace: &WorkspaceId,
+    inviter: Option<&Identity>,
+    details: Details,
+    note: String,
+    days: Option<u64>,
+) -> ApiResult {
+    let (details, days) = (details.checked(context)?, days.unwrap_or(DAYS_DEFAULT));
     if note.chars().count() > NOTE_CHARS_MAX {
         return Err(Failure::named("note_too_long"));
     }
-    let invitations = invitations(context, call.workspace());
-    let (expired, open): (Vec<_>, Vec<_>) =
-        invitations.all().await?.into_iter().partition(|stored| stored.is_expired(context));
-    for stored in expired.iter().take(REMOVALS_MAX) {
-        invitations.remove(&stored.name).await?;
+    if !(1..=DAYS_MAX).contains(&days) {
+        return Err(Failure::named("invalid_expiry"));
     }
-    let own = open.iter().filter(|stored| stored.credential.inviter == call.user().as_str()).count();
-    if own >= PER_INVITER_MAX || open.len() >= PER_WORKSPACE_MAX {
+    if let Some(me) = inviter {
+        check_inviter(context, workspace, &me.user, &details).await?;
+    }
+    admission::refuse_if_sso(context, workspace, None).await?;
+    let open = open_invitations(context, workspace, &details).await?;
+    let id = inviter.map(|me| me.login.user.to_string()).unwrap_or_default();
+    let own = open.iter().filter(|stored| stored.credential.inviter == id).count();
+    if own >= PER_INVITER_MAX && !inviter.is_none_or(is_administrator) {
         return Err(Failure::named("too_many_invitations"));
     }
-    let (secret, until_us) = (auth::secret::<SECRET_BYTES>(context), expiry(context, INVITATION_TTL));
-    let (id, inviter, invitee) = (auth::hash(&secret), call.user().to_string(), context.mint('U'));
-    let invitation = Credential { until_us, note, inviter, invitee, ..Credential::default() };
-    invitations.put(&id, invitation, PutCondition::Absent).await?;
-    let path = format!("invite/{}-{secret}", call.workspace());
-    let url = format!("{}{path}", account::base_url(context));
-    Ok(json::object(json!({ "id": id, "url": url, "path": format!("/{path}"), "expires_us": until_us })))
+    if !details.email.is_empty() {
+        if edge_cache::current(context, workspace)
+            .await?
+            .read(|all| !all.users_by_email(&details.email).is_empty())
+        {
+            return Err(Failure::named("email_taken"));
+        }
+        if let Some(me) = inviter {
+            let limit = if is_administrator(me) { ADMINISTRATOR_MAILS } else { MEMBER_MAILS };
+            allowance::take(context, (workspace, &me.login.user), limit).await?;
+        }
+    }
+    let opening = format!(
+        "{} has invited you to a workspace on Waggle, a team chat. To join, open this link within {}:",
+        inviter.map_or("An administrator", |me| json::real_name(&me.user)),
+        if days == 1 { "a day".to_owned() } else { format!("{days} days") },
+    );
+    let invitation = Credential {
+        until_us: expiry(context, DAY * days as u32),
+        note,
+        inviter: id,
+        ..Credential::default()
+    };
+    deliver(context, workspace, invitation, &details, &opening).await
 }
 
-/// Returns the open invitations that the caller made, or all of them for an administrator.
-async fn managed_by(call: &Call) -> Result<Vec<Stored>, Failure> {
-    let mut all = invitations(&call.context, call.workspace()).all().await?;
-    let manages_all = call.require(InWorkspace::Administer).is_ok();
-    all.retain(|stored| manages_all || stored.credential.inviter == call.user().as_str());
-    all.retain(|stored| !stored.is_expired(&call.context));
+/// Returns the open invitations that a member made, or all of them for an administrator or an operator.
+async fn managed_by(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: Option<&Identity>,
+) -> Result<Vec<Stored>, Failure> {
+    let mut all = invitations(context, workspace).all().await?;
+    all.retain(|one| {
+        user.is_none_or(|me| is_administrator(me) || one.credential.inviter == me.login.user.as_str())
+    });
+    all.retain(|one| !one.is_expired(context) && Details::of(&one.credential).link.is_empty());
     Ok(all)
 }
 
-pub(crate) async fn list(call: &Call) -> ApiResult {
+/// Lists the open invitations that a user manages, or all of them.
+pub async fn list(context: &Context, workspace: &WorkspaceId, user: Option<&Identity>) -> ApiResult {
     let shown = |stored: &Stored| {
         let Credential { note, inviter, until_us, .. } = &stored.credential;
+        let Details { email, reusable, domains, guest, .. } = Details::of(&stored.credential);
         json!({
             "id": stored.name, "note": note, "inviter": inviter,
+            "email": email, "reusable": reusable, "domains": domains, "guest": guest,
             "created_us": stored.created_us, "expires_us": until_us,
         })
     };
-    let invitations: Vec<_> = managed_by(call).await?.iter().map(shown).collect();
+    let invitations: Vec<_> = managed_by(context, workspace, user).await?.iter().map(shown).collect();
     Ok(json::object(json!({ "invitations": invitations })))
 }
 
-pub(crate) async fn revoke(call: &Call) -> ApiResult {
-    let id = args::text(&call.args, "id").unwrap_or_default();
-    let is_managed = managed_by(call).await?.iter().any(|stored| stored.name == id);
-    if is_managed && invitations(&call.context, call.workspace()).remove(&id).await? {
-        Ok(Object::new())
-    } else {
-        Err(Failure::named("invitation_not_found"))
-    }
-}
-
-fn invalid() -> Failure {
-    Failure::named("invalid_invitation")
-}
-
-/// Finds an invitation by its code. It is valid only while its inviter could still make one.
-async fn find(context: &Context, code: &str) -> Result<OpenInvitation, Failure> {
-    let (workspace, secret) = code.split_once('-').ok_or_else(invalid)?;
-    let (workspace, hash) = (WorkspaceId::parse(workspace).map_err(|_| invalid())?, auth::hash(secret));
-    let stored = invitations(context, &workspace).get(&hash).await?.ok_or_else(invalid)?.credential;
-    let (Ok(inviter), Ok(invitee)) = (UserId::parse(&stored.inviter), UserId::parse(&stored.invitee)) else {
-        return Err(invalid());
-    };
-    let row = context.store.user(&workspace, &inviter).await?;
-    let row = row.filter(|row| Actor::of(row).may(InWorkspace::InvitePeople).is_ok());
-    Ok(OpenInvitation { workspace, hash, invitee, inviter: (inviter, row.ok_or_else(invalid)?) })
-}
-
-/// Returns the workspace and the inviter.
-pub(crate) async fn check(context: &Context, code: &str) -> ApiResult {
-    let OpenInvitation { workspace, inviter: (id, row), .. } = find(context, code).await?;
-    Ok(json::object(
-        json!({ "team": team_json(context, &workspace).await?, "inviter": person_json(&id, &row) }),
-    ))
-}
-
-/// Creates the invited user and starts a session. A call that failed halfway can be repeated with the same name.
-pub(crate) async fn accept(
-    accounts: &Accounts,
-    context: &Context,
-    request: &Request<'_>,
-) -> Result<SessionKey, Failure> {
-    let OpenInvitation { workspace, hash, invitee, .. } = find(context, &request.text("code")).await?;
-    let (name, real_name) = checked_names(&request.text("name"), &request.text("real_name"))?;
-    passwords::check_length(&request.text("password"))?;
-    let password_hash = accounts.hasher.admit()?.hash(&context.host, &request.text("password")).await?;
-    let (user, email, bot_id) = (invitee.clone(), String::new(), String::new());
-    let add = Operation::AddUser { user, name: name.clone(), real_name, email, bot_id, admin: false };
-    context.execute(Context::workspace(&workspace), Command::system("", add)).await?;
-    let rest = async {
-        // Of concurrent calls with different names, one adds the user. Of those with its name, one stores the password.
-        active_person(context, &workspace, &invitee)
-            .await?
-            .filter(|row| row.name == name)
-            .ok_or_else(invalid)?;
-        Box::pin(join_default_channel(context, &workspace, &invitee)).await?;
-        match passwords::store(context, (&workspace, &invitee), password_hash, PutCondition::Absent).await {
-            Err(Refusal::Named("item_exists")) => return Err(invalid()),
-            stored => stored?,
-        }
-        invitations(context, &workspace).remove(&hash).await?;
-        Box::pin(sessions::start(context, (&workspace, &invitee), "invitation", request.user_agent)).await
-    };
-    rest.await.map_err(after_change)
-}
-
-/// Returns the user name in lower case and the full name, which defaults to the user name.
-fn checked_names(name: &str, real_name: &str) -> Result<(String, String), Failure> {
-    let name = names::fold(name.trim());
-    let is_plain = names::is_plain(&name, ".-_") && name.chars().any(char::is_alphanumeric);
-    if !is_plain || name.chars().count() > NAME_CHARS_MAX || !profile::is_valid_real_name(&name) {
-        return Err(Failure::named("invalid_name"));
-    }
-    match real_name.trim() {
-        "" => Ok((name.clone(), name)),
-        real_name if profile::is_valid_real_name(real_name) => Ok((name, real_name.to_owned())),
-        _ => Err(Failure::named("invalid_real_name")),
-    }
-}
-
-async fn join_default_channel(
+/// Withdraws an invitation. If a user is given, it must be one that they manage, and the withdrawal is audited.
+pub async fn revoke(
     context: &Context,
     workspace: &WorkspaceId,
-    user: &UserId,
-) -> Result<(), Failure> {
-    let Some(channel) = provision::find_channel(context, workspace, DEFAULT_CHANNEL).await? else {
-        return Ok(());
-    };
-    let row = context.store.conversation(workspace, &channel).await?;
-    if row.is_some_and(|row| row.kind() == ConversationKind::Public && !row.archived) {
-        provision::invite(context, workspace, &channel, user).await?;
+    user: Option<&Identity>,
+    id: &str,
+) -> ApiResult {
+    let not_found = || Failure::named("invitation_not_found");
+    if !managed_by(context, workspace, user).await?.iter().any(|stored| stored.name == id) {
+        return Err(not_found());
     }
-    Ok(())
+    if let Some(me) = user {
+        audit(context, (workspace, &me.login.user), "invitation.revoke", json!({})).await?;
+    }
+    invitations(context, workspace).remove(id).await?.then(Object::new).ok_or_else(not_found)
+}
+
+/// Handles `invitations/ACTION`, with which members invite one person at a time.
+pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
+    let (context, workspace, me) = (&call.context, call.workspace(), Some(&call.me));
+    let text = |name: &str| args::text(&call.args, name).unwrap_or_default();
+    match action {
+        "invitations/create" => {
+            let details = Details { email: text("email"), ..Details::default() };
+            let created = Box::pin(create(context, workspace, me, details, text("note"), None)).await?;
+            // Only an invitation that was made is recorded, and only one that was recorded stays.
+            if let Err(failure) = audit(context, sessions::caller(call), "invitation.create", json!({})).await
+            {
+                let id = created["id"].as_str().unwrap_or_default();
+                invitations(context, workspace).remove(id).await.map_err(crate::after_change)?;
+                return Err(failure);
+            }
+            Ok(created)
+        }
+        "invitations/list" => list(context, workspace, me).await,
+        "invitations/revoke" => revoke(context, workspace, me, &text("id")).await,
+        _ => Err(Failure::named("not_found")),
+    }
 }

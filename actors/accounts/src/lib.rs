@@ -1,19 +1,25 @@
-//! People's accounts: sign-in links, passwords, invitations and browser sessions, and the data for the web client's
-//! first screen.
+//! People's accounts: sign-in links, passwords, addresses, second factors, invitations and browser sessions, and the
+//! data for the web client's first screen.
 //!
 //! All state is in `Credential` items of the user and workspace logs, so it is the same on every node and survives
 //! restarts. The HTTP layer owns cookies and origin checks, and passes each request to [`Accounts::call`].
 
+mod admission;
+pub mod allowance;
 mod attempts;
-mod credentials;
+pub mod credentials;
+mod email;
 mod first_screen;
 mod hasher;
-mod invitations;
+pub mod invitations;
 pub mod links;
 mod messages;
 mod notifications;
+pub mod overview;
 pub mod passwords;
+pub mod recovery;
 pub mod sessions;
+pub mod two_factor;
 
 use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, Call, account, args};
@@ -22,13 +28,18 @@ use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+pub use admission::admit;
 use attempts::Attempts;
 use hasher::Hasher;
+use invitations::joining;
+pub use invitations::joining::{checked_names, join_default_channel};
 pub use messages::message;
+pub use passwords::find_workspace;
 use proto::id::{UserId, WorkspaceId};
 use proto::v1::UserRow;
 use serde_json::{Value, json};
 use std::net::IpAddr;
+use two_factor::challenges;
 
 /// A request from a browser.
 pub struct Request<'a> {
@@ -45,7 +56,8 @@ pub struct Request<'a> {
 }
 
 impl Request<'_> {
-    fn text(&self, name: &str) -> String {
+    /// Returns a field of the body, or an empty string.
+    pub fn text(&self, name: &str) -> String {
         args::text(&self.args, name).unwrap_or_default()
     }
 }
@@ -60,41 +72,51 @@ pub enum CookieChange {
     Clear,
 }
 
-/// A node's limits on password checks.
+/// The answer to a request that may sign in.
+type Reply = Result<(Object, CookieChange), Failure>;
+
+/// A node's limits on password checks and resets.
 #[derive(Default)]
 pub struct Accounts {
     hasher: Hasher,
     attempts: Attempts,
+    resets: recovery::Resets,
 }
 
 impl Accounts {
-    /// Handles a request. [`message`] explains each failure's code.
+    /// Handles a request. [`message`] explains each failure's code. After a sign-in, the caller ends the session
+    /// that the browser forgets.
     pub async fn call(
         &self,
         context: &Context,
         request: &Request<'_>,
     ) -> Result<(Object, CookieChange), Failure> {
-        let key = match request.action {
-            "link/confirm" => Box::pin(links::confirm(context, request)).await?,
-            "signin" => Box::pin(passwords::sign_in(self, context, request)).await?,
-            "invitation/accept" => Box::pin(invitations::accept(self, context, request)).await?,
+        match request.action {
+            "link/confirm" => Box::pin(links::confirm(context, request)).await,
+            "signin" => Box::pin(passwords::sign_in(self, context, request)).await,
+            "invitation/accept" => Box::pin(joining::accept(self, context, request)).await,
+            "challenge/answer" => Box::pin(challenges::answer(context, request)).await,
             "signout" => {
                 Box::pin(sessions::sign_out(context, request.key.as_ref())).await?;
-                return Ok((Object::new(), CookieChange::Clear));
+                Ok((Object::new(), CookieChange::Clear))
             }
-            _ => {
-                return Ok((Box::pin(self.call_keeping_cookie(context, request)).await?, CookieChange::Keep));
-            }
-        };
-        // The browser forgets the session in its previous cookie, so that session must not stay valid.
-        if let Err(failure) = Box::pin(sessions::sign_out(context, request.key.as_ref())).await {
-            tracing::warn!(%failure, "cannot end the session that a new sign-in replaces");
+            _ => Ok((Box::pin(self.call_keeping_cookie(context, request)).await?, CookieChange::Keep)),
         }
-        let described = async {
-            let call = Call::new(context, sessions::identify(context, Some(&key)).await?, Args::new());
-            sessions::describe(&call, &key).await
-        };
-        Ok((described.await.map_err(after_change)?, CookieChange::Set(key.cookie())))
+    }
+
+    /// Checks the argument `current` before a sensitive change, unless the caller has no password or may reset it.
+    pub async fn confirm_password(&self, call: &Call) -> Result<(), Failure> {
+        Box::pin(passwords::confirm(self, call, &["current"])).await
+    }
+
+    /// Counts an anonymous request like a wrong password for `name`, or fails with `ratelimited`.
+    pub fn count_attempt(
+        &self,
+        context: &Context,
+        name: &str,
+        address: Option<IpAddr>,
+    ) -> Result<(), Failure> {
+        self.attempts.take(name, address, context.host.monotonic())
     }
 
     async fn call_keeping_cookie(&self, context: &Context, request: &Request<'_>) -> ApiResult {
@@ -102,9 +124,18 @@ impl Accounts {
         match request.action {
             "info" => info(context).await,
             "link/check" => links::check(context, &request.text("code")).await,
-            "invitation/check" => invitations::check(context, &request.text("code")).await,
+            "invitation/check" => Box::pin(joining::check(context, &request.text("code"))).await,
+            "invitation/request" => Box::pin(joining::request_mail(self, context, request)).await,
+            "password/reset" => recovery::request_reset(self, context, request),
+            "challenge/setup" => Box::pin(challenges::setup(context, request)).await,
             "token" | "boot" => {
-                let call = caller().await?;
+                let call = match caller().await {
+                    Err(failure) if failure == sessions::not_signed_in() => {
+                        let must_enrol = Box::pin(challenges::find(context, request)).await.is_ok();
+                        return Err(if must_enrol { Failure::named("two_factor_required") } else { failure });
+                    }
+                    call => call?,
+                };
                 let key = request.key.as_ref().ok_or_else(sessions::not_signed_in)?;
                 let mut answer = sessions::describe(&call, key).await?;
                 if request.action == "boot" {
@@ -115,9 +146,15 @@ impl Accounts {
             "password" => Box::pin(passwords::change(self, &caller().await?)).await,
             "sessions/list" => sessions::list(&caller().await?).await,
             "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
-            "invitations/create" => Box::pin(invitations::create(&caller().await?)).await,
-            "invitations/list" => invitations::list(&caller().await?).await,
-            "invitations/revoke" => Box::pin(invitations::revoke(&caller().await?)).await,
+            "account" => Box::pin(overview::own_account(&caller().await?)).await,
+            "email/change" => Box::pin(email::change(self, &caller().await?)).await,
+            "email/confirm" => Box::pin(email::confirm(&caller().await?)).await,
+            action if action.starts_with("invitations/") => {
+                Box::pin(invitations::call(&caller().await?, action)).await
+            }
+            action if action.starts_with("two-factor/") => {
+                Box::pin(two_factor::call(self, &caller().await?, action)).await
+            }
             action if action.starts_with(notifications::PREFIX) => {
                 Box::pin(notifications::call(&caller().await?, action)).await
             }
@@ -139,13 +176,25 @@ pub async fn signed_in(context: &Context, request: &Request<'_>) -> Result<Call,
     Ok(Call::new(context, me, request.args.clone()))
 }
 
+/// Records a person's own action in the workspace's audit log.
+async fn audit(
+    context: &Context,
+    person: sessions::Person<'_>,
+    verb: &str,
+    args: Value,
+) -> Result<(), Failure> {
+    Ok(Box::pin(actors_audit::record(context, person.0, person.1, verb, args)).await?)
+}
+
 /// Names the workspace if there is only one, so that the sign-in form need not ask for it.
 async fn info(context: &Context) -> ApiResult {
     let only = match &context.store.workspaces().await?[..] {
         [(_, row)] => Some(row.name.clone()),
         _ => None,
     };
-    Ok(json::object(json!({ "workspace": only })))
+    Ok(json::object(
+        json!({ "workspace": only, "has_mail": actors_notifications::account::has_mail(context) }),
+    ))
 }
 
 /// Returns a user's row if the user is a person who may sign in.

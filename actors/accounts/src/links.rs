@@ -1,18 +1,19 @@
 //! One-time sign-in links. Opening a link changes nothing, so a link preview or a mail scanner cannot use it up.
 
-use crate::credentials::{Credentials, SECRET_BYTES, expiry};
-use crate::{Request, active_person, person_json, sessions, team_json};
+use crate::admission::Admission;
+use crate::credentials::{Credentials, SECRET_BYTES, expiry, with_data};
+use crate::{Reply, Request, active_person, person_json, sessions, team_json};
 use actors_access::auth;
-use actors_access::session_key::SessionKey;
 use actors_api::{ApiResult, account};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_model::login::refusal;
+use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::v1::{Credential, UserRow};
+use proto::v1::UserRow;
 use serde_json::json;
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ struct ValidLink {
     user: UserId,
     row: UserRow,
     hash: String,
+    /// The address that using the link verifies.
+    unverified: Option<String>,
 }
 
 fn links<'a>(context: &'a Context, workspace: &WorkspaceId, user: &UserId) -> Credentials<'a> {
@@ -35,12 +38,22 @@ fn links<'a>(context: &'a Context, workspace: &WorkspaceId, user: &UserId) -> Cr
 
 /// Creates a link and returns its URL. Only a hash of its secret is stored.
 pub async fn create(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<String, Refusal> {
+    issue(context, (workspace, user), LINK_TTL, None).await
+}
+
+/// Like [`create`]. A link that is mailed is valid only while the person's email goes to the same address.
+pub(crate) async fn issue(
+    context: &Context,
+    (workspace, user): sessions::Person<'_>,
+    ttl: Duration,
+    mailed_to: Option<&str>,
+) -> Result<String, Refusal> {
     let links = links(context, workspace, user);
     for name in links.surplus(LINKS_MAX).await.map_err(refusal)? {
         links.remove(&name).await?;
     }
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let link = Credential { until_us: expiry(context, LINK_TTL), ..Credential::default() };
+    let link = with_data(&json!({ "email": mailed_to }), expiry(context, ttl));
     links.put(&auth::hash(&secret), link, PutCondition::Absent).await?;
     Ok(format!("{}signin/{workspace}-{user}-{secret}", account::base_url(context)))
 }
@@ -49,16 +62,28 @@ fn invalid() -> Failure {
     Failure::named("invalid_link")
 }
 
+/// Splits a code into its workspace, its user and the hash of its secret.
+pub(crate) fn parse(code: &str) -> Option<(WorkspaceId, UserId, String)> {
+    let (workspace, rest) = code.split_once('-')?;
+    let (user, secret) = rest.split_once('-')?;
+    // A session's hash is that of a public text with a colon, which must not pass for a secret.
+    let hash = secret.bytes().all(|byte| byte.is_ascii_hexdigit()).then(|| auth::hash(secret))?;
+    Some((WorkspaceId::parse(workspace).ok()?, UserId::parse(user).ok()?, hash))
+}
+
 async fn find(context: &Context, code: &str) -> Result<ValidLink, Failure> {
-    let (workspace, rest) = code.split_once('-').ok_or_else(invalid)?;
-    let (user, secret) = rest.split_once('-').ok_or_else(invalid)?;
-    let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(workspace), UserId::parse(user)) else {
-        return Err(invalid());
-    };
-    let hash = auth::hash(secret);
-    links(context, &workspace, &user).get(&hash).await?.ok_or_else(invalid)?;
+    let (workspace, user, hash) = parse(code).ok_or_else(invalid)?;
+    let data = links(context, &workspace, &user).get(&hash).await?.ok_or_else(invalid)?.data();
     let row = active_person(context, &workspace, &user).await?.ok_or_else(invalid)?;
-    Ok(ValidLink { workspace, user, row, hash })
+    let mut unverified = None;
+    if let Some(mailed_to) = data["email"].as_str() {
+        let address = mail::address(context, (&workspace, &user), &row).await?;
+        if address.text != mailed_to {
+            return Err(invalid());
+        }
+        unverified = (!address.is_verified).then_some(address.text);
+    }
+    Ok(ValidLink { workspace, user, row, hash, unverified })
 }
 
 /// Returns the user and the workspace that a link is for.
@@ -70,15 +95,19 @@ pub(crate) async fn check(context: &Context, code: &str) -> ApiResult {
 
 /// Starts a session and uses up the link. The browser gets the session's key only if this call removed the link, so a
 /// link signs in at most once. The session comes first, so a change of password either finds it or has ended the link.
-pub(crate) async fn confirm(context: &Context, request: &Request<'_>) -> Result<SessionKey, Failure> {
-    let ValidLink { workspace, user, hash, .. } = find(context, &request.text("code")).await?;
-    let key = sessions::start(context, (&workspace, &user), sessions::BY_LINK, request.user_agent).await?;
+pub(crate) async fn confirm(context: &Context, request: &Request<'_>) -> Reply {
+    let ValidLink { workspace, user, hash, unverified, .. } = find(context, &request.text("code")).await?;
+    let person = (&workspace, &user);
+    if let Some(address) = unverified {
+        mail::mark_verified(context, person, &address).await?;
+    }
+    let admission = Admission::begin(context, request, person, sessions::BY_LINK).await?;
     let failure = match links(context, &workspace, &user).remove(&hash).await {
-        Ok(true) => return Ok(key),
+        Ok(true) => return admission.finish(context, person, sessions::BY_LINK).await,
         Ok(false) => invalid(),
         Err(refusal) => refusal.into(),
     };
-    sessions::discard(context, (&workspace, &user), &key).await;
+    admission.discard(context, person).await;
     Err(failure)
 }
 
@@ -87,9 +116,5 @@ pub(crate) async fn end_all(
     context: &Context,
     (workspace, user): sessions::Person<'_>,
 ) -> Result<(), Failure> {
-    let links = links(context, workspace, user);
-    for link in links.all().await? {
-        links.remove(&link.name).await?;
-    }
-    Ok(())
+    Ok(links(context, workspace, user).clear().await?)
 }

@@ -1,7 +1,7 @@
 //! The web client's calls about notifications. They need its session, with which a push subscription ends.
 
 use actors_api::{ApiResult, Call, access, args};
-use actors_notifications::{Notifier, devices, threads};
+use actors_notifications::{Notifier, account, devices, threads};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use serde_json::json;
@@ -31,9 +31,11 @@ async fn info(call: &Call) -> ApiResult {
     let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named("service_unavailable"))?;
     let push_key = notifier.push_key().await?;
     let devices = devices::list(&call.context, call.workspace(), call.user()).await?.len();
+    let address = account::address(&call.context, (call.workspace(), call.user()), &call.me.user).await?;
+    let email = if call.me.user.email.is_empty() { String::new() } else { address.text };
     Ok(json::object(json!({
         "has_mail": notifier.has_mail(),
-        "email": call.me.user.email,
+        "email": email,
         "push_key": push_key,
         "devices": devices,
     })))

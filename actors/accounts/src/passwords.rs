@@ -1,9 +1,9 @@
 //! Signing in by password, and setting a password.
 
+use crate::admission::Admission;
 use crate::credentials::Credentials;
 use crate::sessions::{self, Person};
-use crate::{Accounts, Request, after_change, is_active_person, links};
-use actors_access::session_key::SessionKey;
+use crate::{Accounts, Reply, Request, after_change, audit, email, is_active_person, links};
 use actors_api::{ApiResult, Call, args};
 use actors_context::Context;
 use actors_edge::edge_cache;
@@ -53,14 +53,10 @@ pub(crate) fn check_length(password: &str) -> Result<(), Failure> {
 
 /// Starts a session for a name or email address and its password. An unknown name, a deactivated user, a user without
 /// a password and a wrong password all take the same steps and get the same failure.
-pub(crate) async fn sign_in(
-    accounts: &Accounts,
-    context: &Context,
-    request: &Request<'_>,
-) -> Result<SessionKey, Failure> {
+pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Request<'_>) -> Reply {
     let invalid = || Failure::named("invalid_credentials");
     let permit = accounts.hasher.admit()?;
-    let name = names::fold(request.text("name").trim().trim_start_matches('@'));
+    let name = typed_name(request);
     let workspace = find_workspace(context, request.text("workspace").trim()).await?;
     let counted = format!("{}/{name}", workspace.as_ref().map_or("", WorkspaceId::as_str));
     accounts.attempts.take(&counted, request.address, context.host.monotonic())?;
@@ -75,17 +71,22 @@ pub(crate) async fn sign_in(
     let (workspace, user) = workspace.zip(user).filter(|_| is_right).ok_or_else(invalid)?;
     accounts.attempts.succeeded(&counted, request.address);
     let person = (&workspace, &user);
-    let key = sessions::start(context, person, "password", request.user_agent).await?;
+    let admission = Admission::begin(context, request, person, "password").await?;
     // A change of password ends the sessions that exist at that time, which may not have included this one.
     if stored_hash(context, person).await? != hash {
-        sessions::discard(context, person, &key).await;
+        admission.discard(context, person).await;
         return Err(invalid());
     }
-    Ok(key)
+    admission.finish(context, person, "password").await
+}
+
+/// Returns the folded user name or address in a request.
+pub(crate) fn typed_name(request: &Request<'_>) -> String {
+    names::fold(request.text("name").trim().trim_start_matches('@'))
 }
 
 /// Finds a workspace by id, name or domain. An empty name selects the only workspace.
-async fn find_workspace(context: &Context, name: &str) -> Result<Option<WorkspaceId>, Failure> {
+pub async fn find_workspace(context: &Context, name: &str) -> Result<Option<WorkspaceId>, Failure> {
     let all = context.store.workspaces().await?;
     if name.is_empty() {
         return Ok(all.first().filter(|_| all.len() == 1).map(|(id, _)| id.clone()));
@@ -96,7 +97,7 @@ async fn find_workspace(context: &Context, name: &str) -> Result<Option<Workspac
 }
 
 /// Finds a person by folded name or email address.
-async fn find_user(
+pub(crate) async fn find_user(
     context: &Context,
     workspace: &WorkspaceId,
     name: &str,
@@ -107,27 +108,40 @@ async fn find_user(
     }))
 }
 
-/// Sets or changes the caller's password, and ends the caller's sign-in links and other sessions.
+/// Checks that one of these arguments is the caller's password, unless there is none or the caller may reset it.
+pub(crate) async fn confirm(accounts: &Accounts, call: &Call, arguments: &[&str]) -> Result<(), Failure> {
+    let context = &call.context;
+    let current = stored_hash(context, sessions::caller(call)).await?;
+    if current.is_none() || sessions::may_reset_password(call).await? {
+        return Ok(());
+    }
+    let counted = format!("{}:{}", call.workspace(), call.user());
+    accounts.count_attempt(context, &counted, None)?;
+    for name in arguments {
+        let given = args::text(&call.args, name).unwrap_or_default();
+        if accounts.hasher.admit()?.verify(&context.host, &given, current.clone()).await? {
+            accounts.attempts.succeeded(&counted, None);
+            return Ok(());
+        }
+    }
+    Err(Failure::named("wrong_password"))
+}
+
+/// Sets or changes the caller's password, and ends the caller's links and other sessions.
 pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
-    let text = |name| args::text(&call.args, name).unwrap_or_default();
-    check_length(&text("password"))?;
-    let counted = format!("{}:{}", call.workspace(), call.user());
-    let current = stored_hash(context, person).await?;
-    if current.is_some() && !sessions::may_reset_password(call).await? {
-        let permit = accounts.hasher.admit()?;
-        accounts.attempts.take(&counted, None, context.host.monotonic())?;
-        // A load balancer may repeat a change that has taken effect. The new password is then the current one.
-        let is_known = permit.verify(&context.host, &text("current"), current.clone()).await?
-            || accounts.hasher.admit()?.verify(&context.host, &text("password"), current).await?;
-        if !is_known {
-            return Err(Failure::named("wrong_password"));
-        }
-        accounts.attempts.succeeded(&counted, None);
-    }
-    let hash = accounts.hasher.admit()?.hash(&context.host, &text("password")).await?;
+    let new = args::text(&call.args, "password").unwrap_or_default();
+    check_length(&new)?;
+    // A load balancer may repeat a change that has taken effect. The new password is then the current one.
+    confirm(accounts, call, &["current", "password"]).await?;
+    let had_password = exists(context, person.0, person.1).await?;
+    let hash = accounts.hasher.admit()?.hash(&context.host, &new).await?;
+    audit(context, person, "user.set_password", serde_json::json!({})).await?;
     store(context, person, hash, PutCondition::Either).await?;
     Box::pin(links::end_all(context, person)).await.map_err(after_change)?;
-    sessions::end_others(call).await.map_err(after_change)?;
+    sessions::end_others(context, person, &call.me.login.token_hash).await.map_err(after_change)?;
+    if had_password {
+        email::announce(context, person, "The password was changed").await;
+    }
     Ok(Object::new())
 }

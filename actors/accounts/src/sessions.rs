@@ -2,7 +2,8 @@
 //! user. Both have the hash of the session's key as their name.
 
 use crate::credentials::{Credentials, Stored, expiry};
-use crate::{passwords, team_json};
+use crate::two_factor::{challenges, policy};
+use crate::{admission, passwords, team_json};
 use actors_access::auth;
 use actors_access::auth::Identity;
 use actors_access::session_key::{SessionKey, TOKEN_TTL};
@@ -32,7 +33,7 @@ const USER_AGENT_CHARS_MAX: usize = 256;
 pub(crate) const BY_LINK: &str = "link";
 
 /// A user and the user's workspace.
-pub(crate) type Person<'a> = (&'a WorkspaceId, &'a UserId);
+pub type Person<'a> = (&'a WorkspaceId, &'a UserId);
 
 fn sessions<'a>(context: &'a Context, (workspace, user): Person<'_>) -> Credentials<'a> {
     Credentials { context, log: Context::user(workspace, user), prefix: "session:" }
@@ -50,10 +51,13 @@ pub(crate) fn not_signed_in() -> Failure {
 /// while the store is unavailable.
 pub async fn identify(context: &Context, key: Option<&SessionKey>) -> Result<Identity, Failure> {
     let token = key.ok_or_else(not_signed_in)?.token(context.host.now_us());
-    auth::identify(context, &token).await.map_err(|refusal| match refusal {
+    let me = auth::identify(context, &token).await.map_err(|refusal| match refusal {
         Refusal::Named(_) => not_signed_in(),
         other => other.into(),
-    })
+    })?;
+    // Requiring a second factor ends such sessions, but that work may have been interrupted.
+    let lacks_factor = Box::pin(policy::enforce(context, (&me.login.workspace, &me.login.user))).await?;
+    if lacks_factor { Err(not_signed_in()) } else { Ok(me) }
 }
 
 /// Starts a session. The item is stored before the token row, so every valid session is in the user's list.
@@ -88,7 +92,7 @@ pub(crate) async fn start(
 pub(crate) async fn end(context: &Context, person: Person<'_>, hash: &str) -> Result<(), Refusal> {
     let sessions = sessions(context, person);
     let revoke = Command::system("", Operation::RevokeToken { hash: hash.to_owned() });
-    match context.execute(sessions.log.clone(), revoke).await {
+    match Box::pin(context.execute(sessions.log.clone(), revoke)).await {
         Ok(_) | Err(Refusal::Named("token_not_found")) => {
             sessions.remove(hash).await.map(drop).map_err(|_| Refusal::Unknown)
         }
@@ -103,28 +107,46 @@ pub(crate) async fn discard(context: &Context, person: Person<'_>, key: &Session
     }
 }
 
-/// Ends the session of a cookie. It reads the token row directly, because a deactivated user's session must end too.
-pub(crate) async fn sign_out(context: &Context, key: Option<&SessionKey>) -> Result<(), Failure> {
-    let Some(hash) = key.map(SessionKey::hash) else { return Ok(()) };
-    let Some(row) = context.store.token(&hash).await?.filter(|row| !row.revoked) else { return Ok(()) };
-    let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&row.workspace), UserId::parse(&row.user)) else {
-        return Ok(());
-    };
-    Ok(end(context, (&workspace, &user), &hash).await?)
+/// Returns the workspace and the user to whom a key was issued, even if its session has ended.
+pub async fn holder(context: &Context, key: &SessionKey) -> Result<Option<(WorkspaceId, UserId)>, Failure> {
+    let row = context.store.token(&key.hash()).await?;
+    Ok(row.and_then(|row| WorkspaceId::parse(&row.workspace).ok().zip(UserId::parse(&row.user).ok())))
 }
 
-/// Ends all of the caller's sessions but the current one.
-pub(crate) async fn end_others(call: &Call) -> Result<(), Failure> {
-    for session in sessions(&call.context, caller(call)).all().await? {
-        if session.name != call.me.login.token_hash {
-            end(&call.context, caller(call), &session.name).await?;
+/// Ends the session of a cookie, or the challenge that replaced it. It also works for a deactivated user.
+pub async fn sign_out(context: &Context, key: Option<&SessionKey>) -> Result<(), Failure> {
+    let Some(key) = key else { return Ok(()) };
+    let Some((workspace, user)) = holder(context, key).await? else { return Ok(()) };
+    let (person, hash) = ((&workspace, &user), key.hash());
+    if challenges::of(context, person).get(&hash).await?.is_some() {
+        challenges::of(context, person).remove(&hash).await?;
+    }
+    if context.store.token(&hash).await?.is_some_and(|row| !row.revoked) {
+        end(context, person, &hash).await?;
+    }
+    Ok(())
+}
+
+/// Ends a person's unfinished sign-ins, and all sessions but the one with the hash `kept`.
+pub(crate) async fn end_others(context: &Context, person: Person<'_>, kept: &str) -> Result<(), Failure> {
+    challenges::of(context, person).clear().await?;
+    for session in sessions(context, person).all().await? {
+        if session.name != kept {
+            end(context, person, &session.name).await?;
         }
     }
     Ok(())
 }
 
+/// Signs a person out everywhere, and returns the number of sessions that were valid.
+pub async fn end_all(context: &Context, person: Person<'_>) -> Result<usize, Failure> {
+    let count = valid(context, person).await?.len();
+    end_others(context, person, "").await?;
+    Ok(count)
+}
+
 /// Returns a user's valid sessions, newest first. An operator or `auth.revoke` may have revoked only the token row.
-async fn valid(context: &Context, person: Person<'_>) -> Result<Vec<Stored>, Failure> {
+pub(crate) async fn valid(context: &Context, person: Person<'_>) -> Result<Vec<Stored>, Failure> {
     let all = sessions(context, person).all().await?;
     let reads: Vec<_> = all.iter().map(|session| context.store.token(&session.name)).collect();
     let rows = try_join_all(reads).await?;
@@ -139,22 +161,33 @@ pub async fn exists(context: &Context, workspace: &WorkspaceId, user: &UserId) -
 
 /// Returns whether the caller may replace the password without knowing it.
 pub(crate) async fn may_reset_password(call: &Call) -> Result<bool, Failure> {
-    let session = sessions(&call.context, caller(call)).get(&call.me.login.token_hash).await?;
-    let since_us = call.context.host.now_us().saturating_sub(PASSWORD_RESET_WINDOW.as_micros() as u64);
-    Ok(session.is_some_and(|session| session.credential.method == BY_LINK && session.created_us > since_us))
+    Ok(current(call).await?.is_some_and(|session| is_recent_link(&call.context, &session)))
+}
+
+async fn current(call: &Call) -> Result<Option<Stored>, Failure> {
+    Ok(sessions(&call.context, caller(call)).get(&call.me.login.token_hash).await?)
+}
+
+fn is_recent_link(context: &Context, session: &Stored) -> bool {
+    let since_us = context.host.now_us().saturating_sub(PASSWORD_RESET_WINDOW.as_micros() as u64);
+    session.credential.method == BY_LINK && session.created_us > since_us
 }
 
 /// Returns a new access token, and describes the session and its user. Writes nothing.
 pub(crate) async fn describe(call: &Call, key: &SessionKey) -> ApiResult {
     let team = team_json(&call.context, call.workspace());
     let has_password = passwords::exists(&call.context, call.workspace(), call.user());
-    let (team, has_password, may_reset) = try_join3(team, has_password, may_reset_password(call)).await?;
+    let (team, has_password, session) = try_join3(team, has_password, current(call)).await?;
+    let may_reset = session.as_ref().is_some_and(|session| is_recent_link(&call.context, session));
+    let is_by_sso = session.is_some_and(|session| session.credential.method == admission::SSO);
     Ok(json::object(json!({
         "token": key.token(call.context.host.now_us()),
         "expires_in": TOKEN_TTL.as_secs(),
         "session": call.me.login.token_hash,
         "has_password": has_password,
         "needs_current_password": has_password && !may_reset,
+        "should_set_password": !has_password && !is_by_sso,
+        "has_mail": actors_notifications::account::has_mail(&call.context),
         "team": team,
         "user": json::user(call.workspace(), call.user(), &call.me.user, call.viewer()),
     })))

@@ -2,6 +2,7 @@
 //! apps, and importing and exporting archives. They send the same commands to the logs as clients do, with system
 //! authority. Arguments accept either names or ids.
 
+mod accounts;
 pub mod administrator;
 mod app;
 mod archive;
@@ -12,6 +13,7 @@ pub mod command;
 mod compat;
 mod emoji;
 mod find;
+mod invitations;
 mod limits;
 mod page;
 mod retention;
@@ -50,6 +52,8 @@ const TABLES: &[&[Definition<Context>]] = &[
     audit::workspace::COMMANDS,
     users::COMMANDS,
     sign_in::COMMANDS,
+    accounts::COMMANDS,
+    invitations::COMMANDS,
     tokens::COMMANDS,
     channels::COMMANDS,
     app::COMMANDS,

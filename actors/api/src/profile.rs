@@ -2,8 +2,10 @@
 
 use crate::{ApiResult, Call, args, users};
 use actors_context::Context;
+use actors_model::access::InWorkspace;
 use actors_model::command::{Command, Operation};
 use actors_model::workspace_log::profile::is_field;
+use actors_notifications::account;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, Viewer};
@@ -15,9 +17,22 @@ use serde_json::{Value, json};
 /// values.
 pub async fn set(call: &Call) -> ApiResult {
     let user = args::text(&call.args, "user").unwrap_or_else(|| call.user().to_string());
-    let (id, _) = users::require_user(call, &user).await?;
-    let command = Command::by(call.user(), Operation::ChangeUser { user: id, fields: fields(call)? });
+    let (id, before) = users::require_user(call, &user).await?;
+    let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(call)?);
+    fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
+    let address = fields.iter().find(|(name, _)| name == "email").map(|(_, value)| value.trim().to_owned());
+    if address.is_some() {
+        call.me.actor().may(InWorkspace::Administer)?;
+        Box::pin(account::pin(context, person, &before)).await?;
+    }
+    let command = Command::by(call.user(), Operation::ChangeUser { user: id.clone(), fields });
     call.execute(Context::workspace(call.workspace()), command).await?;
+    if let Some(address) = address {
+        Box::pin(account::announce_change(context, person, &before, &address)).await;
+        let args = json!({ "user": id.as_str() });
+        Box::pin(actors_audit::record(context, call.workspace(), call.user(), "user.set_email", args))
+            .await?;
+    }
     let (id, row) = users::require_user(call, &user).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))
 }

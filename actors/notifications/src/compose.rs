@@ -41,7 +41,7 @@ fn printable(text: &str, chars_max: usize) -> String {
 }
 
 /// Returns a name as one line that a mail client does not decode as an encoded word (RFC 2047).
-fn one_line(name: &str) -> String {
+pub(super) fn one_line(name: &str) -> String {
     printable(name, NAME_CHARS_MAX).replace('\n', " ").replace("=?", "= ?").trim().to_owned()
 }
 

@@ -5,6 +5,7 @@
 //! May lose: a running attempt, which is repeated when its lease ends. Queues, cursors and devices are in the store.
 //! Never does: store a message's text, or notify of an imported message.
 
+pub mod account;
 mod compose;
 mod cursors;
 pub mod devices;

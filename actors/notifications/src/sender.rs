@@ -127,10 +127,13 @@ impl Attempt<'_> {
     async fn make(&mut self) -> Result<Option<&'static str>, Failed> {
         let (context, workspace, queue, user) = (self.context, self.workspace, self.queue, self.user.clone());
         let row = context.store.user(workspace, &user).await?;
-        let Some(row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
+        let Some(mut row) = row.filter(|row| Actor::of(row).may(InWorkspace::BeNotified).is_ok()) else {
             return Ok(self.drop_rest("no_access"));
         };
         let prefs = Prefs::read(context, workspace, &user).await?;
+        if !self.id.starts_with(PUSH_QUEUE) && !row.email.is_empty() {
+            row.email = crate::account::address(context, (workspace, &user), &row).await?.text;
+        }
         let destination = match self.id.strip_prefix(PUSH_QUEUE) {
             Some(id) => Box::pin(devices::find(context, workspace, &user, id)).await?.map(Destination::Push),
             None => (!prefs.refuses_mail && !row.email.is_empty()).then_some(Destination::Mail),

@@ -14,7 +14,7 @@ pub struct Mail {
     pub subject: String,
     /// The body.
     pub text: String,
-    /// The URL at which a POST request ends the user's emails (RFC 8058).
+    /// The URL at which a POST request ends the user's emails (RFC 8058). Empty for an email about the account.
     pub unsubscribe_url: String,
     /// Letters and digits for the `Message-ID`. They are the same if the same messages are sent again.
     pub id: String,

@@ -34,7 +34,7 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
             (Route::PublicFile(address), _) => Download::open_public(&node.context, address).await,
             (Route::File(address), Some(token)) => Download::open(&node.context, token, address).await,
             (Route::WebFile(address), _) => {
-                let token = session_token(gateway, request.headers())?;
+                let token = session_token(gateway, request.headers(), address)?;
                 Download::open(&node.context, &token, address).await
             }
             _ => Err(Failure::named("not_authed")),
@@ -117,13 +117,14 @@ async fn respond(
     answer
 }
 
-/// Returns an access token for the session in a request's cookie.
-fn session_token(gateway: &Gateway, headers: &HeaderMap) -> Result<String, Failure> {
+/// Returns an access token for the browser's session in the workspace with which a file's address starts.
+fn session_token(gateway: &Gateway, headers: &HeaderMap, address: &str) -> Result<String, Failure> {
     let site = Site::of(gateway);
     if !site.is_own_fetch(headers) {
         return Err(Failure::named("bad_origin"));
     }
-    let key = site.session_key(headers).ok_or_else(|| Failure::named("not_authed"))?;
+    let workspace = address.split('-').next().unwrap_or_default();
+    let key = site.session_key_for(headers, workspace).ok_or_else(|| Failure::named("not_authed"))?;
     Ok(key.token(gateway.0.host.now_us()))
 }
 

@@ -26,16 +26,19 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> 
     let is_answer = request.method() == Method::POST;
     let site = Site::of(gateway);
     // Any site may link to the page, but only the page itself may answer with the cookie.
-    let key = site.session_key(request.headers());
-    let key = key.filter(|_| !is_answer || site.is_own_origin(request.headers()));
+    let mut keys = site.session_keys(request.headers());
+    keys.retain(|_| !is_answer || site.is_own_origin(request.headers()));
     let query = request.uri().query().unwrap_or_default().to_owned();
     let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, mut args| {
         let question = match AuthorizationRequest::read(context, &args).await {
             Ok(question) => question,
             Err(failure) => return error_page(&failure.code),
         };
+        // The form names the session that it showed, because another tab may have signed in since.
+        let shown = args::text(&args, "session");
+        let key = keys.iter().find(|key| shown.as_ref().is_none_or(|shown| *shown == key.hash()));
         let answer = match args::text(&args, "answer").as_deref() {
-            Some("allow") if is_answer => match choose_token(context, &mut args, key.as_ref()) {
+            Some("allow") if is_answer => match choose_token(context, &mut args, key) {
                 Ok(()) => match changes::track(Box::pin(question.allow(context, &args))).await {
                     (Err(_), true) => Err(UNCONFIRMED),
                     (answer, _) => answer.map_err(|why| failure_message(&why)),
@@ -48,7 +51,12 @@ pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> 
         match answer {
             Ok(url) => redirect(&url),
             Err(alert) => {
-                consent_page(&question, alert, &account_fields(context, key.as_ref(), &query).await)
+                let preferred = shown.or_else(|| args::text(&args, "team")).unwrap_or_default();
+                consent_page(
+                    &question,
+                    alert,
+                    &Box::pin(account_fields(context, &keys, &preferred, &query)).await,
+                )
             }
         }
     });
@@ -75,16 +83,35 @@ fn choose_token(context: &Context, args: &mut Args, key: Option<&SessionKey>) ->
 }
 
 /// Returns the part of the form that says who approves: the user who is signed in, or the owner of a token.
-async fn account_fields(context: &Context, key: Option<&SessionKey>, query: &str) -> String {
+/// Of several sessions, the one whose hash or workspace is `preferred` is selected, or else the latest.
+async fn account_fields(context: &Context, keys: &[SessionKey], preferred: &str, query: &str) -> String {
     let token = "<p><label>Your token<br>\
                  <input type=\"password\" name=\"token\" autocomplete=\"off\" size=\"60\"></label></p>";
-    if let Ok(me) = sessions::identify(context, key).await
-        && let Ok(team) = account::workspace_of(context, &me.login.workspace).await
-    {
-        let (user, team) = (page::escaped(&me.user.name), page::escaped(&team.name));
+    let mut accounts = Vec::new();
+    for key in keys {
+        if let Ok(me) = sessions::identify(context, Some(key)).await
+            && let Ok(team) = account::workspace_of(context, &me.login.workspace).await
+        {
+            let label =
+                format!("<b>{}</b> in <b>{}</b>", page::escaped(&me.user.name), page::escaped(&team.name));
+            let is_preferred = preferred == key.hash() || preferred == me.login.workspace.as_str();
+            accounts.insert(if is_preferred { 0 } else { accounts.len() }, (key.hash(), label));
+        }
+    }
+    if !accounts.is_empty() {
+        let (kind, gap) = if accounts.len() == 1 { ("hidden", "") } else { ("radio", "<br>") };
+        let choice = |(at, (hash, label)): (usize, &(String, String))| {
+            let checked = if at == 0 { " checked" } else { "" };
+            let input = format!("<input type=\"{kind}\" name=\"session\" value=\"{hash}\"{checked}>");
+            if gap.is_empty() {
+                format!("{label}.{input}")
+            } else {
+                format!("{gap}<label>{input} {label}</label>")
+            }
+        };
+        let choices: String = accounts.iter().enumerate().map(choice).collect();
         return format!(
-            "<p>You are signed in as <b>{user}</b> in <b>{team}</b>.</p>\
-             <details><summary>Use a token instead</summary>{token}</details>"
+            "<p>You are signed in as {choices}</p><details><summary>Use a token instead</summary>{token}</details>"
         );
     }
     let next = format!("/oauth/v2/authorize?{query}");

@@ -3,6 +3,7 @@
 pub(super) mod assets;
 pub(super) mod console;
 pub(super) mod cookie;
+mod workspaces;
 
 use crate::{Gateway, HttpResponse, api, page};
 use actors_accounts::CookieChange;
@@ -35,26 +36,35 @@ pub(super) async fn call(
     if !site.is_own_origin(request.headers()) {
         return failure(&Failure::named("bad_origin"));
     }
-    let key = site.session_key(request.headers());
+    let headers = request.headers().clone();
     let user_agent = request.headers().get(header::USER_AGENT).map(HeaderValue::as_bytes);
     let user_agent = String::from_utf8_lossy(user_agent.unwrap_or_default()).into_owned();
     let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, args| {
+        let key = match Box::pin(workspaces::select(context, &site, &headers)).await {
+            Ok(key) => key,
+            Err(why) => return failure(&why),
+        };
         let request = actors_accounts::Request { action, args, key, user_agent: &user_agent, address };
         let answer = match action.strip_prefix("admin/") {
             Some(verb) => Box::pin(administer(context, verb, &request)).await,
+            None if action == "workspaces" => {
+                let (keys, channel) = (site.session_keys(&headers), request.text("channel"));
+                let listed = Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await;
+                listed.map(|listed| (listed, CookieChange::Keep))
+            }
             None => Box::pin(gateway.0.accounts.call(context, &request)).await,
         };
         let (mut body, change) = match answer {
             Ok(done) => done,
             Err(why) => return failure(&why),
         };
+        let workspace = body.get("team").and_then(|team| team["id"].as_str()).unwrap_or_default();
+        let cookies =
+            Box::pin(workspaces::apply(context, &site, &headers, change, (request.key.as_ref(), workspace)))
+                .await;
         body.insert("ok".into(), true.into());
         let mut answer = page::json(StatusCode::OK, &body.into());
-        match change {
-            CookieChange::Keep => {}
-            CookieChange::Set(value) => site.set_cookie(answer.headers_mut(), Some(value)),
-            CookieChange::Clear => site.set_cookie(answer.headers_mut(), None),
-        }
+        answer.headers_mut().extend(cookies);
         answer
     });
     let answer = Box::pin(answer).await;
@@ -79,6 +89,7 @@ async fn administer(
 fn failure(failure: &Failure) -> HttpResponse {
     let status = match failure.code.as_ref() {
         "not_signed_in" => StatusCode::UNAUTHORIZED,
+        "two_factor_required" | "sso_required" => StatusCode::FORBIDDEN,
         "bad_origin" | "not_allowed" | "not_admin" | "not_owner" => StatusCode::FORBIDDEN,
         "not_found" => StatusCode::NOT_FOUND,
         "ratelimited" => StatusCode::TOO_MANY_REQUESTS,

@@ -10,6 +10,13 @@ use url::Url;
 const NAME: &str = "waggle_session";
 /// Browsers accept a cookie with this prefix only over https and from the host itself, not from a sibling domain.
 const SECURE_NAME: &str = "__Host-waggle_session";
+/// Maximum number of workspaces to which a browser is signed in. A further sign-in ends one of the other sessions.
+pub(super) const WORKSPACES_MAX: usize = 20;
+
+/// Returns the id of the workspace that a request's tab shows, or an empty string.
+pub(super) fn wanted_workspace(headers: &HeaderMap) -> &str {
+    headers.get("waggle-workspace").and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
 
 /// The address under which browsers know this server.
 pub(crate) struct Site {
@@ -52,26 +59,54 @@ impl Site {
         if self.is_secure { SECURE_NAME } else { NAME }
     }
 
-    /// Returns the key in a request's cookie.
+    /// Like [`Self::session_key_for`], for the workspace in the request's `Waggle-Workspace` header.
     pub(crate) fn session_key(&self, headers: &HeaderMap) -> Option<SessionKey> {
+        self.session_key_for(headers, wanted_workspace(headers))
+    }
+
+    /// Returns the key in a workspace's cookie, or else the latest one, which may belong to any workspace.
+    pub(crate) fn session_key_for(&self, headers: &HeaderMap, workspace: &str) -> Option<SessionKey> {
+        self.session_cookies(headers)
+            .into_iter()
+            .min_by_key(|(name, _)| name != workspace)
+            .map(|(_, key)| key)
+    }
+
+    /// Returns the keys of all of a browser's sessions, the latest first.
+    pub(crate) fn session_keys(&self, headers: &HeaderMap) -> Vec<SessionKey> {
+        self.session_cookies(headers).into_iter().map(|(_, key)| key).collect()
+    }
+
+    /// Returns each key with the workspace in its cookie's name. The main cookie has none, and comes first.
+    pub(super) fn session_cookies(&self, headers: &HeaderMap) -> Vec<(String, SessionKey)> {
         // Another program on the same host may have set a cookie that is not ASCII.
         let lines =
             headers.get_all(header::COOKIE).iter().map(|line| String::from_utf8_lossy(line.as_bytes()));
-        let mut cookies = lines.flat_map(Cookie::split_parse).flatten();
-        SessionKey::from_cookie(cookies.find(|cookie| cookie.name() == self.cookie_name())?.value())
+        let read = |cookie: Cookie<'_>| {
+            let workspace = match cookie.name().strip_prefix(self.cookie_name())? {
+                "" => String::new(),
+                suffix => proto::id::WorkspaceId::parse(suffix.strip_prefix('_')?).ok()?.to_string(),
+            };
+            Some((workspace, SessionKey::from_cookie(cookie.value())?))
+        };
+        let mut cookies: Vec<_> =
+            lines.flat_map(Cookie::split_parse).flatten().filter_map(read).take(WORKSPACES_MAX).collect();
+        cookies.sort_by_key(|(workspace, _)| !workspace.is_empty());
+        cookies
     }
 
-    /// Sets the cookie, or removes it if there is no value. It is `Lax` and not `Strict`, because an app's site sends
-    /// the user to the consent page.
-    pub(crate) fn set_cookie(&self, headers: &mut HeaderMap, value: Option<String>) {
+    /// Sets a workspace's cookie or the main one, or removes it if there is no value. It is `Lax` and not `Strict`,
+    /// because an app's site sends the user to the consent page.
+    pub(super) fn set_cookie(&self, headers: &mut HeaderMap, workspace: &str, value: Option<String>) {
+        let name = [self.cookie_name(), if workspace.is_empty() { "" } else { "_" }, workspace].concat();
         let seconds = if value.is_some() { SESSION_TTL.as_secs() as i64 } else { 0 };
-        let cookie = Cookie::build((self.cookie_name(), value.unwrap_or_default()))
+        let cookie = Cookie::build((name, value.unwrap_or_default()))
             .path("/")
             .http_only(true)
             .same_site(SameSite::Lax)
             .secure(self.is_secure)
             .max_age(Duration::seconds(seconds));
         let value = HeaderValue::try_from(cookie.to_string()).expect("the cookie's value is base64");
-        headers.insert(header::SET_COOKIE, value);
+        headers.append(header::SET_COOKIE, value);
     }
 }

@@ -75,14 +75,18 @@ impl SmtpMailer {
             HeaderValue::new(HeaderName::new_from_ascii_str(name), value.to_owned())
         };
         let envelope = lettre::address::Envelope::new(Some(self.from.email.clone()), vec![address.clone()]);
-        Message::builder()
+        let mut builder = Message::builder();
+        if !mail.unsubscribe_url.is_empty() {
+            builder = builder
+                .raw_header(header("List-Unsubscribe", &format!("<{}>", mail.unsubscribe_url)))
+                .raw_header(header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click"));
+        }
+        builder
             .envelope(envelope.map_err(|error| invalid(&error))?)
             .from(self.from.clone())
             .to(Mailbox::new(name, address))
             .subject(mail.subject)
             .message_id(Some(format!("<{}@{}>", mail.id, self.from.email.domain())))
-            .raw_header(header("List-Unsubscribe", &format!("<{}>", mail.unsubscribe_url)))
-            .raw_header(header("List-Unsubscribe-Post", "List-Unsubscribe=One-Click"))
             .raw_header(header("Auto-Submitted", "auto-generated"))
             .raw_header(header("MIME-Version", "1.0"))
             .header(ContentType::TEXT_PLAIN)

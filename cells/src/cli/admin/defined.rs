@@ -14,6 +14,8 @@ const GROUPS: &[(&str, &str)] = &[
     ("app", "Manage Slack apps and their bots"),
     ("webhook", "Manage incoming webhooks"),
     ("emoji", "Manage a workspace's custom emoji"),
+    ("invitation", "Invite people to a workspace"),
+    ("two-factor", "Require two-factor sign-in in a workspace"),
     ("search", "Watch and control search indexing on all nodes"),
     ("operator", "Revoke the certificates of remote operators"),
     ("console", "Sign operators in to the console in the browser"),

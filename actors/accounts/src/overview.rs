@@ -1,0 +1,59 @@
+//! Describes an account's means of signing in, and the workspaces to which a browser is signed in.
+
+use crate::sessions::{self, Person};
+use crate::{email, passwords, person_json, team_json, two_factor};
+use actors_access::session_key::SessionKey;
+use actors_api::{ApiResult, Call};
+use actors_context::Context;
+use actors_model::idempotency::Args;
+use actors_notifications::account as mail;
+use actors_slack::json;
+use proto::id::ConversationId;
+use serde_json::json;
+
+/// Returns what an administrator may know about a person's means of signing in.
+pub async fn account(context: &Context, person: Person<'_>) -> ApiResult {
+    let row = context.store.user(person.0, person.1).await?.unwrap_or_default();
+    let address = mail::address(context, person, &row).await?;
+    let has_password = passwords::exists(context, person.0, person.1).await?;
+    let two_factor = two_factor::is_enrolled(context, person).await?;
+    let sessions = sessions::valid(context, person).await?.len();
+    Ok(json::object(json!({
+        "email": row.email, "mail_to": address.text, "email_verified": address.is_verified,
+        "has_password": has_password, "two_factor": two_factor, "sessions": sessions,
+    })))
+}
+
+/// Returns the same for the caller, and what only the caller may know.
+pub(crate) async fn own_account(call: &Call) -> ApiResult {
+    let (context, person) = (&call.context, sessions::caller(call));
+    let mut answer = account(context, person).await?;
+    let pending = email::pending(context, person).get("").await?.map(|stored| stored.data()["email"].take());
+    let left = two_factor::recovery_codes_left(context, person).await?;
+    let is_required = two_factor::policy::is_required(context, person.0).await?;
+    answer.extend(json::object(json!({
+        "pending_email": pending, "recovery_codes_left": left, "two_factor_required": is_required,
+    })));
+    Ok(answer)
+}
+
+/// Lists the valid ones among a browser's sessions. A link to a message names no workspace, so each entry says whether
+/// its user can see the conversation `channel`.
+pub async fn workspaces(context: &Context, keys: &[SessionKey], channel: &str) -> ApiResult {
+    let mut listed = Vec::new();
+    for key in keys {
+        let call = match sessions::identify(context, Some(key)).await {
+            Err(failure) if failure == sessions::not_signed_in() => continue,
+            me => Call::new(context, me?, Args::new()),
+        };
+        context.rates.web_client(&call.me.login)?;
+        let has_channel = match ConversationId::parse(channel).ok() {
+            Some(id) => call.visible(id).await?.is_some(),
+            None => false,
+        };
+        let (team, user) =
+            (team_json(context, call.workspace()).await?, person_json(call.user(), &call.me.user));
+        listed.push(json!({ "team": team, "user": user, "has_channel": has_channel }));
+    }
+    Ok(json::object(json!({ "workspaces": listed })))
+}

@@ -1,0 +1,202 @@
+//! Two-factor sign-in: time-based codes (RFC 6238) and recovery codes.
+//!
+//! One item holds the key and the hashes of the recovery codes. Using a code adds an item that the log's owner stores
+//! only once, so each code works once, whichever nodes it is sent to.
+
+pub(crate) mod challenges;
+pub mod policy;
+
+use crate::allowance::{self, Allowance, HOUR};
+use crate::credentials::{Credentials, expiry, with_data};
+use crate::sessions::{self, Person};
+use crate::{Accounts, after_change, audit, email};
+use actors_access::auth;
+use actors_api::{ApiResult, Call, account, args};
+use actors_context::Context;
+use actors_model::item_table::PutCondition;
+use actors_slack::failure::Failure;
+use actors_slack::json::{self, Object};
+use proto::refusal::Refusal;
+use proto::v1::{Credential, UserRow};
+use serde_json::{Value, json};
+use totp_rs::{Builder, Secret};
+
+/// Number of recovery codes in a set.
+const RECOVERY_CODES: usize = 10;
+/// Number of groups of four hexadecimal digits in a recovery code. 80 bits need no slow hash.
+const RECOVERY_GROUPS: usize = 5;
+/// Wrong codes in a row for one person.
+const GUESSES: Allowance = Allowance::new("limit-code:", 10, HOUR);
+
+fn factor<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
+    Credentials::of(context, person, "totp")
+}
+
+/// The key that has been shown, until a code confirms it.
+fn offered<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
+    Credentials::of(context, person, "setup-totp")
+}
+
+fn used<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
+    Credentials::of(context, person, "used:")
+}
+
+fn wrong_code() -> Failure {
+    Failure::named("wrong_code")
+}
+
+/// Returns whether a person has set up a second factor.
+pub async fn is_enrolled(context: &Context, person: Person<'_>) -> Result<bool, Failure> {
+    Ok(factor(context, person).get("").await?.is_some())
+}
+
+fn normalized(code: &str) -> String {
+    code.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase()
+}
+
+fn recovery_hashes(factor: &Value) -> Vec<&str> {
+    factor["recovery"].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
+}
+
+/// Returns the time step of a valid code. The steps before and after the current one count, because clocks differ.
+fn step_of(context: &Context, factor: &Value, code: &str) -> Option<u64> {
+    let secret = Secret::try_from_base32(factor["key"].as_str()?).ok()?;
+    let totp = Builder::new().with_secret(secret).with_skew(1).build_noncompliant();
+    totp.check(code, context.host.now_us() / 1_000_000)
+}
+
+/// Checks a code against a stored or offered factor, and uses it up.
+async fn spend(context: &Context, person: Person<'_>, factor: &Value, code: &str) -> Result<(), Failure> {
+    allowance::take(context, person, GUESSES).await?;
+    let code = normalized(code);
+    let (name, until_us) = match step_of(context, factor, &code) {
+        Some(step) => (auth::hash(&format!("{}/{step}", factor["key"])), expiry(context, HOUR)),
+        None if recovery_hashes(factor).contains(&auth::hash(&code).as_str()) => (auth::hash(&code), 0),
+        None => return Err(wrong_code()),
+    };
+    let used = used(context, person);
+    used.remove_expired(&used.all().await?).await?;
+    match used.put(&name, Credential { until_us, ..Credential::default() }, PutCondition::Absent).await {
+        Err(Refusal::Named("item_exists")) => return Err(wrong_code()),
+        stored => stored?,
+    }
+    GUESSES.uses(context, person).clear().await.map_err(after_change)
+}
+
+/// Uses up one of an enrolled person's codes, and returns the factor.
+async fn verify(context: &Context, person: Person<'_>, code: &str) -> Result<Value, Failure> {
+    let stored =
+        factor(context, person).get("").await?.ok_or_else(|| Failure::named("two_factor_off"))?.data();
+    Box::pin(spend(context, person, &stored, code)).await?;
+    Ok(stored)
+}
+
+/// Generates a key for an authenticator app. Only `holder`, the session or challenge that asked, can confirm it.
+async fn offer(context: &Context, person: Person<'_>, row: &UserRow, holder: &str) -> ApiResult {
+    let mut bytes = [0; 20];
+    context.host.entropy().fill(&mut bytes);
+    let secret = Secret::new_stack(bytes);
+    let (key, team) = (secret.to_base32(), account::workspace_of(context, person.0).await?.name);
+    let data = json!({ "key": key, "holder": holder });
+    offered(context, person).put("", with_data(&data, expiry(context, HOUR)), PutCondition::Either).await?;
+    // A colon separates the issuer from the account's name.
+    let totp = Builder::new().with_secret(secret).with_account_name(row.name.replace(':', " "));
+    let totp = totp.with_issuer(Some(format!("Waggle {}", team.replace(':', " ")))).build_noncompliant();
+    Ok(json::object(json!({ "secret": key, "url": totp.to_url().unwrap_or_default() })))
+}
+
+/// Stores a key with new recovery codes, and returns those.
+async fn store(context: &Context, person: Person<'_>, key: &Value, when: PutCondition) -> ApiResult {
+    let code = |_| [(); RECOVERY_GROUPS].map(|()| auth::secret::<2>(context)).join("-");
+    let codes: Vec<String> = (0..RECOVERY_CODES).map(code).collect();
+    let hashes: Vec<String> = codes.iter().map(|code| auth::hash(&normalized(code))).collect();
+    let used = used(context, person);
+    let earlier = used.all().await?;
+    factor(context, person).put("", with_data(&json!({ "key": key, "recovery": hashes }), 0), when).await?;
+    for mark in earlier {
+        if mark.credential.until_us == 0 {
+            used.remove(&mark.name).await.map_err(after_change)?;
+        }
+    }
+    Ok(json::object(json!({ "recovery_codes": codes })))
+}
+
+/// Makes the offered key the person's factor, if the code is one of its own. Returns the recovery codes.
+async fn enrol(
+    context: &Context,
+    person: Person<'_>,
+    holder: &str,
+    code: &str,
+    when: PutCondition,
+) -> ApiResult {
+    let offer = offered(context, person).get("").await?.map(|stored| stored.data());
+    let offer =
+        offer.filter(|offer| offer["holder"] == holder).ok_or_else(|| Failure::named("setup_expired"))?;
+    Box::pin(spend(context, person, &offer, code)).await?;
+    audit(context, person, "two_factor.enable", json!({})).await?;
+    offered(context, person).remove("").await?;
+    let codes = store(context, person, &offer["key"], when).await?;
+    email::announce(context, person, "Two-factor sign-in was set up").await;
+    Ok(codes)
+}
+
+/// Returns the number of unused recovery codes, or `None` if the person is not enrolled.
+pub(crate) async fn recovery_codes_left(
+    context: &Context,
+    person: Person<'_>,
+) -> Result<Option<usize>, Failure> {
+    let Some(stored) = factor(context, person).get("").await? else { return Ok(None) };
+    let (data, used) = (stored.data(), used(context, person).all().await?);
+    Ok(Some(
+        recovery_hashes(&data).into_iter().filter(|hash| used.iter().all(|mark| mark.name != *hash)).count(),
+    ))
+}
+
+/// Handles `two-factor/ACTION` for a person who is signed in.
+pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiResult {
+    let (context, person, session) = (&call.context, sessions::caller(call), &call.me.login.token_hash);
+    let code = args::text(&call.args, "code").unwrap_or_default();
+    match action {
+        "two-factor/setup" => {
+            if is_enrolled(context, person).await? {
+                verify(context, person, &code).await?;
+            } else {
+                accounts.confirm_password(call).await?;
+            }
+            offer(context, person, &call.me.user, session).await
+        }
+        "two-factor/enable" => {
+            let codes = Box::pin(enrol(context, person, session, &code, PutCondition::Either)).await?;
+            sessions::end_others(context, person, session).await.map_err(after_change)?;
+            Ok(codes)
+        }
+        "two-factor/recovery-codes" => {
+            let stored = verify(context, person, &code).await?;
+            audit(context, person, "two_factor.renew_codes", json!({})).await?;
+            store(context, person, &stored["key"], PutCondition::Present).await
+        }
+        "two-factor/disable" => {
+            if policy::is_required(context, person.0).await? {
+                return Err(Failure::named("two_factor_required"));
+            }
+            verify(context, person, &code).await?;
+            audit(context, person, "two_factor.disable", json!({})).await?;
+            factor(context, person).remove("").await?;
+            email::announce(context, person, "Two-factor sign-in was turned off").await;
+            Ok(Object::new())
+        }
+        _ => Err(Failure::named("not_found")),
+    }
+}
+
+/// Removes the factor of a person who has lost it. Their sessions end first, because the lost device may hold one.
+pub async fn reset(context: &Context, person: Person<'_>) -> Result<(), Failure> {
+    if !is_enrolled(context, person).await? {
+        return Err(Failure::named("two_factor_off"));
+    }
+    sessions::end_all(context, person).await?;
+    GUESSES.uses(context, person).clear().await?;
+    factor(context, person).remove("").await?;
+    email::announce(context, person, "An administrator turned off two-factor sign-in").await;
+    Ok(())
+}

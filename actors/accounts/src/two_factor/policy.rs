@@ -1,0 +1,82 @@
+//! A workspace's requirement of a second factor.
+//!
+//! The requirement replaces each session of a person who is not enrolled with a challenge. The session's tokens and
+//! sockets end, and its cookie can only enrol. A person without a password is therefore not locked out.
+
+use super::{challenges, is_enrolled};
+use crate::credentials::Credentials;
+use crate::sessions::{self, Person};
+use crate::{after_change, is_active_person};
+use actors_context::Context;
+use actors_model::item_table::PutCondition;
+use actors_slack::failure::Failure;
+use futures::channel::oneshot;
+use futures::future::try_join_all;
+use proto::id::WorkspaceId;
+use proto::refusal::Refusal;
+use proto::v1::Credential;
+
+/// Number of people whose sessions are checked concurrently.
+const CONCURRENT_PEOPLE: usize = 32;
+
+/// The item exists while a second factor is required.
+fn requirement<'a>(context: &'a Context, workspace: &WorkspaceId) -> Credentials<'a> {
+    Credentials::new(context, Context::workspace(workspace), "two-factor")
+}
+
+/// Returns whether a workspace requires a second factor.
+pub async fn is_required(context: &Context, workspace: &WorkspaceId) -> Result<bool, Failure> {
+    Ok(requirement(context, workspace).get("").await?.is_some())
+}
+
+/// Sets whether a workspace requires a second factor, and applies that to its sessions. It can be repeated.
+pub async fn set(context: &Context, workspace: &WorkspaceId, is_required: bool) -> Result<(), Failure> {
+    if !is_required {
+        requirement(context, workspace).remove("").await?;
+        return Ok(());
+    }
+    requirement(context, workspace).put("", Credential::default(), PutCondition::Either).await?;
+    // In a large workspace, the work outlasts the request.
+    let ((sender, done), own, workspace) = (oneshot::channel(), context.clone(), workspace.clone());
+    context.host.spawn("require-two-factor", async move {
+        if let Err(Err(failure)) = sender.send(Box::pin(enforce_for_all(&own, &workspace)).await) {
+            tracing::warn!(%workspace, %failure, "cannot end all sessions without a second factor; require it again");
+        }
+    });
+    done.await.map_err(|_| Refusal::Unknown)?.map_err(after_change)
+}
+
+async fn enforce_for_all(context: &Context, workspace: &WorkspaceId) -> Result<(), Failure> {
+    let mut after = None;
+    loop {
+        let page = context.store.users(workspace, after, CONCURRENT_PEOPLE).await?;
+        let mut checks = Vec::new();
+        for (user, row) in &page.rows {
+            if is_active_person(row) {
+                checks.push(enforce(context, (workspace, user)));
+            }
+        }
+        try_join_all(checks).await?;
+        if !page.more {
+            return Ok(());
+        }
+        after = page.rows.last().map(|(user, _)| user.clone());
+    }
+}
+
+/// Replaces a person's sessions with challenges if a required factor is missing, and returns whether it is.
+pub(crate) async fn enforce(context: &Context, person: Person<'_>) -> Result<bool, Failure> {
+    if !is_required(context, person.0).await? || is_enrolled(context, person).await? {
+        return Ok(false);
+    }
+    for session in sessions::valid(context, person).await? {
+        let mut challenge = session.credential;
+        // The next session must not count as a recent sign-in by link, which may replace the password.
+        if challenge.method == sessions::BY_LINK {
+            "enrolment".clone_into(&mut challenge.method);
+        }
+        challenges::of(context, person).put(&session.name, challenge, PutCondition::Either).await?;
+        sessions::end(context, person, &session.name).await?;
+    }
+    Ok(true)
+}

@@ -1,0 +1,147 @@
+//! Email about an account, and the address to which all of a person's email goes.
+//!
+//! An administrator can change the address in a profile, so that address must not receive links or messages by itself.
+//! Email goes to the address that the person last verified, or else to the one with which the account was created.
+
+use crate::compose::one_line;
+use crate::transport::{Mail, SendError};
+use crate::{Notifier, logs};
+use actors_access::auth;
+use actors_access::deactivation::ADDRESS_ITEM_ID;
+use actors_context::{Context, workspaces};
+use actors_model::item_table::PutCondition;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::item_row::What;
+use proto::v1::{Credential, ItemKind, UserRow};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// Maximum duration of an attempt, including the wait for a connection. A browser may be waiting for it.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
+/// The pause before each attempt of [`notify`], in seconds.
+const PAUSES_S: [u64; 5] = [0, 5, 60, 300, 900];
+/// Number of random bytes in a `Message-ID`.
+const ID_BYTES: usize = 16;
+
+type Person<'a> = (&'a WorkspaceId, &'a UserId);
+
+/// The address to which a person's email goes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Address {
+    /// The address. Empty if there is none.
+    pub text: String,
+    /// Whether the person has shown that they receive its email.
+    pub is_verified: bool,
+}
+
+/// Returns the address to which a person's email goes.
+pub async fn address(context: &Context, person: Person<'_>, row: &UserRow) -> Result<Address, Refusal> {
+    let log = Context::user(person.0, person.1);
+    let item = context.store.item(&log, ItemKind::Credential, ADDRESS_ITEM_ID).await?;
+    let Some(What::Credential(stored)) = item.and_then(|item| item.what) else {
+        return Ok(Address { text: row.email.clone(), is_verified: false });
+    };
+    let data: Value = serde_json::from_str(&stored.data).unwrap_or_default();
+    let text = data["email"].as_str().unwrap_or_default().to_owned();
+    Ok(Address { text, is_verified: data["verified"] == true })
+}
+
+async fn store(
+    context: &Context,
+    person: Person<'_>,
+    data: Value,
+    when: PutCondition,
+) -> Result<(), Refusal> {
+    let what = What::Credential(Credential { data: data.to_string(), ..Credential::default() });
+    logs::put(context, &Context::user(person.0, person.1), ADDRESS_ITEM_ID, what, when).await
+}
+
+/// Directs a person's email to an address that they have shown to be theirs.
+pub async fn mark_verified(context: &Context, person: Person<'_>, address: &str) -> Result<(), Refusal> {
+    store(context, person, json!({ "email": address, "verified": true }), PutCondition::Either).await
+}
+
+/// Keeps a person's email going where it goes now. Call it before any unverified change of the profile's address.
+pub async fn pin(context: &Context, person: Person<'_>, row: &UserRow) -> Result<(), Refusal> {
+    store(context, person, json!({ "email": row.email }), PutCondition::Absent).await
+}
+
+/// Tells a person of an unverified change of their profile's address. `before` is the row that was pinned.
+pub async fn announce_change(context: &Context, person: Person<'_>, before: &UserRow, new: &str) {
+    let old = address(context, person, before).await.map_or_else(|_| before.email.clone(), |old| old.text);
+    let change = if new.is_empty() { "removed".to_owned() } else { format!("changed to {}", one_line(new)) };
+    let text = format!(
+        "The email address in the profile of your account {} was {change} by an administrator.\n\n\
+         Sign-in links still come to this address, and no email goes to another one until you verify it under \
+         Settings, Email:\n\n{}/client?team={}",
+        one_line(&before.name),
+        context.config.public_url.trim_end_matches('/'),
+        person.0,
+    );
+    notify(context, person.0, &old, "Your email address was changed", &text);
+}
+
+/// Returns whether the node has a mail server.
+pub fn has_mail(context: &Context) -> bool {
+    Notifier::of(context).is_some_and(|notifier| notifier.has_mail())
+}
+
+fn draft(context: &Context, to: &str, subject: &str, text: &str) -> Mail {
+    Mail {
+        name: String::new(),
+        address: to.to_owned(),
+        subject: one_line(subject),
+        text: format!("{text}\n"),
+        unsubscribe_url: String::new(),
+        id: auth::secret::<ID_BYTES>(context),
+    }
+}
+
+async fn attempt(notifier: &Notifier, workspace: &WorkspaceId, mut mail: Mail) -> Result<(), SendError> {
+    let (context, mailer) = (&notifier.0.context, notifier.0.settings.mailer.as_ref());
+    let mailer = mailer.ok_or_else(|| SendError::Gone("the node has no mail server".to_owned()))?;
+    let sent = async {
+        if let Ok(Some(team)) = workspaces::row(context, workspace).await {
+            mail.subject = format!("[{}] {}", one_line(&team.name), mail.subject);
+        }
+        let _connection = notifier.0.mail_attempts.acquire().await;
+        mailer.send(mail).await
+    };
+    let sent = context.host.timeout(ATTEMPT_TIMEOUT, Box::pin(sent)).await;
+    sent.unwrap_or_else(|_| Err(SendError::Unreachable("the mail server did not answer in time".to_owned())))
+        .inspect_err(|error| tracing::warn!(%workspace, %error, "cannot send an email about an account"))
+}
+
+/// Sends an email, and waits until the mail server has accepted it. Refusals: `mail_disabled`, `mail_failed`.
+pub async fn send(
+    context: &Context,
+    workspace: &WorkspaceId,
+    to: &str,
+    subject: &str,
+    text: &str,
+) -> Result<(), Refusal> {
+    let notifier = Notifier::of(context).filter(Notifier::has_mail).ok_or(Refusal::Named("mail_disabled"))?;
+    let sent = attempt(&notifier, workspace, draft(context, to, subject, text)).await;
+    sent.map_err(|_| Refusal::Named("mail_failed"))
+}
+
+/// Sends an email in the background, with retries, if there is a mail server and an address. The email may hold a
+/// secret, so it is not stored, and it is lost if the node stops.
+pub fn notify(context: &Context, workspace: &WorkspaceId, to: &str, subject: &str, text: &str) {
+    let Some(notifier) = Notifier::of(context).filter(|one| one.has_mail() && !to.is_empty()) else { return };
+    let (workspace, mail) = (workspace.clone(), draft(context, to, subject, text));
+    context.host.spawn("account-mail", async move {
+        let Ok(_place) = notifier.0.waiting.try_acquire() else {
+            tracing::warn!(%workspace, "dropped an email about an account: too many are waiting");
+            return;
+        };
+        for pause in PAUSES_S {
+            notifier.0.context.host.sleep(Duration::from_secs(pause)).await;
+            if let Ok(()) | Err(SendError::Gone(_)) = attempt(&notifier, &workspace, mail.clone()).await {
+                return;
+            }
+        }
+    });
+}
