@@ -4,7 +4,7 @@ mod durability;
 mod mail;
 mod push;
 mod rules;
-mod servers;
+pub(crate) mod servers;
 
 use crate::accounts::browser::{Browser, code};
 use crate::native::fixture::{NodeFixture, TestUser, WORKSPACE, serve_options};

@@ -40,7 +40,9 @@ fn of_others(code: &str) -> &'static str {
     match code {
         "not_signed_in" => "You are not signed in.",
         "bad_origin" => "The request did not come from this site. Reload the page and try again.",
-        "not_allowed" | "restricted_action" => "Your role does not allow this. Ask an administrator of the workspace.",
+        "not_allowed" | "restricted_action" => {
+            "Your role does not allow this. Ask an administrator of the workspace."
+        }
         "not_admin" => "Only an administrator can do this.",
         "not_owner" => "Only an owner can do this.",
         "not_found" => "The server does not know this request. Reload the page.",

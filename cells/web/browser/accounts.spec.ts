@@ -13,6 +13,7 @@ test("the first user opens the printed link, invites a colleague, and they chat"
   const link = readFileSync(join(server.directory, "data/sign-in-link"), "utf8").trim();
   const first = await visit(link);
   await button(first, "Sign in").click();
+  await button(first, "Not now").click();
   await button(first, "Invite people").click();
   await button(first, "Create invitation link").click();
   const invitation = await first.getByLabel("Invitation link").inputValue();

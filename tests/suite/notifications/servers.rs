@@ -31,19 +31,19 @@ impl Server {
     }
 }
 
-pub(super) struct MailServer(Server);
+pub(crate) struct MailServer(Server);
 
 impl MailServer {
-    pub(super) async fn start() -> Result<Self> {
+    pub(crate) async fn start() -> Result<Self> {
         Ok(Self(Box::pin(Server::start("smtp")).await?))
     }
 
-    pub(super) fn url(&self) -> String {
+    pub(crate) fn url(&self) -> String {
         format!("smtp://127.0.0.1:{}", self.0.port)
     }
 
     /// Makes the server refuse every recipient with this reply, or accept them again.
-    pub(super) fn refuse(&self, reply: Option<&str>) -> Result<()> {
+    pub(crate) fn refuse(&self, reply: Option<&str>) -> Result<()> {
         let (file, draft) = (self.0.folder.path().join("refuse"), self.0.folder.path().join("draft"));
         let Some(reply) = reply else { return Ok(fs::remove_file(file)?) };
         fs::write(&draft, reply)?;
@@ -51,7 +51,7 @@ impl MailServer {
     }
 
     /// Returns the emails that a user has received.
-    pub(super) fn mails(&self, name: &str) -> Vec<Value> {
+    pub(crate) fn mails(&self, name: &str) -> Vec<Value> {
         let lines = fs::read_to_string(self.0.folder.path().join("mail.jsonl")).unwrap_or_default();
         let mails = lines.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
         mails.filter(|mail| mail["recipients"] == json!([format!("{name}@example.org")])).collect()

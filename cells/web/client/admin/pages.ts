@@ -8,10 +8,12 @@ import { Audit } from "./Audit";
 import { Channels } from "./Channels";
 import { EmojiPage } from "./Emoji";
 import { Groups } from "./Groups";
+import { InvitationsPage } from "./Invitations";
 import { Moderation } from "./Moderation";
 import { People } from "./People";
 import { Permissions } from "./Permissions";
 import { Retention } from "./Retention";
+import { SecurityPage } from "./Security";
 import { Tokens } from "./Tokens";
 import { WorkspacePage } from "./Workspace";
 
@@ -30,6 +32,8 @@ interface Page {
 
 export const PAGES: Page[] = [
   { path: "people", title: "People", group: "Access", icon: icons.Users, View: People },
+  { path: "invitations", title: "Invitations", group: "Access", icon: icons.Mail, View: InvitationsPage },
+  { path: "security", title: "Security", group: "Access", icon: icons.ShieldCheck, View: SecurityPage },
   { path: "groups", title: "User groups", group: "Access", icon: icons.AtSign, View: Groups },
   { path: "permissions", title: "Permissions", group: "Access", icon: icons.SlidersHorizontal, View: Permissions },
   { path: "channels", title: "Channels", group: "Content", icon: icons.Hash, View: Channels },

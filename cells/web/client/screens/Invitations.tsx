@@ -1,15 +1,17 @@
-import { Copy, Link } from "lucide";
+import { Copy, Link, Mail } from "lucide";
 import { useState } from "preact/hooks";
-import { web } from "../state/http";
+import { session, web } from "../state/http";
 import { Button, Field, Form } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
-import { copy, Dialog, reporting } from "../ui/overlay";
+import { copy, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
 interface Invitation {
   id: string;
   note?: string;
+  email?: string;
+  reusable?: boolean;
   expires_us: number;
 }
 
@@ -23,6 +25,12 @@ export function Invitations() {
     form.reset();
     reload();
   };
+  const send = async ({ email }: Record<string, string>, form: HTMLFormElement) => {
+    await web("invitations/create", { email });
+    toast(`Invitation sent to ${email}`);
+    form.reset();
+    reload();
+  };
   const revoke = async (id: string) => {
     await web("invitations/revoke", { id });
     if (id === created?.id) setCreated(undefined);
@@ -31,7 +39,13 @@ export function Invitations() {
   const url = location.origin + created?.path;
   return (
     <Dialog label="Invite people">
-      <Form submit="Create invitation link" onSubmit={create}>
+      {session.value?.has_mail && (
+        <Form submit="Send invitation" onSubmit={send}>
+          <Field label="Email address" name="email" type="email" required autofocus autocomplete="off" />
+        </Form>
+      )}
+      {session.value?.has_mail && <h3>Or pass on a link yourself</h3>}
+      <Form submit="Create invitation link" look={session.value?.has_mail ? "" : "primary"} onSubmit={create}>
         <Field
           label="Who is it for? (optional)"
           name="note"
@@ -60,14 +74,14 @@ export function Invitations() {
       {!value && placeholder}
       {value?.invitations[0] && <h3>Open invitations</h3>}
       <ul class="list">
-        {value?.invitations.map(({ id, note, expires_us }) => (
+        {value?.invitations.map(({ id, note, email, reusable, expires_us }) => (
           <li key={id}>
             <span class="emblem">
-              <Icon of={Link} />
+              <Icon of={email ? Mail : Link} />
             </span>
             <span class="grow">
               <strong>
-                <bdi>{note || "Invitation"}</bdi>
+                <bdi>{email || note || (reusable ? "Reusable link" : "Invitation")}</bdi>
               </strong>
               <small>Expires {dateAndTime(expires_us)}</small>
             </span>

@@ -92,7 +92,7 @@ function SavedField(props: { label: string; value: string; type?: "time"; hint?:
 }
 
 function WhileAway({ info: { has_mail, email, push_key } }: { info: NotificationInfo }) {
-  const noMail = has_mail ? !email && "Your profile has no email address." : "This server sends no email.";
+  const noMail = has_mail ? !email && "Verify an address under Email first." : "This server sends no email.";
   const noPush = push_key
     ? !isPushSupported && "Push needs HTTPS. On an iPhone or iPad, add Waggle to the home screen first."
     : "This server sends no push notifications.";

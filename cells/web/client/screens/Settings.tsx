@@ -4,9 +4,10 @@ import { Monitor, Smartphone } from "lucide";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { client } from "../state/connection";
-import { api, myId, session, token, web } from "../state/http";
+import { api, isSigningOut, myId, session, token, web } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
 import { clearStorage } from "../state/storage";
+import { chooseWorkspace } from "../state/tab";
 import { refreshUser, user } from "../state/users";
 import { Button, Field, Form, Tabs } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
@@ -14,9 +15,11 @@ import { Icon } from "../ui/Icon";
 import { closeOverlay, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { setTheme, THEMES, theme } from "../ui/theme";
+import { CurrentPassword, NewPassword } from "./accountFields";
+import { EmailSettings } from "./EmailSettings";
 import { NotificationSettings } from "./NotificationSettings";
+import { TwoFactorSettings } from "./TwoFactor";
 
-export const PASSWORD_CHARS_MIN = 8;
 const PERMISSIONS: Record<string, string> = {
   granted: "On while Waggle is open in a tab. Choose the messages under Notifications.",
   denied: "Blocked. Allow notifications for this site in your browser's settings.",
@@ -28,9 +31,16 @@ export function signOut(): void {
   const done = () => {
     clearStorage();
     client().close();
+    chooseWorkspace("");
     location.assign("/");
   };
-  reporting(web("signout").then(done));
+  isSigningOut.value = true;
+  reporting(
+    web("signout").then(done, (error) => {
+      isSigningOut.value = false;
+      throw error;
+    }),
+  );
 }
 
 function Profile() {
@@ -83,29 +93,18 @@ function Preferences() {
 function Password() {
   // Whether the current password is needed depends on the session's age.
   useEffect(() => reporting(token(true)), []);
-  const { has_password, needs_current_password } = session.value ?? {};
+  const { has_password } = session.value ?? {};
   const save = async ({ password, current }: Record<string, string>) => {
     await web("password", { password, current });
     closeOverlay();
     toast("Your password is saved.");
   };
-  const hint = `At least ${PASSWORD_CHARS_MIN} characters. Saving it signs out your other devices.`;
   return (
     <Form submit="Save password" onSubmit={save}>
       {!has_password && <p class="callout">You have no password yet. Set one to sign in without a link.</p>}
       <input hidden readOnly autocomplete="username" value={user(myId())?.name} />
-      {needs_current_password && (
-        <Field label="Current password" name="current" type="password" autocomplete="current-password" required />
-      )}
-      <Field
-        label="New password"
-        name="password"
-        type="password"
-        autocomplete="new-password"
-        required
-        minLength={PASSWORD_CHARS_MIN}
-        hint={hint}
-      />
+      <CurrentPassword />
+      <NewPassword />
     </Form>
   );
 }
@@ -141,7 +140,7 @@ function Sessions() {
               {deviceName(user_agent)} {current && <span class="tag">This device</span>}
             </strong>
             <small>
-              Signed in by {method}, {dateAndTime(created_us)}
+              Signed in by {method === "sso" ? "single sign-on" : method}, {dateAndTime(created_us)}
             </small>
           </span>
           <Button
@@ -156,14 +155,22 @@ function Sessions() {
   );
 }
 
-const PAGES = { Profile, Preferences, Notifications: NotificationSettings, Password, Sessions };
+const PAGES = {
+  Profile,
+  Preferences,
+  Notifications: NotificationSettings,
+  Email: EmailSettings,
+  Password,
+  "Two-factor": TwoFactorSettings,
+  Sessions,
+};
 type Name = keyof typeof PAGES;
 
-export function SettingsDialog() {
-  const [name, setName] = useState<Name>("Profile");
+export function SettingsDialog({ initial = "Profile" }: { initial?: Name }) {
+  const [name, setName] = useState(initial);
   const Page = PAGES[name];
   return (
-    <Dialog label="Settings" look="tall">
+    <Dialog label="Settings" look="tall settings-dialog">
       <Tabs names={Object.keys(PAGES) as Name[]} current={name} onSelect={setName} />
       <Page />
     </Dialog>

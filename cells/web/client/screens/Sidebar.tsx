@@ -19,7 +19,7 @@ import { useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { type Conversation, conversations, isDirect, mentionCount, title, unreadCount } from "../state/conversations";
 import { hasDraft } from "../state/drafts";
-import { myId, session } from "../state/http";
+import { myId } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
 import { isAdmin, may, mayOpenAdministration } from "../state/rights";
 import { conversationPath, isSidebarOpen, route } from "../state/router";
@@ -35,6 +35,7 @@ import { Invitations } from "./Invitations";
 import { NewMessage } from "./people";
 import { SettingsDialog, signOut } from "./Settings";
 import { Switcher } from "./Switcher";
+import { WorkspaceMenu } from "./WorkspaceMenu";
 
 const COUNT_SHOWN_MAX = 99;
 
@@ -160,9 +161,7 @@ export function Sidebar() {
     <nav class="sidebar" aria-label="Workspace">
       <div class="workspace">
         <img src="/icon.svg" alt="" width={26} height={26} />
-        <strong class="grow">
-          <bdi>{session.value?.team.name}</bdi>
-        </strong>
+        <WorkspaceMenu />
         <IconButton class="narrow-only" icon={X} label="Hide conversations" onClick={close} />
       </div>
       <button type="button" class="jump" onClick={() => show(<Switcher />)}>

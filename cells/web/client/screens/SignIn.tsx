@@ -1,35 +1,17 @@
-// The screens for people who are not signed in: by password, by one-time link and by invitation.
+// The screens outside a workspace: signing in, a forgotten password, invitations and verifying an address.
 
-import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import { type RequestError, retrying, type Session, web } from "../state/http";
-import { address } from "../state/router";
 import { Field, Form } from "../ui/controls";
 import { useLoaded } from "../ui/states";
-import { PASSWORD_CHARS_MIN } from "./Settings";
+import { NewPassword } from "./accountFields";
+import { BackToSignIn, Card, display, proceed } from "./entrance";
+import { signedInWorkspaces, WorkspaceList } from "./WorkspaceMenu";
+
+export { Card, proceed };
 
 type Person = { name: string; real_name?: string };
-
-export function Card({ title, children }: { title?: string; children: ComponentChildren }) {
-  return (
-    <main class="entrance">
-      <div class="brand">
-        <img src="/icon.svg" alt="" width={36} height={36} /> Waggle
-      </div>
-      <div class="entrance-card">
-        {title && <h1>{title}</h1>}
-        {children}
-      </div>
-    </main>
-  );
-}
-
-/** Continues to the OAuth consent page that asked for the sign-in, or to the page that was opened. */
-function enter(): void {
-  const { pathname, search, searchParams } = address.peek();
-  const next = searchParams.get("next") ?? "";
-  if (next.startsWith("/oauth/v2/authorize?")) location.replace(next);
-  else location.replace(/^\/(client|archives)\//.test(pathname) ? pathname + search : "/client");
-}
+type Info = { workspace: string | null; has_mail: boolean };
 
 /** Checks a code without using it up. The value is null if the code is not valid. */
 function useChecked<Result>(route: string, code: string) {
@@ -37,26 +19,89 @@ function useChecked<Result>(route: string, code: string) {
   return useLoaded(() => retrying(() => web<Result & Pick<Session, "team">>(route, { code })).catch(invalid), [code]);
 }
 
-const LinkHelp = () => (
-  <p class="muted prose">
-    An operator can create a sign-in link with <code>waggle admin user link --workspace WORKSPACE NAME</code>.
-  </p>
+const Name = ({ of }: { of: Person }) => (
+  <strong>
+    <bdi>{of.real_name || of.name}</bdi>
+  </strong>
 );
 
+const NameField = () => (
+  <Field label="User name or email" name="name" required autocomplete="username" autocapitalize="none" />
+);
+
+function Notice({ title, text, action = "Go to sign-in" }: { title: string; text: string; action?: string }) {
+  return (
+    <Card title={title}>
+      <p class="muted" role="status">
+        {text}
+      </p>
+      {action && (
+        <a class="button primary" href="/">
+          {action}
+        </a>
+      )}
+    </Card>
+  );
+}
+
+function ForgottenPassword({ info, workspace }: { info: Info; workspace: string }) {
+  const text =
+    "If this account exists and has an email address, a link is on its way. It works once, within an hour. " +
+    "If none arrives, ask an administrator.";
+  const sent = () => display(<Notice title="Check your email" text={text} />);
+  return (
+    <Card title="Reset your password">
+      {info.has_mail ? (
+        <Form submit="Email me a link" onSubmit={(values) => web("password/reset", values).then(sent)}>
+          {!info.workspace && (
+            <Field label="Workspace" name="workspace" required autocapitalize="none" defaultValue={workspace} />
+          )}
+          <NameField />
+        </Form>
+      ) : (
+        <p class="muted prose">
+          This server sends no email. Its operator can create a sign-in link for you with{" "}
+          <code>waggle admin user link --workspace WORKSPACE NAME</code>.
+        </p>
+      )}
+      <BackToSignIn />
+    </Card>
+  );
+}
+
 export function PasswordSignIn() {
-  const { value, placeholder } = useLoaded(() => web<{ workspace: string | null }>("info"), []);
+  const { value, placeholder } = useLoaded(() => web<Info>("info"), []);
+  const others = useLoaded(signedInWorkspaces, []).value;
+  const [workspace, setWorkspace] = useState("");
   if (!value) return <Card>{placeholder}</Card>;
   return (
     <Card title={value.workspace ? `Sign in to ${value.workspace}` : "Sign in"}>
-      <Form submit="Sign in" onSubmit={(values) => web("signin", values).then(enter)}>
-        {!value.workspace && <Field label="Workspace" name="workspace" required autocapitalize="none" />}
-        <Field label="User name or email" name="name" required autocomplete="username" autocapitalize="none" />
+      <Form submit="Sign in" onSubmit={(values) => web("signin", values).then(proceed)}>
+        {!value.workspace && (
+          <Field
+            label="Workspace"
+            name="workspace"
+            required
+            autocapitalize="none"
+            onInput={(event) => setWorkspace(event.currentTarget.value)}
+          />
+        )}
+        <NameField />
         <Field label="Password" name="password" type="password" required autocomplete="current-password" />
       </Form>
-      <details>
-        <summary>No password, or forgotten it?</summary>
-        <LinkHelp />
-      </details>
+      <button
+        type="button"
+        class="entrance-link"
+        onClick={() => display(<ForgottenPassword info={value} workspace={workspace} />)}
+      >
+        No password, or forgotten it?
+      </button>
+      {others?.[0] && (
+        <div class="entrance-others">
+          <p class="muted">You are already signed in to:</p>
+          <WorkspaceList of={others} />
+        </div>
+      )}
     </Card>
   );
 }
@@ -65,70 +110,79 @@ export function LinkSignIn({ code }: { code: string }) {
   const { value, placeholder } = useChecked<{ user: Person }>("link/check", code);
   if (value === undefined) return <Card>{placeholder}</Card>;
   if (value === null) {
-    return (
-      <Card title="This link is used or expired">
-        <LinkHelp />
-        <a class="button primary" href="/">
-          Sign in with a password
-        </a>
-      </Card>
-    );
+    return <Notice title="This link is used or expired" text="The sign-in page explains how to get a new one." />;
   }
   return (
     <Card title={`Welcome to ${value.team.name}`}>
       <p class="muted">
-        This link signs you in as{" "}
-        <strong>
-          <bdi>{value.user.real_name || value.user.name}</bdi>
-        </strong>
-        . It works once.
+        This link signs you in as <Name of={value.user} />. It works once.
       </p>
-      <Form submit="Sign in" onSubmit={() => web("link/confirm", { code }).then(enter)} />
+      <Form submit="Sign in" onSubmit={() => web("link/confirm", { code }).then(proceed)} />
     </Card>
   );
 }
 
+function RequestInvitation({ code, domains }: { code: string; domains: string[] }) {
+  const request = async ({ email }: Record<string, string>) => {
+    await web("invitation/request", { code, email });
+    display(<Notice title="Check your email" text={`We sent a link to ${email}. Open it within an hour.`} action="" />);
+  };
+  const hint = `It must end in ${domains.map((domain) => `@${domain}`).join(" or ")}.`;
+  return (
+    <Form submit="Email me a link" onSubmit={request}>
+      <Field label="Email address" name="email" type="email" required autocomplete="email" hint={hint} />
+    </Form>
+  );
+}
+
 export function AcceptInvitation({ code }: { code: string }) {
-  const { value, placeholder } = useChecked<{ inviter: Person }>("invitation/check", code);
+  type Invitation = { inviter: Person | null; email?: string; domains?: string[]; sso_required?: boolean };
+  const { value, placeholder } = useChecked<Invitation>("invitation/check", code);
   if (value === undefined) return <Card>{placeholder}</Card>;
   if (value === null) {
-    return (
-      <Card title="This invitation is used or expired">
-        <p class="muted">Ask the person who invited you for a new link. If you have already joined, sign in.</p>
-        <a class="button primary" href="/">
-          Sign in
-        </a>
-      </Card>
-    );
+    const text = "Ask the person who invited you for a new link. If you have already joined, sign in.";
+    return <Notice title="This invitation is used or expired" text={text} />;
   }
+  const title = `Join ${value.team.name}`;
+  if (value.sso_required)
+    return <Notice title={title} text="This workspace now uses single sign-on instead of invitations." />;
   return (
-    <Card title={`Join ${value.team.name}`}>
+    <Card title={title}>
       <p class="muted">
-        <strong>
-          <bdi>{value.inviter.real_name || value.inviter.name}</bdi>
-        </strong>{" "}
-        has invited you.
+        {value.inviter ? <Name of={value.inviter} /> : "An administrator"} has invited {value.email || "you"}.
       </p>
-      <Form submit="Join" onSubmit={(values) => web("invitation/accept", { ...values, code }).then(enter)}>
-        <Field label="Full name" name="real_name" autocomplete="name" />
-        <Field
-          label="User name"
-          name="name"
-          required
-          autocomplete="username"
-          autocapitalize="none"
-          hint="For signing in and @mentions. No spaces."
-        />
-        <Field
-          label="Password"
-          name="password"
-          type="password"
-          required
-          minLength={PASSWORD_CHARS_MIN}
-          autocomplete="new-password"
-          hint={`At least ${PASSWORD_CHARS_MIN} characters.`}
-        />
-      </Form>
+      {value.domains?.[0] ? (
+        <RequestInvitation code={code} domains={value.domains} />
+      ) : (
+        <Form submit="Join" onSubmit={(values) => web("invitation/accept", { ...values, code }).then(proceed)}>
+          <Field label="Full name" name="real_name" autocomplete="name" />
+          <Field
+            label="User name"
+            name="name"
+            required
+            autocomplete="username"
+            autocapitalize="none"
+            hint="For signing in and @mentions. No spaces."
+          />
+          <NewPassword label="Password" hint="" />
+        </Form>
+      )}
+    </Card>
+  );
+}
+
+export function VerifyEmail({ code, address }: { code: string; address: string | null }) {
+  if (!address) {
+    const text = "No address of this account waits for verification. You can ask for a new link in Settings.";
+    return <Notice title="This link is used or expired" text={text} action="Open Waggle" />;
+  }
+  const done = () => display(<Notice title="Your address is verified" text={address} action="Open Waggle" />);
+  return (
+    <Card title="Verify your email address">
+      <p class="muted">
+        Your sign-in links and notifications will go to <strong>{address}</strong>.
+      </p>
+      <Form submit="Verify" onSubmit={() => web("email/confirm", { code }).then(done)} />
     </Card>
   );
 }

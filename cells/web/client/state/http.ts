@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { Backoff, newKey } from "@waggle/client";
+import { chooseWorkspace, tabWorkspace } from "./tab";
 import type { SlackUser } from "./users";
 
 const ATTEMPTS_MAX = 5;
@@ -13,11 +14,15 @@ export interface Session {
   expires_in: number;
   has_password: boolean;
   needs_current_password?: boolean;
+  should_set_password?: boolean;
+  has_mail?: boolean;
   team: { id: string; name: string; domain: string };
   user: SlackUser;
 }
 
 export const session = signal<Session | undefined>(undefined);
+/** The socket closes before a sign-out is answered. The page must stay until it has removed its drafts. */
+export const isSigningOut = signal(false);
 let tokenUntilMs = 0;
 
 export const myId = () => session.peek()?.user.id ?? "";
@@ -63,24 +68,41 @@ export async function retrying<Result>(request: () => Promise<Result>): Promise<
   }
 }
 
+/** Selects this tab's session among the browser's cookies. */
+export const workspaceHeader = () => ({ "waggle-workspace": tabWorkspace() });
+
 /** Calls a cookie route. */
 export function web<Result>(route: string, body: object = {}): Promise<Result> {
-  return post(`/web/${route}`, { headers: { "content-type": "application/json" }, body: JSON.stringify(body) });
+  return post(`/web/${route}`, {
+    headers: { "content-type": "application/json", ...workspaceHeader() },
+    body: JSON.stringify(body),
+  });
 }
 
-export function adoptSession({ token, expires_in, has_password, needs_current_password, team, user }: Session): void {
+export function adoptSession(answer: Session): void {
+  const { token, expires_in, has_password, needs_current_password, should_set_password, has_mail, team, user } = answer;
+  if (!session.peek()) chooseWorkspace(team.id);
   tokenUntilMs = Date.now() + Math.max(expires_in - TOKEN_MARGIN_S, expires_in / 2) * 1000;
-  session.value = { token, expires_in, has_password, needs_current_password, team, user };
+  session.value = {
+    token,
+    expires_in,
+    has_password,
+    needs_current_password,
+    should_set_password,
+    has_mail,
+    team,
+    user,
+  };
 }
 
 /** Returns a valid token. If the session has ended or is now another user's, the page starts again. */
 export async function token(renew = false): Promise<string> {
   if (renew || Date.now() > tokenUntilMs) {
     const renewed = await web<Session>("token").catch((error) => {
-      if (error.code !== "not_signed_in") throw error;
+      if (!["not_signed_in", "two_factor_required"].includes(error.code)) throw error;
     });
     if (!renewed || renewed.user.id !== myId() || renewed.team.id !== session.peek()?.team.id) {
-      location.assign("/");
+      if (!isSigningOut.peek()) location.assign("/");
       throw new RequestError("not_signed_in");
     }
     adoptSession(renewed);

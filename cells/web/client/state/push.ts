@@ -3,7 +3,7 @@
 import { signal } from "@preact/signals";
 import { RequestError, retrying, web } from "./http";
 import { askForNotifications, permission } from "./notifications";
-import { load, save } from "./storage";
+import { isSavedByAnyone, load, save } from "./storage";
 
 export interface NotificationInfo {
   has_mail: boolean;
@@ -50,8 +50,9 @@ export async function turnPushOn(key: string): Promise<void> {
 export async function turnPushOff(): Promise<void> {
   const subscription = await (await navigator.serviceWorker.getRegistration())?.pushManager.getSubscription();
   if (subscription) await retrying(() => web("notifications/unsubscribe", { endpoint: subscription.endpoint }));
-  await subscription?.unsubscribe();
   setPush(false);
+  // The browser has one subscription for all of its workspaces.
+  if (!isSavedByAnyone("push")) await subscription?.unsubscribe();
 }
 
 /** Subscribes again after each start, because the browser may have a new endpoint and the user a new session. */

@@ -33,3 +33,9 @@ export function namesStartingWith(start: string): string[] {
 export function clearStorage(): void {
   for (const name of namesStartingWith("")) save(name, undefined);
 }
+
+/** Returns whether any of this browser's accounts has stored a value under this name. */
+export function isSavedByAnyone(name: string): boolean {
+  const keys = attempt(() => Object.keys(localStorage)) ?? [];
+  return keys.some((key) => key.startsWith("waggle:") && key.endsWith(`:${name}`));
+}

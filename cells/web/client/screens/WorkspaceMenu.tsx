@@ -1,0 +1,64 @@
+// Switches between the workspaces to which this browser is signed in.
+
+import { Check, ChevronDown, Plus } from "lucide";
+import { retrying, type Session, session, web } from "../state/http";
+import { Icon } from "../ui/Icon";
+import { Dialog, show } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+
+interface SignedIn {
+  team: Session["team"];
+  user: { name: string };
+  has_channel: boolean;
+}
+
+export const signedInWorkspaces = async (channel?: string) =>
+  (await retrying(() => web<{ workspaces: SignedIn[] }>("workspaces", { channel }))).workspaces;
+
+/** The links lead out of /client, so that the page loads again. They also open in a new tab. */
+export function WorkspaceList({ of }: { of: SignedIn[] }) {
+  return (
+    <ul class="workspace-list" aria-label="Your workspaces">
+      {[...of]
+        .sort((one, other) => one.team.name.localeCompare(other.team.name))
+        .map(({ team, user }) => (
+          <li key={team.id}>
+            <a href={`/?team=${team.id}`} aria-current={team.id === session.value?.team.id}>
+              <span class="emblem" aria-hidden="true">
+                {[...team.name][0]?.toUpperCase()}
+              </span>
+              <span class="grow">
+                <bdi>{team.name}</bdi>
+                <small>
+                  <bdi>@{user.name}</bdi>
+                </small>
+              </span>
+              {team.id === session.value?.team.id && <Icon of={Check} />}
+            </a>
+          </li>
+        ))}
+    </ul>
+  );
+}
+
+function Workspaces() {
+  const { value, placeholder } = useLoaded(signedInWorkspaces, []);
+  return (
+    <Dialog label="Workspaces">
+      {value ? <WorkspaceList of={value} /> : placeholder}
+      <a class="button" href="/signin">
+        <Icon of={Plus} size={16} /> Sign in to another workspace
+      </a>
+    </Dialog>
+  );
+}
+
+export function WorkspaceMenu() {
+  return (
+    <button type="button" class="workspace-menu" aria-haspopup="dialog" onClick={() => show(<Workspaces />)}>
+      <span class="visually-hidden">Switch workspace:</span>
+      <bdi>{session.value?.team.name}</bdi>
+      <Icon of={ChevronDown} size={16} />
+    </button>
+  );
+}
