@@ -35,12 +35,14 @@ const ACTIONS: Record<string, string> = {
   "emoji.add": "add the emoji :{name}:",
   "emoji.remove": "remove the emoji :{name}:",
   "emoji.rename": "rename the emoji :{name}:",
+  "export.download": "download an export",
   "export.personal": "export their own data",
   "export.start": "start an export",
   "file.delete": "delete a file",
   "file.unpublish": "revoke a file’s public link",
   "import.start": "start an import",
   "import.upload": "upload an archive",
+  "invitation.accept": "accept an invitation",
   "invitation.create": "create an invitation",
   "invitation.revoke": "revoke an invitation",
   "limits.set": "change the workspace’s limits",
@@ -70,6 +72,9 @@ const ACTIONS: Record<string, string> = {
   "storage.user_quota": "set a personal storage quota to {bytes}",
   "token.create": "create a token for {user}",
   "token.revoke": "revoke a token or webhook",
+  "two_factor.disable": "turn off their two-factor sign-in",
+  "two_factor.enable": "turn on their two-factor sign-in",
+  "two_factor.renew_codes": "renew their recovery codes",
   "two_factor.set": "make two-factor sign-in {mode}",
   "user.create": "create the account of {user}",
   "user.deactivate": "deactivate {user}",
@@ -81,14 +86,20 @@ const ACTIONS: Record<string, string> = {
   "user.reset_two_factor": "reset two-factor sign-in for {user}",
   "user.role": "make {user} {role}",
   "user.send_link": "send a sign-in link to {user}",
+  "user.set_email": "change the email address of {user}",
+  "user.set_password": "set their password",
+  "user.sign_in": "sign in with {kind}",
+  "user.verify_email": "verify their email address",
   "usergroup.add": "add {user} to {usergroup}",
   "usergroup.change": "change {usergroup}",
   "usergroup.create": "create {usergroup}",
   "usergroup.remove": "remove {user} from {usergroup}",
   "webhook.create": "create a webhook for {channel}",
+  "workspace.create": "create the workspace",
   "workspace.delete": "delete the workspace",
   "workspace.rename": "rename the workspace",
   "workspace.transfer": "transfer ownership to {to}",
+  "write_behind.set": "change how messages are stored",
 };
 const IRREGULAR: Record<string, string> = {
   make: "made",
@@ -98,6 +109,12 @@ const IRREGULAR: Record<string, string> = {
   set: "set",
   transfer: "transferred",
   verify: "verified",
+};
+const SIGN_IN_METHODS: Record<string, string> = {
+  password: "a password",
+  link: "a link",
+  invitation: "an invitation",
+  sso: "single sign-on",
 };
 const ROLES: Record<string, string> = {
   owner: "an owner",
@@ -119,7 +136,7 @@ const WORDINGS: Record<string, (text: string, names: Names) => string | undefine
   setting: (setting) => SETTING_LABELS[setting],
   value: valueLabel,
   period: periodInWords,
-  kind: (kind) => kind.replace("-", " "),
+  kind: (kind) => SIGN_IN_METHODS[kind] ?? kind.replace("-", " "),
   mode: (mode) => mode.replace("admins", "only administrators"),
 };
 

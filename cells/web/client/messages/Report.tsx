@@ -6,7 +6,7 @@ import { toTs } from "../state/message";
 import { Field, Form } from "../ui/controls";
 import { closeOverlay, Dialog, toast } from "../ui/overlay";
 
-const NOTE_CHARS_MAX = 500;
+const NOTE_CHARS_MAX = 200;
 
 export const REPORT_KINDS = {
   spam: "Spam",

@@ -55,8 +55,9 @@ function forgetIfGone(channel: string): void {
 }
 
 function applyToWorkspaceSettings({ itemKept, userChanged }: LogEvent): void {
+  // An item that clients may not see, such as a credential, comes without its id.
   const isMyRole = userChanged?.role && userChanged.user === myId();
-  if (isMyRole || itemKept?.id.startsWith("settings:")) inBackground(refreshSettings());
+  if (isMyRole || itemKept?.id?.startsWith("settings:")) inBackground(refreshSettings());
   if (itemKept?.id === "workspace_name" && session.value) {
     const { name, domain } = JSON.parse(String(object(itemKept.item?.preference).value));
     session.value = { ...session.value, team: { ...session.value.team, name, domain } };
@@ -104,6 +105,8 @@ function workspaceEvent(event: LogEvent): void {
     addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
   } else if (userChanged) {
     if (isUserInUse(userChanged.user)) inBackground(refreshUser(userChanged.user));
+  } else if (event.erased?.channel) {
+    forgetConversation(event.erased.channel);
   } else if (renamed) {
     const known = conversation(renamed.channel);
     if (known?.info && !known.isMember) addConversation({ ...known.info, name: renamed.name });

@@ -170,7 +170,7 @@ export class Timeline {
       );
     } else if (reaction) {
       this.update(Number(reaction.targetUs), (old) => withReaction(old, reaction.name, sender, Boolean(reacted)));
-    } else if (itemDropped?.kind === "ITEM_KIND_SHARED_FILE") {
+    } else if (itemDropped?.kind === "ITEM_KIND_SHARED_FILE" && itemDropped.id) {
       const [id, us] = itemDropped.id.split(":");
       const dropped = (old: Message) => old.files?.map((file) => (file.id === id ? { ...file, path: "" } : file));
       this.update(Number(us), (old) => ({ ...old, files: dropped(old) }));

@@ -79,6 +79,8 @@ export interface LogEvent {
   marked?: { channel: string; targetUs: Int64; countable?: Int64; broadcast?: Int64 };
   mentioned?: { channel: string; targetUs: Int64 };
   whispered?: { channel: string; sender?: string; content?: Content; threadUs?: Int64 };
+  /** `channel` is a public channel that was deleted. */
+  erased?: { channel?: string };
   itemKept?: { id: string; item?: Item };
   itemDropped?: { kind?: string; id: string };
 }
