@@ -14,7 +14,9 @@ import { People } from "./People";
 import { Permissions } from "./Permissions";
 import { Retention } from "./Retention";
 import { SecurityPage } from "./Security";
+import { Storage } from "./Storage";
 import { Tokens } from "./Tokens";
+import { Transfer } from "./Transfer";
 import { WorkspacePage } from "./Workspace";
 
 export const GROUPS = ["Access", "Content", "Integrations", "Workspace"] as const;
@@ -42,6 +44,8 @@ export const PAGES: Page[] = [
   { path: "retention", title: "Retention", group: "Content", icon: icons.Hourglass, View: Retention },
   { path: "apps", title: "Apps", group: "Integrations", icon: icons.Blocks, View: Apps, openTo: "install_apps" },
   { path: "tokens", title: "Webhooks and tokens", group: "Integrations", icon: icons.Webhook, View: Tokens },
+  { path: "transfer", title: "Import and export", group: "Workspace", icon: icons.ArrowDownUp, View: Transfer },
+  { path: "storage", title: "Storage", group: "Workspace", icon: icons.HardDrive, View: Storage },
   { path: "audit", title: "Audit log", group: "Workspace", icon: icons.ScrollText, View: Audit },
   { path: "workspace", title: "Name and deletion", group: "Workspace", icon: icons.Settings, View: WorkspacePage },
 ];

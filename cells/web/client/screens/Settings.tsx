@@ -16,6 +16,7 @@ import { closeOverlay, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { setTheme, THEMES, theme } from "../ui/theme";
 import { CurrentPassword, NewPassword } from "./accountFields";
+import { PersonalExport } from "./archives";
 import { EmailSettings } from "./EmailSettings";
 import { NotificationSettings } from "./NotificationSettings";
 import { TwoFactorSettings } from "./TwoFactor";
@@ -163,6 +164,7 @@ const PAGES = {
   Password,
   "Two-factor": TwoFactorSettings,
   Sessions,
+  Data: PersonalExport,
 };
 type Name = keyof typeof PAGES;
 

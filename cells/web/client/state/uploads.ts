@@ -23,6 +23,12 @@ export const uploadsOf = (draft: string) => uploads.value.filter((upload) => upl
 async function transfer(file: File, progress: Signal<number>, abort: AbortSignal): Promise<string> {
   const args = { filename: file.name, length: file.size };
   const target = await api<{ upload_url: string; file_id: string }>("files.getUploadURLExternal", args);
+  await send(target.upload_url, file, progress, abort);
+  return target.file_id;
+}
+
+/** Sends a file's content to its upload URL. */
+export async function send(url: string, file: File, progress: Signal<number>, abort: AbortSignal): Promise<void> {
   abort.throwIfAborted();
   // Unlike fetch, XMLHttpRequest reports the progress of an upload.
   const request = new XMLHttpRequest();
@@ -30,7 +36,7 @@ async function transfer(file: File, progress: Signal<number>, abort: AbortSignal
     progress.value = Math.min(0.99, loaded / total);
   };
   abort.addEventListener("abort", () => request.abort());
-  request.open("POST", pathOf(target.upload_url));
+  request.open("POST", pathOf(url));
   request.setRequestHeader("content-type", "application/octet-stream");
   await new Promise((resolve) => {
     request.onloadend = resolve;
@@ -40,7 +46,6 @@ async function transfer(file: File, progress: Signal<number>, abort: AbortSignal
     throw new RequestError({ 0: "unreachable", 413: "file_too_large" }[request.status] ?? "upload_failed");
   }
   progress.value = 1;
-  return target.file_id;
 }
 
 export function attach(draft: string, file: File): void {

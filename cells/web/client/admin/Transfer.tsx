@@ -1,0 +1,156 @@
+// Exports the workspace, and imports an export from Slack or Waggle.
+
+import { useSignal } from "@preact/signals";
+import { Download, Upload } from "lucide";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { hasStopped, type Job, JobCard, useJobs } from "../screens/archives";
+import { explain } from "../state/errors";
+import { send } from "../state/uploads";
+import { Button } from "../ui/controls";
+import { reporting } from "../ui/overlay";
+import { admin } from "./commands";
+import { ask, Progress, Section, Toggle } from "./parts";
+
+interface Props {
+  jobs: Job[];
+  reload(): void;
+}
+
+function Exports({ jobs, reload }: Props) {
+  const start = (all: boolean, files: boolean) => admin("export.start", { all, files }).finally(reload);
+  const again = ({ id, all, files }: Job) => reporting(admin("archives.delete", { id }).then(() => start(all, files)));
+  const body = (
+    <>
+      <p>An export has everybody's profile and all public channels.</p>
+      <Toggle name="files" label="Include the contents of files" defaultChecked />
+      <Toggle
+        name="all"
+        label="Include my private channels and direct messages"
+        hint="Conversations that you are not in are never included."
+      />
+    </>
+  );
+  const open = () =>
+    ask({ title: "Export the workspace", body, submit: "Start export" }, ({ all, files }) => start(!!all, !!files));
+  const title = ({ all, files }: Job) =>
+    `Public channels${all ? " and your conversations" : ""}${files ? ", with files" : ""}`;
+  return (
+    <Section
+      title="Export"
+      hint="A ZIP file in Slack's format. Only you can download it, for 24 hours."
+      actions={
+        <Button icon={Download} onClick={open}>
+          New export
+        </Button>
+      }
+    >
+      {jobs.length === 0 && <p class="admin-empty">You have no recent exports.</p>}
+      {jobs.map((job) => (
+        <JobCard key={job.id} job={job} title={title(job)} reload={reload}>
+          {hasStopped(job) && (
+            <Button look="small" onClick={() => again(job)}>
+              Run again
+            </Button>
+          )}
+        </JobCard>
+      ))}
+    </Section>
+  );
+}
+
+function ImportCard({ job, reload }: { job: Job; reload(): void }) {
+  const start = (dry_run: boolean, files: boolean) =>
+    admin("import.start", { id: job.id, dry_run, files }).finally(reload);
+  const body = (
+    <>
+      <p>
+        This adds the archive's people, conversations and messages, and cannot be undone. It does not change the
+        profiles, roles or private conversations that are already here.
+      </p>
+      <Toggle
+        name="files"
+        label="Store the files"
+        hint="The server downloads those that the archive only links to."
+        defaultChecked
+      />
+    </>
+  );
+  const open = () =>
+    ask({ title: "Import this archive?", body, submit: "Start import" }, ({ files }) => start(false, !!files));
+  return (
+    <JobCard job={job} title={job.dry_run ? "Preview of an import" : "Import"} reload={reload}>
+      {hasStopped(job) && (
+        <Button look="small" onClick={() => reporting(start(job.dry_run, job.files))}>
+          Run again
+        </Button>
+      )}
+      {job.state === "done" && (
+        <Button look={job.dry_run ? "small primary" : "small"} onClick={open}>
+          {job.dry_run ? "Import" : "Run again"}
+        </Button>
+      )}
+    </JobCard>
+  );
+}
+
+function Imports({ jobs, reload }: Props) {
+  const picker = useRef<HTMLInputElement>(null);
+  const progress = useSignal(0);
+  const [sending, setSending] = useState<{ name: string; abort: AbortController }>();
+  const [error, setError] = useState("");
+  useEffect(() => () => sending?.abort.abort(), [sending]);
+  const picked = async ({ currentTarget }: { currentTarget: HTMLInputElement }) => {
+    const [file, abort] = [currentTarget.files?.[0], new AbortController()];
+    currentTarget.value = "";
+    if (!file) return;
+    progress.value = 0;
+    setError("");
+    setSending({ name: file.name, abort });
+    try {
+      const { id, url } = await admin<{ id: string; url: string }>("import.upload", { bytes: file.size });
+      await send(url, file, progress, abort.signal);
+      await admin("import.start", { id, dry_run: true, files: true });
+    } catch (failure) {
+      if (!abort.signal.aborted) setError(explain(failure));
+    }
+    setSending(undefined);
+    reload();
+  };
+  const action = sending ? (
+    <Button onClick={() => sending.abort.abort()}>Cancel upload</Button>
+  ) : (
+    <Button icon={Upload} onClick={() => picker.current?.click()}>
+      Upload an archive
+    </Button>
+  );
+  return (
+    <Section
+      title="Import"
+      hint="Upload the ZIP file of an export from Slack or Waggle. You see a preview before anything changes."
+      actions={action}
+    >
+      <input ref={picker} type="file" accept=".zip,application/zip" hidden onChange={picked} />
+      {sending && <Progress label={`Uploading ${sending.name}. Stay on this page.`} done={progress.value} total={1} />}
+      {error && (
+        <p class="form-error" role="alert">
+          {error}
+        </p>
+      )}
+      {jobs.length === 0 && !sending && <p class="admin-empty">You have no recent imports.</p>}
+      {jobs.map((job) => (
+        <ImportCard key={job.id} job={job} reload={reload} />
+      ))}
+    </Section>
+  );
+}
+
+export function Transfer() {
+  const { value, placeholder, reload } = useJobs();
+  if (!value) return placeholder;
+  return (
+    <>
+      <Imports jobs={value.filter(({ kind }) => kind === "import")} reload={reload} />
+      <Exports jobs={value.filter(({ kind }) => kind === "export")} reload={reload} />
+    </>
+  );
+}

@@ -1,0 +1,154 @@
+// The user's exports and imports with their progress, and the export of their own data.
+
+import { Download } from "lucide";
+import type { ComponentChildren } from "preact";
+import { useEffect } from "preact/hooks";
+import { retrying, web } from "../state/http";
+import { Button, Form } from "../ui/controls";
+import { dateAndTime, fileSize, plural } from "../ui/format";
+import { Icon } from "../ui/Icon";
+import { reporting } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+
+const POLL_MS = 1000;
+
+interface Summary {
+  counts: { what: string; new: number; known: number }[];
+  skipped: { what: string; why: string; count: number }[];
+}
+
+export interface Job {
+  id: string;
+  kind: "export" | "personal" | "import";
+  state: "queued" | "running" | "done" | "failed" | "interrupted";
+  all: boolean;
+  files: boolean;
+  dry_run: boolean;
+  percent: number;
+  step: string;
+  notes: string[];
+  summary: Summary | null;
+  error: string;
+  bytes: number;
+  url: string | null;
+  created_us: number;
+  expires_us: number;
+}
+
+const isActive = ({ state }: Job) => state === "queued" || state === "running";
+export const hasStopped = ({ state }: Job) => state === "failed" || state === "interrupted";
+
+/** Loads the user's jobs, and does so again while one is unfinished. */
+export function useJobs() {
+  const loaded = useLoaded(
+    async () => (await retrying(() => web<{ archives: Job[] }>("admin/archives.list"))).archives,
+    [],
+  );
+  useEffect(() => {
+    const timer = loaded.value?.some(isActive) ? setTimeout(loaded.reload, POLL_MS) : undefined;
+    return () => clearTimeout(timer);
+  }, [loaded.value]);
+  return loaded;
+}
+
+/** The server names the kinds of objects in the plural. */
+const counted = (count: number, what: string) => plural(count, what.replace(/(?<=ss)es$|s$/, ""), what);
+
+function Result({ job, summary }: { job: Job; summary: Summary }) {
+  const listed = (field: "new" | "known") =>
+    summary.counts.flatMap((count) => (count[field] ? counted(count[field], count.what) : [])).join(", ");
+  const verb = job.kind !== "import" ? "Contains" : job.dry_run ? "Would add" : "Added";
+  return (
+    <>
+      <p role="status">
+        {verb} {listed("new") || "nothing"}. {listed("known") && `Already here: ${listed("known")}.`}
+      </p>
+      {summary.skipped.length > 0 && (
+        <ul>
+          {summary.skipped.map(({ what, why, count }) => (
+            <li key={what + why}>
+              Left out {counted(count, what)}: {why}.
+            </li>
+          ))}
+        </ul>
+      )}
+    </>
+  );
+}
+
+function Outcome({ job }: { job: Job }) {
+  if (job.summary) return <Result job={job} summary={job.summary} />;
+  if (hasStopped(job))
+    return (
+      <p class="form-error" role="alert">
+        {job.state === "failed" ? `Failed: ${job.error}.` : "Interrupted, because its server stopped."}
+        {job.kind === "import" && !job.dry_run && " What was imported is kept. Run it again to finish."}
+      </p>
+    );
+  return (
+    <div>
+      <progress aria-label="Progress" value={job.percent} max={100} />
+      <small>
+        {job.state === "queued" ? "Waiting to start" : [`${job.percent}%`, job.step].filter(Boolean).join(" · ")}
+      </small>
+    </div>
+  );
+}
+
+/** Shows a job. The children are further buttons. */
+export function JobCard(props: { job: Job; title: string; reload(): void; children?: ComponentChildren }) {
+  const { job, title, reload, children } = props;
+  return (
+    <article class="archive" aria-label={title}>
+      <header>
+        <div>
+          <strong>{title}</strong>
+          <small>
+            {job.bytes > 0
+              ? `${fileSize(job.bytes)} · Kept until ${dateAndTime(job.expires_us)}`
+              : `Started ${dateAndTime(job.created_us)}`}
+          </small>
+        </div>
+        {job.url && (
+          <a class="button small primary" href={job.url} download>
+            <Icon of={Download} size={16} /> Download
+          </a>
+        )}
+        {children}
+        <Button look="small" onClick={() => reporting(web("admin/archives.delete", { id: job.id }).finally(reload))}>
+          {isActive(job) ? "Stop" : "Delete archive"}
+        </Button>
+      </header>
+      <Outcome job={job} />
+      {job.notes.length > 0 && (
+        <details>
+          <summary>Details</summary>
+          <ul>
+            {job.notes.map((note, index) => (
+              <li key={index}>{note}</li>
+            ))}
+          </ul>
+        </details>
+      )}
+    </article>
+  );
+}
+
+export function PersonalExport() {
+  const { value, placeholder, reload } = useJobs();
+  if (!value) return placeholder;
+  const job = value.find(({ kind }) => kind === "personal");
+  return (
+    <Form
+      submit={job ? "Export again" : "Export my data"}
+      look={job && ""}
+      onSubmit={() => web("admin/export.personal").finally(reload)}
+    >
+      <p>
+        Get a ZIP file with your profile, settings and files, and the messages that you wrote in the conversations that
+        you can read. Only you can download it, for 24 hours.
+      </p>
+      {job && <JobCard job={job} title="Your data" reload={reload} />}
+    </Form>
+  );
+}
