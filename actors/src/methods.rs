@@ -2,6 +2,8 @@
 //!
 //! Scopes are alternatives: one is enough. Methods on conversations also check the scope for the kind of conversation.
 
+mod admin;
+
 use actors_api::chat::{scheduled, stream};
 use actors_api::method::{Method, MethodHandler};
 use actors_api::{
@@ -11,6 +13,7 @@ use actors_api::{
 };
 use actors_apps::{block_actions, home, interaction, options, shortcut, token_exchange, uninstall, view};
 use actors_context::rate_limits::Tier;
+use admin::{channels, lists, people};
 
 const READ: &[&str] = &["channels:read", "groups:read", "im:read", "mpim:read"];
 const HISTORY: &[&str] = &["channels:history", "groups:history", "im:history", "mpim:history"];
@@ -52,9 +55,73 @@ macro_rules! method {
 macro_rules! for_apps {
     ($($row:tt)*) => { Method { apps: true, ..method!($($row)*) } };
 }
+/// Describes an `admin.*` method by its name and scope, both without that prefix. It either passes its required
+/// arguments and some fixed ones to a command, or has a handler that runs commands.
+macro_rules! admin {
+    ($name:literal, $scope:literal, $required:expr, $verb:literal $(, $fixed:ident = $value:literal)*) => {
+        admin!($name, $scope, $required, |call| {
+            admin::forward(call, $verb, &$required, &[$((stringify!($fixed), $value)),*])
+        })
+    };
+    ($name:literal, $scope:literal, $required:expr, $run:expr) => {
+        Method {
+            name: concat!("admin.", $name),
+            tier: Tier::T2,
+            scopes: &[concat!("admin.", $scope)],
+            required: &$required,
+            apps: false,
+            run: MethodHandler::Known(|call| Box::pin(admin::checked(call, $run))),
+        }
+    };
+}
 
 /// All methods, sorted by name.
 pub const METHODS: &[Method] = &[
+    admin!("apps.approved.list", "apps:read", [], lists::apps),
+    admin!("apps.uninstall", "apps:write", ["app_id"], "app.remove"),
+    admin!("conversations.archive", "conversations:write", ["channel_id"], "channel.archive"),
+    admin!("conversations.create", "conversations:write", ["name"], channels::create),
+    admin!("conversations.delete", "conversations:write", ["channel_id"], channels::delete),
+    admin!("conversations.getConversationPrefs", "conversations:read", ["channel_id"], channels::get_prefs),
+    admin!("conversations.invite", "conversations:write", ["channel_id", "user_ids"], channels::invite),
+    admin!("conversations.rename", "conversations:write", ["channel_id", "name"], "channel.rename"),
+    admin!("conversations.search", "conversations:read", [], channels::search),
+    admin!(
+        "conversations.setConversationPrefs",
+        "conversations:write",
+        ["channel_id", "prefs"],
+        channels::set_prefs
+    ),
+    admin!("conversations.unarchive", "conversations:write", ["channel_id"], "channel.unarchive"),
+    admin!("emoji.add", "teams:write", ["name", "url"], "emoji.add"),
+    admin!("emoji.addAlias", "teams:write", ["alias_for", "name"], "emoji.add"),
+    admin!("emoji.list", "teams:read", [], lists::emoji),
+    admin!("emoji.remove", "teams:write", ["name"], "emoji.remove"),
+    admin!("emoji.rename", "teams:write", ["name", "new_name"], "emoji.rename"),
+    admin!("teams.admins.list", "teams:read", [], people::admins),
+    admin!("teams.list", "teams:read", [], lists::teams),
+    admin!("teams.owners.list", "teams:read", [], people::owners),
+    admin!("teams.settings.info", "teams:read", [], lists::team),
+    admin!("teams.settings.setName", "teams:write", ["name"], "workspace.rename"),
+    admin!("usergroups.addChannels", "usergroups:write", ["channel_ids", "usergroup_id"], "usergroup.add"),
+    admin!("usergroups.listChannels", "usergroups:read", ["usergroup_id"], lists::group_channels),
+    admin!(
+        "usergroups.removeChannels",
+        "usergroups:write",
+        ["channel_ids", "usergroup_id"],
+        "usergroup.remove"
+    ),
+    admin!("users.assign", "users:write", ["user_id"], people::assign),
+    admin!("users.invite", "users:write", ["email"], people::invite),
+    admin!("users.list", "users:read", [], people::list),
+    admin!("users.remove", "users:write", ["user_id"], "user.deactivate"),
+    admin!("users.session.invalidate", "users:write", ["session_id"], people::end_session),
+    admin!("users.session.list", "users:read", [], people::sessions),
+    admin!("users.session.reset", "users:write", ["user_id"], people::reset),
+    admin!("users.session.resetBulk", "users:write", ["user_ids"], people::reset_bulk),
+    admin!("users.setAdmin", "users:write", ["user_id"], "user.role", role = "admin"),
+    admin!("users.setOwner", "users:write", ["user_id"], "user.role", role = "owner"),
+    admin!("users.setRegular", "users:write", ["user_id"], "user.role", role = "member"),
     Method {
         name: "api.test",
         tier: Tier::T4,
@@ -236,12 +303,12 @@ mod tests {
         for method in METHODS {
             assert_eq!(find(method.name).map(|found| found.name), Some(method.name), "the table is sorted");
         }
-        assert!(find("admin.users.remove").is_none());
+        assert!(find("admin.users.setExpiration").is_none());
         assert!(find("").is_none());
     }
 
     #[test]
-    fn default_scopes_allow_every_method() {
+    fn default_scopes_allow_every_method_but_those_of_administrators() {
         for method in METHODS {
             // Only app-level tokens have this scope, and it is their only one.
             let kinds = match method.scopes {
@@ -252,7 +319,12 @@ mod tests {
                 let defaults = Scopes::default_for(*kind);
                 let is_allowed =
                     method.scopes.is_empty() || method.scopes.iter().any(|scope| defaults.has(scope));
-                assert!(is_allowed, "{kind:?} tokens may not call {}", method.name);
+                assert_eq!(
+                    is_allowed,
+                    !method.name.starts_with("admin."),
+                    "{kind:?} tokens and {}",
+                    method.name
+                );
             }
         }
     }

@@ -21,6 +21,8 @@ from node import STEP_MAX_S, Node, first_line, morphism
 TOP = pathlib.Path(__file__).resolve().parents[2]
 STEPS = json.loads((TOP / "tests/golden/tour.json").read_text())
 MANIFEST = {"display_information": {"name": "robo"}, "features": {"unfurl_domains": ["tea.example"]}}
+ADMIN_FAMILIES = ("apps", "conversations", "teams", "usergroups", "users")
+ADMIN_SCOPES = ",".join(f"admin.{family}:read,admin.{family}:write" for family in ADMIN_FAMILIES)
 
 
 def plain(answer):
@@ -93,6 +95,8 @@ class Tour:
         app = dict(line.split("=", 1) for line in lines)
         tokens = {name: node.user(name, "--email", f"{name}@example.org")[1] for name in ("ann", "bob")}
         tokens |= {"robo": app["SLACK_BOT_TOKEN"], "program": app["SLACK_APP_TOKEN"], "nobody": None}
+        node.user("olga", "--role", "owner")
+        tokens["olga"] = node.admin("token", "create", "--workspace", "demo", "--user", "olga", "--scope", ADMIN_SCOPES)
         node.admin("emoji", "add", "tea", "--workspace", "demo", "--url", "https://tea.example/tea.png")
         self.people = {name: kind(token, node.api_url) for name, token in tokens.items()}
         self.known = {"soon": int(time.time()) + 3600, "app_token": app["SLACK_APP_TOKEN"]}

@@ -4,6 +4,7 @@
 mod access;
 mod access_matrix;
 mod admin;
+mod admin_commands;
 mod apps;
 mod assistant;
 mod block_actions;

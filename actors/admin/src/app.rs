@@ -1,19 +1,24 @@
 //! The commands for apps. An app consists of a bot, event subscriptions, commands and tokens.
 
-use crate::command::{Arguments, Command, Definition, Effect, Right, define};
+pub(crate) mod guard;
+pub(crate) mod upkeep;
+
+use crate::command::{Arguments, Command, Definition, Effect, Right, Secret, define};
+use crate::manager::{Manager, managed};
 use crate::{AdminError, arguments, find};
 use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
 use actors_apps::manifest::{AppPlan, Manifest};
-use actors_apps::{event_scopes, install, oauth};
+use actors_apps::{event_scopes, install, manifest, oauth};
 use actors_context::Context;
 use actors_context::app_registry::{app_settings, is_uninstalled};
 use actors_edge::edge_cache;
+use actors_model::access::InWorkspace;
 use actors_model::login;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
-use proto::id::UserId;
+use proto::id::{UserId, WorkspaceId};
 use proto::v1::{App, SlashCommand, TokenKind};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -22,6 +27,8 @@ use std::collections::BTreeMap;
 /// Number of random bytes in a secret.
 const SECRET_BYTES: usize = 16;
 const BOT_TOKEN: &str = "SLACK_BOT_TOKEN";
+/// Maximum number that is appended to a handle which the bots of removed apps have.
+const HANDLE_NUMBER_MAX: usize = 100;
 
 pub(crate) const COMMANDS: &[Definition<Context>] =
     &[define::<Create>(), define::<Change>(), define::<Install>(), define::<List>()];
@@ -46,12 +53,14 @@ impl Command for Create {
     const WORDS: &'static str = "app create";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::InstallApps);
     type Target = Context;
     type Output = Changed;
 
     async fn run(self, context: &Context) -> Result<Changed, AdminError> {
         let workspace = find::workspace(context, &self.workspace).await?;
-        let plan = plan(self.manifest.unwrap_or_default())?;
+        let mut plan = plan(self.manifest.unwrap_or_default())?;
+        plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
         let [signing_secret, client_secret] = [(); 2].map(|()| auth::secret::<SECRET_BYTES>(context));
         let (name, scopes, uses_oauth) =
@@ -101,23 +110,20 @@ arguments! {
         /// Slack app manifest, in YAML or JSON.
         #[arg(long, value_name = "FILE")]
         manifest: Value,
+        /// One of the bot's valid tokens. An administrator needs it if the bot sees more than they do.
+        #[arg(skip)]
+        current_token: Option<Secret>,
     }
 }
 
-impl Command for Change {
-    const VERB: &'static str = "app.change";
-    const WORDS: &'static str = "app change";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Changed;
+managed!(Change, "app.change", "app change", ManageWorkspace, Change, Administer, Changed);
 
-    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Change {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let (context, workspace) = (manager.context, manager.workspace.clone());
         let plan = plan(self.manifest)?;
-        let bot = find::user(context, &workspace, &self.user).await?;
-        let existing = app_settings(context, &Context::user(&workspace, &bot)).await?;
-        let existing = existing.ok_or(AdminError::NotFound { kind: "app", name: self.user })?;
+        let (bot, existing) = find_app(manager, &self.user).await?;
+        guard::check(manager, &bot, &plan.scopes, self.current_token.as_ref()).await?;
         let scopes = plan.scopes.clone();
         let (app, commands) =
             settings_and_commands(plan, &bot, existing.signing_secret, existing.client_secret);
@@ -197,6 +203,7 @@ impl Command for List {
     const WORDS: &'static str = "app list";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Apps;
 
@@ -245,7 +252,38 @@ struct Listed {
     installed: bool,
 }
 
+/// Finds an app by its id, or by its bot's name or id.
+async fn find_app(manager: &Manager<'_>, name: &str) -> Result<(UserId, App), AdminError> {
+    let by_id = edge_cache::current(manager.context, &manager.workspace).await?.read(|directory| {
+        directory.bots().find(|(_, row)| login::app_id(row) == name).map(|(bot, _)| bot.to_string())
+    });
+    let bot = manager.user(by_id.as_deref().unwrap_or(name)).await?;
+    let app = app_settings(manager.context, &Context::user(&manager.workspace, &bot)).await?;
+    Ok((bot, app.ok_or_else(|| AdminError::NotFound { kind: "app", name: name.to_owned() })?))
+}
+
+/// Returns the handle for a new bot. A removed app's bot keeps its handle, so its successor's gets a number.
+async fn free_handle(context: &Context, workspace: &WorkspaceId, wanted: &str) -> Result<String, AdminError> {
+    let mut handle = wanted.to_owned();
+    for number in 2..=HANDLE_NUMBER_MAX {
+        let holder = match find::user(context, workspace, &handle).await {
+            Err(AdminError::NotFound { .. }) => break,
+            found => found?,
+        };
+        if !is_uninstalled(context, &Context::user(workspace, &holder)).await? {
+            break;
+        }
+        handle = format!("{wanted}-{number}");
+    }
+    Ok(handle)
+}
+
+/// Validates a manifest, which is an object or the text of one.
 fn plan(manifest: Value) -> Result<AppPlan, AdminError> {
+    let manifest = match manifest {
+        Value::String(text) => manifest::text::parse(&text).map_err(AdminError::Usage)?,
+        parsed => parsed,
+    };
     let Value::Object(manifest) = manifest else {
         return Err(AdminError::Usage(
             "the manifest is empty, or is not an object in Slack's app manifest format".to_owned(),

@@ -1,25 +1,36 @@
 //! The commands that create, join, list and describe channels. No description holds the content of a message.
 
+pub(crate) mod changes;
+
 use crate::command::{Command, Definition, Effect, Right, define};
+use crate::manager::{Manager, Text, managed, one_of};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, find, users};
 use actors_api::provision::invite;
+use actors_channel::channel::load;
 use actors_context::Context;
 use actors_conversations::create_conversation::{self, NewConversation};
-use actors_store::{MessageRange, message_pages};
+use actors_model::access::{GENERAL, InConversation, Place};
+use actors_model::command::Operation;
+use actors_model::names;
+use actors_store::{MessageRange, READ_ROWS_MAX, message_pages};
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::{self, Micros};
 use proto::v1::{ConversationKind, ConversationRow, MessageRow};
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// Maximum number of a channel's members in its description.
 const MEMBERS_MAX: usize = 50;
 /// Number of a channel's newest messages in its description.
 const MESSAGES_MAX: usize = 10;
+/// The filters of a list.
+const KINDS: [&str; 2] = ["public", "private"];
+const STATES: [&str; 2] = ["active", "archived"];
 
 pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<List>(), define::<Join>(), define::<Show>()];
+    &[define::<Create>(), define::<List>(), define::<Join>(), define::<Members>(), define::<Show>()];
 
 arguments! {
     /// Create a channel and print its id.
@@ -32,20 +43,22 @@ arguments! {
         /// Make the channel invitation-only.
         #[arg(long)]
         private: bool,
+        /// What the channel is for.
+        #[arg(long, value_name = "TEXT")]
+        purpose: Option<Text>,
     }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "channel.create";
-    const WORDS: &'static str = "channel create";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Created;
+managed!(Create, "channel.create", "channel create", ManageWorkspace, Change, Administer, Created);
 
-    async fn run(self, context: &Context) -> Result<Created, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let id = create_channel(context, &workspace, &self.name, self.private, None).await?;
+impl Create {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
+        let workspace = &manager.workspace;
+        let id =
+            create_channel(manager.context, workspace, &self.name, self.private, manager.sender()).await?;
+        if let Some(Text(purpose)) = self.purpose.filter(|text| !text.0.is_empty()) {
+            changes::execute(manager, &id, Operation::SetPurpose { purpose }).await?;
+        }
         Ok(Created { id: id.to_string(), name: self.name, workspace: workspace.to_string() })
     }
 }
@@ -63,34 +76,55 @@ arguments! {
         /// Workspace name or id.
         #[arg(long)]
         workspace: String,
+        /// List only the channels with this text in their name.
+        #[arg(long, value_name = "TEXT")]
+        query: Option<String>,
+        /// List only the channels of this kind.
+        #[arg(long, value_parser = KINDS)]
+        kind: Option<String>,
+        /// List only the channels in this state.
+        #[arg(long, value_parser = STATES)]
+        state: Option<String>,
+        /// Maximum number of rows in a page.
+        #[arg(skip)]
+        limit: Option<u64>,
         /// The `next` of the previous page.
         #[arg(skip)]
         after: Option<String>,
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "channel.list";
-    const WORDS: &'static str = "channel list";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Page<Listed>;
+managed!(List, "channel.list", "channel list", Observe, Read, Administer, Page<Listed>);
 
-    async fn run(self, context: &Context) -> Result<Page<Listed>, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let page = context.store.conversations(&workspace, page::after(self.after)?, PAGE_ROWS).await?;
-        let is_channel = |row: &ConversationRow| {
-            matches!(row.kind(), ConversationKind::Public | ConversationKind::Private)
+impl List {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
+        let (wanted_kind, state) = (self.kind.as_deref(), self.state.as_deref());
+        one_of("kind", wanted_kind, &KINDS)?;
+        one_of("state", state, &STATES)?;
+        let query = names::fold(self.query.unwrap_or_default().trim().trim_start_matches('#'));
+        let own = memberships(manager).await?;
+        let is_wanted = |id: &ConversationId, row: &ConversationRow| {
+            let place = Place::new(row, own.contains(id));
+            manager.admin.is_none_or(|admin| admin.actor().may_in(place, InConversation::See).is_ok())
+                && wanted_kind.map_or(KINDS.contains(&kind(row)), |wanted| wanted == kind(row))
+                && state.is_none_or(|state| (state == "archived") == row.archived)
+                && names::fold(&row.name).contains(&query)
         };
-        let rows = page.rows.iter().filter(|(_, row)| is_channel(row)).map(|(id, row)| Listed {
-            id: id.to_string(),
-            name: row.name.clone(),
-            private: row.kind() == ConversationKind::Private,
-            archived: row.archived,
-            members: row.members,
+        let read = |after| manager.context.store.conversations(&manager.workspace, after, PAGE_ROWS);
+        let (mut found, mut next) = page::scan(read, page::after(self.after)?, self.limit, is_wanted).await?;
+        // The cursor is always a listed channel, so that it does not reveal a hidden conversation.
+        while found.is_empty() && next.is_some() {
+            (found, next) = page::scan(read, next, self.limit, is_wanted).await?;
+        }
+        let next = next.and(found.last().map(|(id, _)| id.clone()));
+        let rows = found.into_iter().map(|(id, row)| {
+            let (private, created) = (row.kind() == ConversationKind::Private, row.created_us / 1_000_000);
+            let (general, announcement) = (!private && row.name == GENERAL, row.posting.is_some());
+            let ConversationRow { name, archived, members, purpose, creator, .. } = row;
+            let details = manager.admin.map(|_| Details { purpose, creator, created, general, announcement });
+            Listed { id: id.to_string(), name, private, archived, members, details }
         });
-        Ok(Page::new("channels", rows.collect(), &page))
+        Ok(Page::until("channels", rows.collect(), next))
     }
 }
 
@@ -101,6 +135,74 @@ struct Listed {
     private: bool,
     archived: bool,
     members: u32,
+    /// Only for administrators, because scripts read the columns of an operator's list.
+    #[serde(flatten)]
+    details: Option<Details>,
+}
+
+#[derive(Serialize)]
+struct Details {
+    purpose: String,
+    creator: String,
+    created: u64,
+    general: bool,
+    announcement: bool,
+}
+
+/// Returns the conversations of which an administrator is a member.
+async fn memberships(manager: &Manager<'_>) -> Result<BTreeSet<ConversationId>, AdminError> {
+    let (store, workspace, mut own) = (&manager.context.store, &manager.workspace, BTreeSet::new());
+    let Some(user) = manager.sender() else { return Ok(own) };
+    let joined = load::all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
+    let ids: Vec<ConversationId> =
+        joined.into_iter().filter(|(_, row)| !row.left).map(|(id, _)| id).collect();
+    // The user's log learns of a removal later than the conversation does.
+    for batch in ids.chunks(PAGE_ROWS) {
+        let rows = store.memberships(workspace, user, batch.to_vec()).await?;
+        own.extend(batch.iter().zip(rows).filter_map(|(id, row)| row.map(|_| id.clone())));
+    }
+    Ok(own)
+}
+
+arguments! {
+    /// List a channel's members.
+    struct Members {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Channel name or id.
+        #[arg(long)]
+        channel: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+managed!(
+    Members,
+    "channel.members",
+    "channel members",
+    ManageWorkspace,
+    Read,
+    Administer,
+    Page<users::Listed>
+);
+
+impl Members {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<users::Listed>, AdminError> {
+        let (store, workspace) = (&manager.context.store, &manager.workspace);
+        let log = Context::conversation(workspace, &manager.channel(&self.channel).await?);
+        let page = store.members(&log, page::after(self.after)?, PAGE_ROWS).await?;
+        let mut rows = Vec::new();
+        for (id, _) in &page.rows {
+            rows.push(users::Listed::for_manager(
+                manager,
+                id,
+                store.user(workspace, id).await?.unwrap_or_default(),
+            ));
+        }
+        Ok(Page::new("members", rows, &page))
+    }
 }
 
 arguments! {
@@ -118,20 +220,17 @@ arguments! {
     }
 }
 
-impl Command for Join {
-    const VERB: &'static str = "channel.join";
-    const WORDS: &'static str = "channel join";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Joined;
+managed!(Join, "channel.join", "channel join", ManageWorkspace, Change, Administer, Joined);
 
-    async fn run(self, context: &Context) -> Result<Joined, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        let channel = find::channel(context, &workspace, &self.channel).await?;
+impl Join {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Joined, AdminError> {
+        let user = find::user(manager.context, &manager.workspace, &self.user).await?;
+        let channel = match manager.admin {
+            Some(_) => changes::allowing(manager, &self.channel, InConversation::Join).await?,
+            None => manager.channel(&self.channel).await?,
+        };
         // An invitation by the system also works for a private channel.
-        let joined = invite(context, &workspace, &channel, &user).await?;
+        let joined = invite(manager.context, &manager.workspace, &channel, &user).await?;
         Ok(Joined { id: channel.to_string(), user: user.to_string(), joined })
     }
 }

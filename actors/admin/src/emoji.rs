@@ -1,18 +1,26 @@
 //! The commands for a workspace's custom emoji.
 
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::{AdminError, arguments, find};
+use crate::command::{Definition, Secret, define};
+use crate::manager::{Changed, Manager, managed};
+use crate::page::{self, PAGE_ROWS, Page};
+use crate::{AdminError, arguments};
+use actors_api::account::base_url;
+use actors_api::items::ITEMS_MAX;
 use actors_context::Context;
-use actors_model::command::{Command as LogCommand, Operation};
-use actors_model::item_table::PutCondition;
+use actors_files::emoji as images;
+use actors_model::command::Operation;
+use actors_model::item_table::{ITEM_ID_BYTES_MAX, PutCondition};
 use actors_model::names;
-use proto::id::WorkspaceId;
+use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use proto::v1::item_row::What;
 use proto::v1::{Emoji, ItemKind, ItemRow};
 use serde::Serialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Add>(), define::<Remove>()];
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Add>(), define::<Rename>(), define::<Remove>(), define::<List>()];
 
 arguments! {
     /// Add an emoji and print its name.
@@ -23,37 +31,27 @@ arguments! {
         #[arg(long)]
         workspace: String,
         /// URL of the emoji's image.
-        #[arg(long, required_unless_present = "alias_for", conflicts_with = "alias_for")]
+        #[arg(long, required_unless_present_any = ["alias_for", "image"], conflicts_with = "alias_for")]
         url: Option<Secret>,
         /// Make the new emoji an alias for this one.
         #[arg(long, value_name = "EMOJI")]
         alias_for: Option<String>,
+        /// A PNG, JPEG or GIF image of at most 512 KiB, which Waggle stores and serves.
+        #[arg(long, value_name = "FILE", conflicts_with_all = ["url", "alias_for"])]
+        image: Option<Value>,
     }
-}
 
-impl Command for Add {
-    const VERB: &'static str = "emoji.add";
-    const WORDS: &'static str = "emoji add";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let id = stored_name(&self.name)?;
-        if self.url.is_some() == self.alias_for.is_some() {
-            return Err(AdminError::Usage("an emoji requires exactly one of url and alias_for".to_owned()));
-        }
-        let url = self.url.map(|url| url.expose().to_owned()).unwrap_or_default();
-        let alias_for = names::compose(&self.alias_for.unwrap_or_default());
-        let item = ItemRow { what: Some(What::Emoji(Emoji { url, alias_for })), ..ItemRow::default() };
-        change(context, &workspace, Operation::Keep { id: id.clone(), item, when: PutCondition::Absent }, id)
-            .await
+    /// Rename an emoji and print its new name. Messages and reactions keep the old name.
+    struct Rename {
+        /// The emoji's name.
+        name: String,
+        /// The new name.
+        new_name: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
     }
-}
 
-arguments! {
     /// Remove an emoji and print its name.
     struct Remove {
         /// The emoji's name.
@@ -62,49 +60,161 @@ arguments! {
         #[arg(long)]
         workspace: String,
     }
+
+    /// List a workspace's custom emoji.
+    struct List {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Maximum number of rows in a page.
+        #[arg(skip)]
+        limit: Option<u64>,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+managed!(Add, "emoji.add", "emoji add", ManageWorkspace, Change, EditEmoji, Changed);
+managed!(Rename, "emoji.rename", "emoji rename", ManageWorkspace, Change, EditEmoji, Changed);
+managed!(Remove, "emoji.remove", "emoji remove", ManageWorkspace, Change, EditEmoji, Changed);
+managed!(List, "emoji.list", "emoji list", ManageWorkspace, Read, EditEmoji, Page<Listed>);
+
+impl Add {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let (context, id) = (manager.context, stored_name(&self.name)?);
+        let (mut url, mut alias_for) = (String::new(), String::new());
+        if manager.admin.is_some() && all(manager).await?.len() >= ITEMS_MAX {
+            return Err(AdminError::Usage(format!("the workspace has {ITEMS_MAX} emoji; remove one first")));
+        }
+        match (&self.url, &self.alias_for, &self.image) {
+            (Some(given), None, None) => {
+                url = given.expose().to_owned();
+                if manager.admin.is_some() && !url.starts_with("https://") && !url.starts_with("http://") {
+                    return Err(AdminError::Usage("url must start with https:// or http://".to_owned()));
+                }
+            }
+            (None, Some(other), None) => alias_for = names::compose(other.trim_matches(':')),
+            (None, None, Some(image)) => {
+                let stored =
+                    Box::pin(images::add(context, &manager.workspace, image.as_str().unwrap_or_default()));
+                let path = stored.await.map_err(|failure| image_error(&failure))?;
+                url = format!("{}files-pub/{path}", base_url(context));
+            }
+            _ => {
+                let why = "an emoji requires exactly one of url and alias_for, or else an image";
+                return Err(AdminError::Usage(why.to_owned()));
+            }
+        }
+        if alias_for == id {
+            return Err(AdminError::Usage("an emoji cannot be an alias for itself".to_owned()));
+        }
+        let added = insert(manager, &id, Emoji { url: url.clone(), alias_for }).await;
+        if self.image.is_some() && added.as_ref().is_err_and(|refusal| *refusal != Refusal::Unknown) {
+            images::remove(context, &manager.workspace, &url).await;
+        }
+        added?;
+        Ok(Changed { id })
+    }
 }
 
-impl Command for Remove {
-    const VERB: &'static str = "emoji.remove";
-    const WORDS: &'static str = "emoji remove";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Changed;
+impl Rename {
+    /// The old name is removed last, so an interrupted command can be repeated.
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let (old, id, known) = (stored_name(&self.name)?, stored_name(&self.new_name)?, all(manager).await?);
+        if let Some(emoji) = known.get(&old) {
+            if old == id || known.get(&id) != Some(emoji) {
+                insert(manager, &id, emoji.clone()).await?;
+            }
+            for (name, other) in &known {
+                if other.alias_for == old {
+                    let alias = Emoji { url: String::new(), alias_for: id.clone() };
+                    manager.put(name, What::Emoji(alias), PutCondition::Either).await?;
+                }
+            }
+        }
+        remove(manager, &old).await?;
+        Ok(Changed { id })
+    }
+}
 
-    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let id = stored_name(&self.name)?;
-        change(context, &workspace, Operation::Drop { kind: ItemKind::Emoji, id: id.clone() }, id).await
+impl Remove {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let (id, mut known) = (stored_name(&self.name)?, all(manager).await?);
+        remove(manager, &id).await?;
+        let url = known.remove(&id).unwrap_or_default().url;
+        let blob = images::blob(&manager.workspace, &url);
+        if known.values().all(|other| images::blob(&manager.workspace, &other.url) != blob) {
+            images::remove(manager.context, &manager.workspace, &url).await;
+        }
+        Ok(Changed { id })
+    }
+}
+
+impl List {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
+        let read = |after| manager.context.store.items(&manager.log(), ItemKind::Emoji, after, PAGE_ROWS);
+        let (found, next) = page::scan(read, self.after, self.limit, |_: &String, _: &ItemRow| true).await?;
+        let rows = found.into_iter().filter_map(|(name, row)| {
+            let What::Emoji(Emoji { url, alias_for }) = row.what? else { return None };
+            Some(Listed { name, url, alias_for, creator: row.creator, created: row.created_us / 1_000_000 })
+        });
+        Ok(Page::until("emoji", rows.collect(), next))
     }
 }
 
 #[derive(Serialize)]
-struct Changed {
-    id: String,
+struct Listed {
+    name: String,
+    url: String,
+    alias_for: String,
+    creator: String,
+    created: u64,
 }
 
-async fn change(
-    context: &Context,
-    workspace: &WorkspaceId,
-    operation: Operation,
-    id: String,
-) -> Result<Changed, AdminError> {
-    match context.execute(Context::workspace(workspace), LogCommand::system("", operation)).await {
-        Ok(_) => Ok(Changed { id }),
-        Err(Refusal::Named("item_exists")) => Err(Refusal::Named("name_taken").into()),
-        Err(Refusal::Named("item_not_found")) => Err(AdminError::NotFound { kind: "emoji", name: id }),
+async fn all(manager: &Manager<'_>) -> Result<BTreeMap<String, Emoji>, AdminError> {
+    let items = manager.items(ItemKind::Emoji).await?.into_iter();
+    Ok(items
+        .filter_map(|(id, what)| if let What::Emoji(emoji) = what { Some((id, emoji)) } else { None })
+        .collect())
+}
+
+async fn insert(manager: &Manager<'_>, id: &str, emoji: Emoji) -> Result<(), Refusal> {
+    match manager.put(id, What::Emoji(emoji), PutCondition::Absent).await {
+        Err(Refusal::Named("item_exists")) => Err(Refusal::Named("name_taken")),
+        result => result,
+    }
+}
+
+async fn remove(manager: &Manager<'_>, id: &str) -> Result<(), AdminError> {
+    match manager.execute(Operation::Drop { kind: ItemKind::Emoji, id: id.to_owned() }).await {
+        Ok(_) => Ok(()),
+        Err(Refusal::Named("item_not_found")) => {
+            Err(AdminError::NotFound { kind: "emoji", name: id.to_owned() })
+        }
         Err(refusal) => Err(refusal.into()),
     }
+}
+
+fn image_error(failure: &Failure) -> AdminError {
+    AdminError::Usage(match failure.code.as_ref() {
+        "bad_image" => "the image is not a valid PNG, JPEG or GIF file".to_owned(),
+        "too_large" => {
+            format!("the image is too large; use a small one of at most {} KiB", images::BYTES_MAX / 1024)
+        }
+        _ if failure.is_retryable() => {
+            return Refusal::Unavailable("cannot store the image".to_owned()).into();
+        }
+        code => format!("cannot store the image ({code}); give its URL instead"),
+    })
 }
 
 /// Returns the emoji's name as reactions use it: lower case, without colons.
 fn stored_name(name: &str) -> Result<String, AdminError> {
     let name = names::compose(name.trim_matches(':'));
-    match names::is_plain(&name, "_+-'") {
+    match (1..=ITEM_ID_BYTES_MAX).contains(&name.chars().count()) && names::is_plain(&name, "_+-'") {
         true => Ok(name),
-        false => Err(AdminError::Usage(
-            "an emoji name may contain only lower-case letters, digits and _+-'".to_owned(),
-        )),
+        false => Err(AdminError::Usage(format!(
+            "an emoji name may contain only lower-case letters, digits and _+-', 1 to {ITEM_ID_BYTES_MAX} of them"
+        ))),
     }
 }

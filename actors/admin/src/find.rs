@@ -1,6 +1,8 @@
 //! Resolves the ids and unique names that operators pass as arguments.
 
 use crate::AdminError;
+use actors_access::auth::{self, Identity};
+use actors_access::visibility;
 use actors_api::provision::find_channel;
 use actors_context::Context;
 use actors_context::workspaces;
@@ -49,6 +51,27 @@ pub(super) async fn channel(
     name: &str,
 ) -> Result<ConversationId, AdminError> {
     find_channel(context, workspace, name).await?.ok_or_else(|| unknown("channel", name))
+}
+
+/// Finds a user whom an administrator may manage, which includes the administrator.
+pub(super) async fn user_for(context: &Context, admin: &Identity, name: &str) -> Result<UserId, AdminError> {
+    let id = user(context, &admin.login.workspace, name).await?;
+    if id != admin.login.user {
+        let target = auth::actor(context, &admin.login.workspace, &id).await?;
+        admin.actor().may_manage(target.ok_or_else(|| unknown("user", name))?)?;
+    }
+    Ok(id)
+}
+
+/// Finds a channel that an administrator may see. A hidden one gives the same error as a missing one.
+pub(super) async fn channel_for(
+    context: &Context,
+    admin: &Identity,
+    name: &str,
+) -> Result<ConversationId, AdminError> {
+    let id = channel(context, &admin.login.workspace, name).await?;
+    let visible = visibility::visible(context, &admin.login, id).await?;
+    visible.map(|channel| channel.id).ok_or_else(|| unknown("channel", name))
 }
 
 /// Finds a conversation's log, a user's log (`user:U…`) or the workspace's log. The workspace may be left out if there

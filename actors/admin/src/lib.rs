@@ -15,6 +15,7 @@ mod emoji;
 mod find;
 mod invitations;
 mod limits;
+mod manager;
 mod page;
 mod retention;
 pub mod revocations;
@@ -22,6 +23,7 @@ mod settings;
 pub mod sign_in;
 mod storage;
 mod tokens;
+mod usergroups;
 mod users;
 mod workspaces;
 mod write_behind;
@@ -51,12 +53,16 @@ const TABLES: &[&[Definition<Context>]] = &[
     audit::COMMANDS,
     audit::workspace::COMMANDS,
     users::COMMANDS,
+    users::sessions::COMMANDS,
     sign_in::COMMANDS,
     accounts::COMMANDS,
     invitations::COMMANDS,
     tokens::COMMANDS,
     channels::COMMANDS,
+    channels::changes::COMMANDS,
+    usergroups::COMMANDS,
     app::COMMANDS,
+    app::upkeep::COMMANDS,
     emoji::COMMANDS,
     archive::commands::COMMANDS,
     archive::contents::COMMANDS,

@@ -1,12 +1,14 @@
 //! One page of a list. If more follow, `next` is the value for the next request's `after`.
 
 use crate::AdminError;
-use actors_store::ListPage;
+use actors_store::{ListPage, StoreFuture};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use std::str::FromStr;
 
 /// Number of rows read for one page. A full page fits the operator socket's line limit.
 pub(crate) const PAGE_ROWS: usize = 250;
+/// Maximum number of reads for one page of a filtered list. After them the page is returned, even if it is empty.
+const SCAN_READS_MAX: usize = 40;
 
 /// A result whose rows are in the field `name`.
 pub(crate) struct Page<Row> {
@@ -20,6 +22,35 @@ impl<Row> Page<Row> {
     pub(crate) fn new<K: ToString, V>(name: &'static str, rows: Vec<Row>, read: &ListPage<K, V>) -> Self {
         Self { name, rows, next: read.rows.last().filter(|_| read.more).map(|(last, _)| last.to_string()) }
     }
+
+    /// Creates the page for the result of [`scan`].
+    pub(crate) fn until(name: &'static str, rows: Vec<Row>, next: Option<impl ToString>) -> Self {
+        Self { name, rows, next: next.map(|key| key.to_string()) }
+    }
+}
+
+/// Reads up to `limit` wanted rows. Also returns the key after which the next page starts, if there may be one.
+pub(crate) async fn scan<K: Clone, V>(
+    read: impl Fn(Option<K>) -> StoreFuture<ListPage<K, V>>,
+    mut after: Option<K>,
+    limit: Option<u64>,
+    is_wanted: impl Fn(&K, &V) -> bool,
+) -> Result<(Vec<(K, V)>, Option<K>), AdminError> {
+    let limit = limit.map_or(PAGE_ROWS, |limit| limit.clamp(1, PAGE_ROWS as u64) as usize);
+    let mut found = Vec::new();
+    for _ in 0..SCAN_READS_MAX {
+        let page = read(after).await?;
+        after = page.rows.last().filter(|_| page.more).map(|(key, _)| key.clone());
+        found.extend(page.rows.into_iter().filter(|(key, row)| is_wanted(key, row)));
+        if found.len() > limit {
+            found.truncate(limit);
+            after = found.last().map(|(key, _)| key.clone());
+        }
+        if found.len() == limit || after.is_none() {
+            break;
+        }
+    }
+    Ok((found, after))
 }
 
 impl<Row: Serialize> Serialize for Page<Row> {

@@ -3,6 +3,7 @@
 use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
 use crate::{AdminError, arguments, find, settings};
 use actors_context::Context;
+use actors_model::access::InWorkspace;
 use actors_retention::{ITEM_ID, Period};
 use proto::id::WorkspaceId;
 use serde::Serialize;
@@ -23,6 +24,7 @@ impl Command for Show {
     const VERB: &'static str = "retention.show";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Setting;
 
@@ -48,6 +50,8 @@ impl Command for Set {
     const WORDS: &'static str = "workspace retention";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Change;
+    // It also deletes the messages of private conversations.
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
     type Target = Context;
     type Output = Setting;
 

@@ -1,25 +1,39 @@
-//! The commands that create, revoke and list tokens, and that create incoming webhooks. The store holds no secrets.
+//! The commands that create, revoke and list tokens and incoming webhooks. The store holds no secrets.
 
+use crate::app::guard;
+use crate::channels::changes;
 use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::page::{PAGE_ROWS, Page};
+use crate::manager::{Manager, managed};
+use crate::page::{self, PAGE_ROWS, Page};
+use crate::users::sessions::is_session;
 use crate::{AdminError, arguments, find};
-use actors_access::auth;
+use actors_access::auth::{self, Identity};
 use actors_api::provision::{create_webhook, issue_token};
+use actors_api::webhook;
 use actors_context::Context;
-use actors_model::access::may_use_credential;
+use actors_model::access::{InConversation, InWorkspace, may_use_credential};
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::scopes::Scopes;
-use proto::id::{UserId, WorkspaceId};
-use proto::v1::TokenKind;
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::v1::{TokenKind, TokenRow};
 use serde::Serialize;
 
 /// A token's id is this prefix and the first digits of its hash. It cannot be used to authenticate.
 const TOKEN_ID_PREFIX: &str = "id-";
 const TOKEN_ID_DIGITS: usize = 16;
+/// Number of a hash's digits in a list's cursor. They are fewer than in an id, as the token may be another workspace's.
+const CURSOR_DIGITS: usize = 14;
+/// Maximum number of scopes in a token that an administrator creates.
+const SCOPES_MAX: usize = 100;
 const NEEDS_BOT: &str = "requires a bot user; create one with `user create --bot`";
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<Revoke>(), define::<List>(), define::<CreateWebhook>()];
+pub(crate) const COMMANDS: &[Definition<Context>] = &[
+    define::<Create>(),
+    define::<Revoke>(),
+    define::<List>(),
+    define::<CreateWebhook>(),
+    define::<ListWebhooks>(),
+];
 
 arguments! {
     /// Create a token and print it.
@@ -36,20 +50,18 @@ arguments! {
         /// Comma-separated scopes. Defaults to all scopes allowed for the token kind.
         #[arg(long, value_delimiter = ',', value_name = "S,...")]
         scope: Vec<String>,
+        /// One of the bot's valid tokens. An administrator needs it if the bot sees more than they do.
+        #[arg(skip)]
+        current_token: Option<Secret>,
     }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "token.create";
-    const WORDS: &'static str = "token create";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Created;
+managed!(Create, "token.create", "token create", ManageWorkspace, Change, Administer, Created);
 
-    async fn run(self, context: &Context) -> Result<Created, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
+impl Create {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
+        let (context, workspace) = (manager.context, manager.workspace.clone());
+        let user = manager.user(&self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         let usage = |why: String| Err(AdminError::Usage(why));
         if row.deactivated {
@@ -63,13 +75,28 @@ impl Command for Create {
             other => return usage(format!("kind must be user, bot or app, not {other:?}")),
         };
         let scope = if self.scope.is_empty() { Scopes::default_for(kind).to_vec() } else { self.scope };
+        if manager.admin.is_some() && scope.len() > SCOPES_MAX {
+            return usage(format!("a token can have at most {SCOPES_MAX} scopes"));
+        }
+        if row.bot {
+            guard::check(manager, &user, &scope, self.current_token.as_ref()).await?;
+        } else if manager.sender().is_some_and(|admin| *admin != user) {
+            return usage("you can create a token only for yourself or for a bot".to_owned());
+        }
         let token = issue_token(context, &workspace, &user, kind, scope.clone()).await?;
-        Ok(Created { token, user: user.to_string(), workspace: workspace.to_string(), scope })
+        Ok(Created {
+            id: token_id(&auth::hash(&token)),
+            token,
+            user: user.to_string(),
+            workspace: workspace.to_string(),
+            scope,
+        })
     }
 }
 
 #[derive(Serialize)]
 struct Created {
+    id: String,
     token: String,
     user: String,
     workspace: String,
@@ -89,10 +116,21 @@ impl Command for Revoke {
     const WORDS: &'static str = "token revoke";
     const RIGHT: Right = Right::Operate;
     const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Revoked;
 
     async fn run(self, context: &Context) -> Result<Revoked, AdminError> {
+        self.apply(context, None).await
+    }
+
+    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Revoked, AdminError> {
+        self.apply(context, Some(admin)).await
+    }
+}
+
+impl Revoke {
+    async fn apply(self, context: &Context, admin: Option<&Identity>) -> Result<Revoked, AdminError> {
         let token = self.token.expose();
         let hash = hash_of_id(context, token).await?.unwrap_or_else(|| auth::hash(token));
         let not_found = || AdminError::NotFound { kind: "token", name: "<redacted>".to_owned() };
@@ -100,6 +138,12 @@ impl Command for Revoke {
         let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&row.workspace), UserId::parse(&row.user)) else {
             return Err(not_found());
         };
+        if let Some(admin) = admin {
+            if workspace != admin.login.workspace {
+                return Err(not_found());
+            }
+            find::user_for(context, admin, user.as_str()).await?;
+        }
         if !row.revoked {
             let command = LogCommand::system("", Operation::RevokeToken { hash });
             context.execute(Context::user(&workspace, &user), command).await?;
@@ -130,41 +174,71 @@ arguments! {
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "token.list";
-    const WORDS: &'static str = "token list";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Page<Listed>;
+managed!(List, "token.list", "token list", ManageWorkspace, Read, Administer, Page<Listed>);
 
-    async fn run(self, context: &Context) -> Result<Page<Listed>, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl List {
+    /// An administrator's list leaves out revoked tokens, webhooks and browser sessions.
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
+        let (context, workspace, lists_all) = (manager.context, &manager.workspace, manager.admin.is_none());
         let only = match &self.user {
-            Some(name) => Some(find::user(context, &workspace, name).await?),
+            Some(name) => Some(find::user(context, workspace, name).await?),
             None => None,
         };
-        let (page, mut rows) = (context.store.tokens(self.after, PAGE_ROWS).await?, Vec::new());
-        for (hash, row) in page.rows.iter().filter(|(_, row)| row.workspace == workspace.as_str()) {
+        let is_wanted = |row: &TokenRow| {
+            only.as_ref().is_none_or(|only| only.as_str() == row.user)
+                && (lists_all || (!row.revoked && webhook_channel(row).is_none()))
+        };
+        let ((found, next), mut rows) = (scan(manager, self.after, is_wanted).await?, Vec::new());
+        for (hash, row) in found {
             let Ok(user) = UserId::parse(&row.user) else { continue };
-            if only.as_ref().is_some_and(|only| *only != user) {
+            if !lists_all && is_session(manager, &user, &hash).await? {
                 continue;
             }
-            let scopes = match Scopes::of(row.kind(), row.scopes.clone()) {
-                Scopes::Default(_) => "default".to_owned(),
-                named => named.joined(),
-            };
-            let kind = match row.kind() {
-                TokenKind::Bot => "bot",
-                TokenKind::App => "app",
-                _ => "user",
-            };
-            let owner = context.store.user(&workspace, &user).await?.unwrap_or_default();
-            let revoked = row.revoked || may_use_credential(&owner, row.created_us).is_err();
-            let (id, user, created) = (token_id(hash), user.to_string(), row.created_us / 1_000_000);
-            rows.push(Listed { id, name: owner.name, user, kind, scopes, created, revoked });
+            let listed = Listed::read(manager, &user, &hash, &row).await?;
+            rows.extend((lists_all || !listed.revoked).then_some(listed));
         }
-        Ok(Page::new("tokens", rows, &page))
+        Ok(Page::until("tokens", rows, next))
+    }
+}
+
+/// Reads a page of the workspace's wanted tokens. The store orders the tokens of all workspaces by their hash.
+async fn scan(
+    manager: &Manager<'_>,
+    after: Option<String>,
+    is_wanted: impl Fn(&TokenRow) -> bool,
+) -> Result<(Vec<(String, TokenRow)>, Option<String>), AdminError> {
+    let read = |after| manager.context.store.tokens(after, PAGE_ROWS);
+    let is_listed =
+        |_: &String, row: &TokenRow| row.workspace == manager.workspace.as_str() && is_wanted(row);
+    let (found, next) = page::scan(read, after, None, is_listed).await?;
+    // `g` sorts after every hexadecimal digit.
+    Ok((found, next.map(|hash| format!("{}g", hash.get(..CURSOR_DIGITS).unwrap_or(&hash)))))
+}
+
+fn webhook_channel(row: &TokenRow) -> Option<ConversationId> {
+    row.scopes.iter().find_map(|scope| scope.strip_prefix(webhook::SCOPE)?.strip_prefix(':')?.parse().ok())
+}
+
+impl Listed {
+    async fn read(
+        manager: &Manager<'_>,
+        user: &UserId,
+        hash: &str,
+        row: &TokenRow,
+    ) -> Result<Self, AdminError> {
+        let owner = manager.context.store.user(&manager.workspace, user).await?.unwrap_or_default();
+        let scopes = match Scopes::of(row.kind(), row.scopes.clone()) {
+            Scopes::Default(_) => "default".to_owned(),
+            named => named.joined(),
+        };
+        let kind = match row.kind() {
+            TokenKind::Bot => "bot",
+            TokenKind::App => "app",
+            _ => "user",
+        };
+        let revoked = row.revoked || may_use_credential(&owner, row.created_us).is_err();
+        let (id, user, created) = (token_id(hash), user.to_string(), row.created_us / 1_000_000);
+        Ok(Self { id, name: owner.name, user, kind, scopes, created, revoked })
     }
 }
 
@@ -199,6 +273,7 @@ impl Command for CreateWebhook {
     const WORDS: &'static str = "webhook create";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Webhook;
 
@@ -211,16 +286,90 @@ impl Command for CreateWebhook {
             return Err(AdminError::Usage(format!("a webhook {NEEDS_BOT}")));
         }
         let (url, token) = create_webhook(context, &workspace, &channel, (&user, &bot)).await?;
-        Ok(Webhook { url, token, channel: channel.to_string(), user: user.to_string() })
+        Ok(Webhook {
+            id: token_id(&auth::hash(&token)),
+            url,
+            token,
+            channel: channel.to_string(),
+            user: user.to_string(),
+        })
+    }
+
+    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Webhook, AdminError> {
+        // A webhook's token reads nothing, so the bot's other conversations do not matter.
+        let channel =
+            changes::allowing(&Manager::of(context, admin), &self.channel, InConversation::Join).await?;
+        Self { channel: channel.to_string(), ..self }.run(context).await
     }
 }
 
 #[derive(Serialize)]
 struct Webhook {
+    id: String,
     url: String,
     token: String,
     channel: String,
     user: String,
+}
+
+arguments! {
+    /// List a workspace's valid webhooks, without their URLs. `token revoke` takes their ids.
+    struct ListWebhooks {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+managed!(
+    ListWebhooks,
+    "webhook.list",
+    "webhook list",
+    ManageWorkspace,
+    Read,
+    Administer,
+    Page<ListedWebhook>
+);
+
+impl ListWebhooks {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<ListedWebhook>, AdminError> {
+        let is_wanted = |row: &TokenRow| !row.revoked && webhook_channel(row).is_some();
+        let ((found, next), mut rows) = (scan(manager, self.after, is_wanted).await?, Vec::new());
+        for (hash, row) in found {
+            let (Ok(bot), Some(target)) = (UserId::parse(&row.user), webhook_channel(&row)) else { continue };
+            let Listed { id, name, user, created, revoked, .. } =
+                Listed::read(manager, &bot, &hash, &row).await?;
+            let (channel, channel_name) = match manager.channel(target.as_str()).await {
+                Err(AdminError::NotFound { .. }) => Default::default(),
+                visible => {
+                    let row = manager.context.store.conversation(&manager.workspace, &visible?).await?;
+                    (target.to_string(), row.unwrap_or_default().name)
+                }
+            };
+            rows.extend((!revoked).then_some(ListedWebhook {
+                id,
+                name,
+                user,
+                channel,
+                channel_name,
+                created,
+            }));
+        }
+        Ok(Page::until("webhooks", rows, next))
+    }
+}
+
+#[derive(Serialize)]
+struct ListedWebhook {
+    id: String,
+    name: String,
+    user: String,
+    /// Empty, like its name, if the caller may not see the channel.
+    channel: String,
+    channel_name: String,
+    created: u64,
 }
 
 /// Returns the id of the token with this hash.

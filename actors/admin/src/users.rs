@@ -1,13 +1,19 @@
-//! The commands that create, deactivate, list and describe users and bots.
+//! The commands that create, rename, deactivate, list and describe users and bots.
+
+pub(crate) mod sessions;
 
 use crate::channels::kind;
 use crate::command::{Command, Definition, Effect, Right, Secret, define};
+use crate::manager::{Changed, Manager, Text, managed, one_of};
 use crate::page::{self, PAGE_ROWS, Page};
 use crate::{AdminError, arguments, find};
-use actors_access::deactivation;
+use actors_access::auth::Identity;
+use actors_access::{deactivation, roles};
 use actors_context::Context;
+use actors_model::access::{InWorkspace, Role};
 use actors_model::command::{Command as LogCommand, Operation};
-use actors_model::workspace_log::profile::GUEST;
+use actors_model::names;
+use actors_model::workspace_log::profile::{GUEST, HANDLE};
 use actors_store::{READ_ROWS_MAX, StoreError};
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId, WorkspaceId};
@@ -16,9 +22,18 @@ use serde::Serialize;
 
 /// Maximum number of a user's conversations in a description.
 const CONVERSATIONS_MAX: usize = 50;
+/// The filters of a list. A `person` is any user but a bot.
+const ROLES: [&str; 6] = ["owner", "admin", "member", "guest", "bot", "person"];
+const STATES: [&str; 2] = ["active", "deactivated"];
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<Deactivate>(), define::<Reactivate>(), define::<List>(), define::<Show>()];
+pub(crate) const COMMANDS: &[Definition<Context>] = &[
+    define::<Create>(),
+    define::<Rename>(),
+    define::<Deactivate>(),
+    define::<Reactivate>(),
+    define::<List>(),
+    define::<Show>(),
+];
 
 arguments! {
     /// Create a user or a bot and print its id.
@@ -37,7 +52,10 @@ arguments! {
         /// Email address. Must be unique in the workspace.
         #[arg(long)]
         email: Option<Secret>,
-        /// Create an administrator.
+        /// The person's role. The default is `member`.
+        #[arg(long, value_parser = ["owner", "admin", "member", "guest"], conflicts_with_all = ["bot", "guest"])]
+        role: Option<String>,
+        /// Create an owner.
         #[arg(skip)]
         admin: Option<bool>,
     }
@@ -48,11 +66,18 @@ impl Command for Create {
     const WORDS: &'static str = "user create";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Created;
 
     async fn run(self, context: &Context) -> Result<Created, AdminError> {
         let workspace = find::workspace(context, &self.workspace).await?;
+        let role = self.role.as_deref().and_then(Role::parse).filter(|_| !self.bot);
+        if role.is_none() && self.role.is_some() {
+            return Err(AdminError::Usage(
+                "role must be owner, admin, member or guest, and a bot has none".to_owned(),
+            ));
+        }
         let email = self.email.map(|email| email.expose().to_owned()).unwrap_or_default();
         let user = NewUser { name: self.name, email, bot: self.bot, admin: self.admin == Some(true) };
         let id = create_user(context, &workspace, &user).await?;
@@ -61,7 +86,19 @@ impl Command for Create {
             let change = LogCommand::system("", Operation::ChangeUser { user: id.clone(), fields });
             context.execute(Context::workspace(&workspace), change).await?;
         }
+        if let Some(role) = role {
+            roles::assign(context, &workspace, None, &id, role).await?;
+        }
         Ok(Created { id: id.to_string(), name: user.name, workspace: workspace.to_string() })
+    }
+
+    async fn run_as(self, context: &Context, _admin: &Identity) -> Result<Created, AdminError> {
+        if !self.bot || self.guest || self.email.is_some() || self.admin == Some(true) {
+            let why =
+                "an administrator can create only a bot, without a role or an address; invite people instead";
+            return Err(AdminError::Usage(why.to_owned()));
+        }
+        self.run(context).await
     }
 }
 
@@ -70,6 +107,42 @@ struct Created {
     id: String,
     name: String,
     workspace: String,
+}
+
+arguments! {
+    /// Change a user's full name, display name or handle.
+    struct Rename {
+        /// User name or id.
+        user: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// The new full name.
+        #[arg(long, value_name = "NAME", required_unless_present_any = ["display_name", "handle"])]
+        real_name: Option<Text>,
+        /// The new display name. An empty one removes it.
+        #[arg(long, value_name = "NAME")]
+        display_name: Option<Text>,
+        /// The new handle, with which the user signs in.
+        #[arg(long)]
+        handle: Option<Text>,
+    }
+}
+managed!(Rename, "user.rename", "user rename", ManageWorkspace, Change, Administer, Changed);
+
+impl Rename {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let user = manager.user(&self.user).await?;
+        let given =
+            [("real_name", self.real_name), ("display_name", self.display_name), (HANDLE, self.handle)];
+        let fields: Vec<_> =
+            given.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.0))).collect();
+        if fields.is_empty() {
+            return Err(AdminError::Usage("real_name, display_name or handle is missing".to_owned()));
+        }
+        manager.execute(Operation::ChangeUser { user: user.clone(), fields }).await?;
+        Ok(Changed { id: user.to_string() })
+    }
 }
 
 arguments! {
@@ -88,13 +161,25 @@ impl Command for Deactivate {
     const WORDS: &'static str = "user deactivate";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Standing;
 
     async fn run(self, context: &Context) -> Result<Standing, AdminError> {
         let workspace = find::workspace(context, &self.workspace).await?;
         let user = find::user(context, &workspace, &self.user).await?;
-        deactivation::deactivate(context, &workspace, &user).await?;
+        deactivation::deactivate_for_operator(context, &workspace, &user).await?;
+        Ok(Standing { id: user.to_string(), deactivated: true })
+    }
+
+    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Standing, AdminError> {
+        let user = find::user_for(context, admin, &self.user).await?;
+        if user == admin.login.user {
+            return Err(AdminError::Usage(
+                "you cannot deactivate yourself; ask another administrator".to_owned(),
+            ));
+        }
+        deactivation::deactivate_as(context, &admin.login.workspace, &admin.login.user, &user).await?;
         Ok(Standing { id: user.to_string(), deactivated: true })
     }
 }
@@ -115,6 +200,7 @@ impl Command for Reactivate {
     const WORDS: &'static str = "user reactivate";
     const RIGHT: Right = Right::ManageWorkspace;
     const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Standing;
 
@@ -122,6 +208,12 @@ impl Command for Reactivate {
         let workspace = find::workspace(context, &self.workspace).await?;
         let user = find::user(context, &workspace, &self.user).await?;
         deactivation::reactivate(context, &workspace, &user).await?;
+        Ok(Standing { id: user.to_string(), deactivated: false })
+    }
+
+    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Standing, AdminError> {
+        let user = find::user_for(context, admin, &self.user).await?;
+        deactivation::reactivate_as(context, &admin.login.workspace, &admin.login.user, &user).await?;
         Ok(Standing { id: user.to_string(), deactivated: false })
     }
 }
@@ -138,43 +230,71 @@ arguments! {
         /// Workspace name or id.
         #[arg(long)]
         workspace: String,
+        /// List only the users with this text in their handle, name or email address.
+        #[arg(long, value_name = "TEXT")]
+        query: Option<String>,
+        /// List only the users with this role.
+        #[arg(long, value_parser = ROLES)]
+        role: Option<String>,
+        /// List only the users in this state.
+        #[arg(long, value_parser = STATES)]
+        state: Option<String>,
+        /// Maximum number of rows in a page.
+        #[arg(skip)]
+        limit: Option<u64>,
         /// The `next` of the previous page.
         #[arg(skip)]
         after: Option<String>,
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "user.list";
-    const WORDS: &'static str = "user list";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Page<Listed>;
+managed!(List, "user.list", "user list", Observe, Read, Administer, Page<Listed>);
 
-    async fn run(self, context: &Context) -> Result<Page<Listed>, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let page = context.store.users(&workspace, page::after(self.after)?, PAGE_ROWS).await?;
-        Ok(Page::new("users", page.rows.iter().map(|(id, row)| Listed::of(id, row.clone())).collect(), &page))
+impl List {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
+        let (wanted_role, state) = (self.role.as_deref(), self.state.as_deref());
+        one_of("role", wanted_role, &ROLES)?;
+        one_of("state", state, &STATES)?;
+        let query = names::fold(self.query.unwrap_or_default().trim().trim_start_matches('@'));
+        let is_wanted = |_: &UserId, row: &UserRow| {
+            let texts = [&row.name, &row.real_name, &row.display_name, &row.email];
+            wanted_role.is_none_or(|wanted| wanted == role(row) || (wanted == "person" && !row.bot))
+                && state.is_none_or(|state| (state == "deactivated") == row.deactivated)
+                && texts.iter().any(|text| names::fold(text).contains(&query))
+        };
+        let read = |after| manager.context.store.users(&manager.workspace, after, PAGE_ROWS);
+        let (found, next) = page::scan(read, page::after(self.after)?, self.limit, is_wanted).await?;
+        let rows = found.into_iter().map(|(id, row)| Listed::for_manager(manager, &id, row));
+        Ok(Page::until("users", rows.collect(), next))
     }
 }
 
 #[derive(Serialize)]
-struct Listed {
+pub(crate) struct Listed {
     id: String,
     name: String,
     real_name: String,
     email: String,
     role: &'static str,
     deactivated: bool,
+    /// Only for administrators, because scripts read the columns of an operator's list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    display_name: Option<String>,
+}
+
+fn role(row: &UserRow) -> &'static str {
+    if row.bot { "bot" } else { Role::of(row).name() }
 }
 
 impl Listed {
     fn of(id: &UserId, row: UserRow) -> Self {
-        let roles = [(row.bot, "bot"), (row.guest, "guest"), (row.admin, "admin")];
-        let role = roles.into_iter().find(|(has, _)| *has).map_or("member", |(_, role)| role);
+        let role = role(&row);
         let UserRow { name, real_name, email, deactivated, .. } = row;
-        Self { id: id.to_string(), name, real_name, email, role, deactivated }
+        Self { id: id.to_string(), name, real_name, email, role, deactivated, display_name: None }
+    }
+
+    pub(crate) fn for_manager(manager: &Manager<'_>, id: &UserId, row: UserRow) -> Self {
+        Self { display_name: manager.admin.map(|_| row.display_name.clone()), ..Self::of(id, row) }
     }
 }
 

@@ -6,6 +6,7 @@ use crate::{retention, write_behind};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::workspaces;
+use actors_model::access::InWorkspace;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_store::READ_ROWS_MAX;
 use cluster::ownership::slots::BLOCKS;
@@ -117,6 +118,7 @@ impl Command for Show {
     const VERB: &'static str = "workspace.show";
     const RIGHT: Right = Right::Inspect;
     const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
     type Target = Context;
     type Output = Shown;
 

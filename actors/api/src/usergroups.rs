@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "name_already_exists", missing: "no_such_subteam" };
 /// Maximum number of members in a group.
-const USERS_MAX: usize = 1000;
+pub const USERS_MAX: usize = 1000;
 
 /// `usergroups.create`.
 pub async fn create(call: &Call) -> ApiResult {
@@ -130,8 +130,7 @@ fn apply_arguments(call: &Call, group: &mut Usergroup) -> Result<(), Failure> {
     if args::text(&call.args, "channels").is_some() {
         group.channels = args::list(&call.args, "channels")?;
     }
-    let plain = |c: char| names::is_word_char(c) || "-_.".contains(c);
-    if !group.handle.chars().all(plain) {
+    if !is_valid_handle(&group.handle) {
         return Err(Failure::named("invalid_handle"));
     }
     Ok(())
@@ -142,9 +141,7 @@ async fn check_unique(call: &Call, log: &LogId, own: &str, group: &Usergroup) ->
     let mut taken = None;
     let compare = |id: String, row: ItemRow| match row.what {
         Some(What::Usergroup(other)) if id != own && taken.is_none() => {
-            let is_same_handle = !group.handle.is_empty() && other.handle == group.handle;
-            let same_name = (other.name == group.name).then_some(ITEM_ERRORS.exists);
-            taken = same_name.or(is_same_handle.then_some("handle_already_exists"));
+            taken = conflict(group, &other);
         }
         _ => {}
     };
@@ -172,4 +169,16 @@ fn group_json(call: &Call, id: &str, row: &ItemRow, disabled: bool, has_users: b
         shape.remove("users");
     }
     Some(shape.into())
+}
+
+/// Returns whether a group may have this handle.
+pub fn is_valid_handle(handle: &str) -> bool {
+    handle.chars().all(|c| names::is_word_char(c) || "-_.".contains(c))
+}
+
+/// Returns the error code if two groups have the same name or handle.
+pub fn conflict(group: &Usergroup, other: &Usergroup) -> Option<&'static str> {
+    let is_same_handle = !group.handle.is_empty() && other.handle == group.handle;
+    let same_name = (other.name == group.name).then_some(ITEM_ERRORS.exists);
+    same_name.or(is_same_handle.then_some("handle_already_exists"))
 }

@@ -33,6 +33,7 @@ pub mod shortcut;
 pub mod socket_mode;
 pub mod token_exchange;
 pub mod uninstall;
+pub mod upkeep;
 pub mod view;
 
 mod compat;

@@ -1,5 +1,7 @@
 //! Parses and validates the parts of Slack's app manifest that Waggle supports. Pure.
 
+pub mod text;
+
 use actors_model::names;
 use actors_model::scopes::BOT_SCOPES;
 use actors_slack::json::Object;

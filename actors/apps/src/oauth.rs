@@ -7,7 +7,7 @@
 use crate::install::{Installation, put_item, remove_expired};
 use crate::{other_workspaces, uninstall};
 use actors_access::auth::Identity;
-use actors_access::{auth, visibility};
+use actors_access::{auth, session_key, visibility};
 use actors_api::{args, provision, webhook};
 use actors_channel::channel::load;
 use actors_context::Context;
@@ -170,12 +170,16 @@ impl AuthorizationRequest {
     /// Approves the request as the user whose token is in `args`. Returns the redirect URL with the code. Errors: token
     /// errors, `not_allowed_token_type`, `not_admin`, `channel_not_found`, and those of [`Installation::put`].
     pub async fn allow(&self, context: &Context, args: &Args) -> Result<String, Failure> {
-        let me = auth::identify(context, &args::text(args, "token").unwrap_or_default()).await?;
+        let token = args::text(args, "token").unwrap_or_default();
+        let me = auth::identify(context, &token).await?;
         if me.kind != TokenKind::User || me.user.bot || me.login.scopes.has(OAUTH_TOKEN_SCOPE) {
             return Err(Failure::named("not_allowed_token_type"));
         }
-        // Users cannot grant scopes that their own token lacks.
-        if let Some(lacks) = self.user_scopes.iter().find(|scope| !me.login.scopes.covers(scope)) {
+        // Users cannot grant scopes that their own token lacks. An administrator's browser session can administer.
+        let administers =
+            token.starts_with(session_key::TOKEN_PREFIX) && me.actor().may(InWorkspace::Administer).is_ok();
+        let has = |scope: &str| me.login.scopes.covers(scope) || (administers && scope.starts_with("admin."));
+        if let Some(lacks) = self.user_scopes.iter().find(|scope| !has(scope)) {
             return Err(Failure::scope(lacks, &me.login.scopes));
         }
         let channel = match args::text(args, "channel") {

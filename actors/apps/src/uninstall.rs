@@ -1,20 +1,22 @@
-//! `apps.uninstall`: removes an app from the caller's workspace.
+//! Removes an app from a workspace: `apps.uninstall` for the app itself, and [`remove`] for an administrator.
 //!
 //! A marker in the bot's log stops events and interactions. The app's settings and its app-level tokens remain, because
 //! its other installations and a later reinstallation need them.
 
 use crate::install::{self, put_item};
 use crate::oauth::{OAUTH_TOKEN_SCOPE, OauthClient};
+use crate::upkeep;
 use actors_api::{ApiResult, Call, args};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::{UNINSTALLED, app_settings};
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
+use actors_model::login::refusal;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_store::{LogId, READ_ROWS_MAX};
-use proto::id::UserId;
+use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
@@ -47,41 +49,69 @@ pub async fn uninstall(call: &Call) -> ApiResult {
     if *workspace != client.workspace {
         install::change(context, workspace, &client.bot, app, Vec::new()).await?;
     }
-    leave_channels(call, &client.bot).await?;
-    revoke_other_tokens(call, &client.bot).await?;
-    revoke(call, call.user(), call.me.login.token_hash.clone()).await?;
+    leave_channels(context, workspace, &client.bot).await?;
+    let own = &call.me.login.token_hash;
+    if let Some(warning) = revoke_other_tokens(context, workspace, &client.bot, own).await? {
+        call.warn("user_tokens_not_revoked", warning.to_owned());
+    }
+    revoke(context, Context::user(workspace, call.user()), own.clone()).await?;
     Ok(Object::new())
 }
 
-async fn leave_channels(call: &Call, bot: &UserId) -> Result<(), Failure> {
-    let read = |after| call.context.store.joined(call.workspace(), bot, after, READ_ROWS_MAX);
-    for (channel, _) in load::all_pages(read).await?.into_iter().filter(|(_, row)| !row.left) {
+/// Uninstalls an app. Unless other workspaces need them, it also frees the app's commands and revokes its app-level
+/// tokens. It can be repeated after a failure, and returns a warning if user tokens may remain.
+pub async fn remove(
+    context: &Context,
+    workspace: &WorkspaceId,
+    bot: &UserId,
+    app: App,
+) -> Result<Option<&'static str>, Refusal> {
+    let log = Context::user(workspace, bot);
+    put_item(context, &log, UNINSTALLED, What::App(App::default()), PutCondition::Absent).await?;
+    if upkeep::other_installations(context, workspace, bot).await?.is_empty() {
+        upkeep::revoke_tokens(context, workspace, bot).await?;
+        install::change(context, workspace, bot, app, Vec::new()).await?;
+    }
+    leave_channels(context, workspace, bot).await?;
+    revoke_other_tokens(context, workspace, bot, "").await
+}
+
+async fn leave_channels(context: &Context, workspace: &WorkspaceId, bot: &UserId) -> Result<(), Refusal> {
+    let read = |after| context.store.joined(workspace, bot, after, READ_ROWS_MAX);
+    for (channel, _) in load::all_pages(read).await.map_err(refusal)?.into_iter().filter(|(_, row)| !row.left)
+    {
         let remove = Command::system("", Operation::Kick { user: bot.clone() });
-        match call.context.execute(call.log(&channel), remove).await {
+        match context.execute(Context::conversation(workspace, &channel), remove).await {
             Ok(_) => {}
             // A direct conversation keeps its members.
             Err(refusal) if refusal.code() == "method_not_supported_for_channel_type" => {}
-            Err(refusal) => return Err(refusal.into()),
+            Err(refusal) => return Err(refusal),
         }
     }
     Ok(())
 }
 
-/// Revokes the bot's tokens and webhooks, and the tokens that users have granted to the app.
-async fn revoke_other_tokens(call: &Call, bot: &UserId) -> Result<(), Failure> {
+/// Revokes the bot's tokens and webhooks, and the tokens that users have granted to the app, except the one with
+/// the hash `spared`. Returns a warning if some may remain.
+async fn revoke_other_tokens(
+    context: &Context,
+    workspace: &WorkspaceId,
+    bot: &UserId,
+    spared: &str,
+) -> Result<Option<&'static str>, Refusal> {
     let (scope, mut after, mut unattributed) = (app_scope(bot), None, 0_usize);
     loop {
-        let page = call.context.store.tokens(after, READ_ROWS_MAX).await?;
+        let page = context.store.tokens(after, READ_ROWS_MAX).await.map_err(refusal)?;
         after = page.rows.last().filter(|_| page.more).map(|(hash, _)| hash.clone());
         for (hash, row) in page.rows {
-            if row.revoked || row.workspace != call.workspace().as_str() || hash == call.me.login.token_hash {
+            if row.revoked || row.workspace != workspace.as_str() || hash == spared {
                 continue;
             }
             let is_bots = row.user == bot.as_str() && row.kind() != TokenKind::App;
             if let Ok(user) = UserId::parse(&row.user)
                 && (is_bots || row.scopes.contains(&scope))
             {
-                revoke(call, &user, hash).await?;
+                revoke(context, Context::user(workspace, &user), hash).await?;
             }
             unattributed += usize::from(is_unattributed(&row));
         }
@@ -89,12 +119,8 @@ async fn revoke_other_tokens(call: &Call, bot: &UserId) -> Result<(), Failure> {
             break;
         }
     }
-    if unattributed > 0 {
-        let message =
-            "user tokens that do not record their app were not revoked; see `waggle admin token list`";
-        call.warn("user_tokens_not_revoked", message.to_owned());
-    }
-    Ok(())
+    let warning = "user tokens that do not record their app were not revoked; see `waggle admin token list`";
+    Ok((unattributed > 0).then_some(warning))
 }
 
 /// Returns whether a user token was issued through OAuth by a version that did not record the app.
@@ -103,9 +129,9 @@ fn is_unattributed(token: &TokenRow) -> bool {
         && !token.scopes.iter().any(|scope| scope.starts_with(APP_SCOPE_PREFIX))
 }
 
-async fn revoke(call: &Call, user: &UserId, hash: String) -> Result<(), Failure> {
+async fn revoke(context: &Context, log: LogId, hash: String) -> Result<(), Refusal> {
     let command = Command::system("", Operation::RevokeToken { hash });
-    call.execute(Context::user(call.workspace(), user), command).await.map(drop)
+    context.execute(log, command).await.map(drop)
 }
 
 /// Removes the marker from a bot's log, if it has one.

@@ -1,7 +1,7 @@
 //! Serves file content to authorized callers.
 
 use super::blobs::BlobReader;
-use super::{BlobNames, FileStore, access, archives, cdn, photos, scan};
+use super::{BlobNames, FileStore, access, archives, cdn, emoji, photos, scan};
 use actors_access::{auth, session_key};
 use actors_context::Context;
 use actors_slack::failure::Failure;
@@ -97,7 +97,7 @@ impl Download {
         self.cache_seconds
     }
     /// Opens a path below `files-pub/`: the workspace and file ids, then the secret that grants public access.
-    /// Profile photos and signed URLs are served there too.
+    /// Profile photos, emoji and signed URLs are served there too.
     pub async fn open_public(context: &Context, address: &str) -> Result<Self, Failure> {
         let not_found = || Failure::named("file_not_found");
         let store = context.files.store().ok_or_else(not_found)?;
@@ -116,6 +116,13 @@ impl Download {
                 signable: None,
                 cache_seconds: None,
             });
+        }
+        if address.starts_with(emoji::PATH_PREFIX) {
+            let (blob, size, format) = emoji::find(store, address).await?.ok_or_else(not_found)?;
+            let (store, name, mimetype) =
+                (store.clone(), format!("emoji.{format}"), format!("image/{format}"));
+            let cache_seconds = Some(emoji::CACHE_SECONDS);
+            return Ok(Self { store, blob, name, mimetype, size, signable: None, cache_seconds });
         }
         let (names, secret) = address.split_once('/').ok_or_else(not_found)?;
         let (workspace, id) = BlobNames::parse(names).ok_or_else(not_found)?;

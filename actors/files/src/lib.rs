@@ -11,6 +11,7 @@ pub mod archives;
 mod compat;
 pub mod content;
 pub mod download;
+pub mod emoji;
 pub mod import;
 pub mod inventory;
 pub mod memory;

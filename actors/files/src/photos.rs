@@ -134,7 +134,7 @@ fn render(bytes: &[u8], crop: Crop) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
 }
 
 /// Decodes an image within [`MEMORY_MAX`], and turns it upright.
-fn decode(bytes: &[u8]) -> Result<DynamicImage, Failure> {
+pub(super) fn decode(bytes: &[u8]) -> Result<DynamicImage, Failure> {
     let mut reader =
         ImageReader::with_format(Cursor::new(bytes), image::guess_format(bytes).map_err(image_failure)?);
     let mut limits = Limits::default();

@@ -209,6 +209,23 @@ impl Snapshot {
             })
         })
     }
+
+    /// Visits the custom emoji, which may have uploaded images.
+    pub fn visit_emoji(&self, mut visit: impl FnMut(&WorkspaceId, &v1::Emoji)) -> Result<(), StoreError> {
+        self.read(|snapshot| {
+            for row in snapshot.open_table(defs::item)?.iter()? {
+                let (key, value) = row?;
+                let what =
+                    open::<v1::ItemRow>("item", key.value(), value.value()).ok().and_then(|row| row.what);
+                if let (Some(What::Emoji(emoji)), Some(workspace)) =
+                    (what, KeyReader::of(key.value()).workspace())
+                {
+                    visit(&workspace, &emoji);
+                }
+            }
+            Ok(())
+        })
+    }
 }
 
 /// A store file that no node uses, open for bulk reads and writes. All methods block.

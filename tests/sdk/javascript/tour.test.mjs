@@ -10,6 +10,8 @@ import { WebClient as WebClient7 } from 'web-api-7';
 import { Node, TOP } from './node.mjs';
 
 const STEPS = JSON.parse(readFileSync(join(TOP, 'tests/golden/tour.json'), 'utf8'));
+const ADMIN_FAMILIES = ['apps', 'conversations', 'teams', 'usergroups', 'users'];
+const ADMIN_SCOPES = ADMIN_FAMILIES.map((family) => `admin.${family}:read,admin.${family}:write`).join(',');
 
 /** Names that the steps use stand for what the first answer that has them says. */
 class Tour {
@@ -19,6 +21,8 @@ class Tour {
     const app = node.app({ display_information: { name: 'robo' }, features: { unfurl_domains: ['tea.example'] } });
     const person = (name) => node.user(name, '--email', `${name}@example.org`).token;
     const tokens = { ann: person('ann'), bob: person('bob'), robo: app.SLACK_BOT_TOKEN, program: app.SLACK_APP_TOKEN };
+    node.user('olga', '--role', 'owner');
+    tokens.olga = node.admin('token', 'create', '--workspace', 'demo', '--user', 'olga', '--scope', ADMIN_SCOPES);
     node.admin('emoji', 'add', 'tea', '--workspace', 'demo', '--url', 'https://tea.example/tea.png');
     const client = (token) => new Client(token, { slackApiUrl: node.api, logLevel: 'error' });
     this.people = { nobody: client(), ...Object.fromEntries(Object.entries(tokens).map(([k, v]) => [k, client(v)])) };

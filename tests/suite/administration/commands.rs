@@ -1,1 +1,105 @@
-//! Administrators' commands.
+//! The commands that need a real node: emoji images over HTTP and in backups, and browser sessions. The others are in
+//! `slack::admin_commands`.
+
+use crate::accounts::browser::{Browser, code};
+use anyhow::{Context, Result};
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::json;
+use tests::harness::Node;
+
+/// Images of one pixel.
+const GIF: &str = "R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAICRAEAOw==";
+const PNG: &str =
+    "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAAAAAA6fptVAAAACklEQVR4nGNgAAAAAgABSK+kcQAAAABJRU5ErkJggg==";
+
+async fn signed_in(node: &Node, name: &str) -> Result<Browser> {
+    let (mut browser, link) =
+        (Browser::at(&node.base_url), node.admin(&["user", "link", "--workspace", "demo", name]).await?);
+    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
+    Ok(browser)
+}
+
+#[tokio::test]
+async fn an_emojis_image_is_served_saved_and_removed() -> Result<()> {
+    let node = Node::start().await?;
+    let mut admin = signed_in(&node, "admin").await?;
+    let [file, backup] =
+        ["b.gif", "backup.zip"].map(|name| node.data.root().join(name).display().to_string());
+    std::fs::write(&file, BASE64_STANDARD.decode(GIF)?)?;
+    node.admin(&["emoji", "add", "b", "--workspace", "demo", "--image", &file]).await?;
+    admin
+        .ok("admin/emoji.add", json!({ "name": "old", "image": format!("data:image/png;base64,{PNG}") }))
+        .await?;
+    admin.ok("admin/emoji.rename", json!({ "name": "old", "new_name": "a" })).await?;
+    assert_eq!(admin.error("admin/emoji.add", json!({ "name": "a", "image": GIF })).await?, "400 name_taken");
+    for (name, value) in [
+        ("image", BASE64_STANDARD.encode("<svg/>")),
+        ("image", BASE64_STANDARD.encode([BASE64_STANDARD.decode(GIF)?, vec![0; 512 * 1024]].concat())),
+        ("url", "javascript:1".to_owned()),
+    ] {
+        let error = admin.error("admin/emoji.add", json!({ "name": "c", name: value })).await?;
+        assert_eq!(error, "400 invalid_arguments");
+    }
+    node.admin(&["backup", &backup]).await?;
+    let saved = String::from_utf8_lossy(&std::fs::read(&backup)?).into_owned();
+    let listed = admin.ok("admin/emoji.list", json!({})).await?;
+    for (at, mimetype) in ["image/png", "image/gif"].into_iter().enumerate() {
+        let emoji = &listed["emoji"][at];
+        let path =
+            emoji["url"].as_str().and_then(|url| url.strip_prefix(&node.base_url)).context("an own URL")?;
+        assert!(saved.contains(&code(path).replace('.', "/")), "the backup lacks {path}");
+        // Removing another emoji with the same URL leaves the image.
+        admin.ok("admin/emoji.add", json!({ "name": "copy", "url": emoji["url"] })).await?;
+        admin.ok("admin/emoji.remove", json!({ "name": "copy" })).await?;
+        let reply = node.get(path).await?;
+        assert_eq!((reply.status, reply.header("content-type")), (200, Some(mimetype)));
+        admin.ok("admin/emoji.remove", json!({ "name": emoji["name"] })).await?;
+        assert_eq!(node.get(path).await?.status, 404);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_administrators_own_token_lists_and_ends_sessions() -> Result<()> {
+    let node = Node::start().await?;
+    let id = node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
+    let (mut admin, mut ann) = (signed_in(&node, "admin").await?, signed_in(&node, "ann").await?);
+    assert_eq!(admin.ok("admin/token.list", json!({ "user": "ann" })).await?["tokens"], json!([]));
+    let scope = ["admin.users:read", "admin.users:write"];
+    let made = admin.ok("admin/token.create", json!({ "user": "admin", "scope": scope })).await?;
+    let (token, of_ann) = (made["token"].as_str().context("a token")?, json!({ "user_id": id.trim() }));
+    let listed = node.ok("admin.users.session.list", token, of_ann.clone()).await?;
+    let session = json!({ "session_id": listed["active_sessions"][0]["session_id"] });
+    node.ok("admin.users.session.invalidate", token, session).await?;
+    assert_eq!(ann.error("token", json!({})).await?, "401 not_signed_in");
+    let mut ann = signed_in(&node, "ann").await?;
+    node.ok("admin.users.session.reset", token, of_ann).await?;
+    assert_eq!(ann.error("token", json!({})).await?, "401 not_signed_in");
+    let listed = node.ok("admin.users.session.list", token, json!({})).await?;
+    assert_eq!(listed["active_sessions"].as_array().map(Vec::len), Some(1));
+    let audit = admin.ok("admin/workspace.audit", json!({})).await?.to_string();
+    assert!(audit.contains("session.end") && !audit.contains(token), "{audit}");
+    Ok(())
+}
+
+#[tokio::test]
+async fn only_an_administrators_browser_grants_an_app_the_admin_scopes() -> Result<()> {
+    let node = Node::start().await?;
+    node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
+    let (mut admin, ann) = (signed_in(&node, "admin").await?, signed_in(&node, "ann").await?);
+    let oauth =
+        json!({ "redirect_urls": ["https://app.example/"], "scopes": { "user": ["admin.users:read"] } });
+    let manifest = json!({ "display_information": { "name": "census" }, "oauth_config": oauth });
+    let app = admin.ok("admin/app.create", json!({ "manifest": manifest })).await?;
+    let id = app["environment"]["SLACK_CLIENT_ID"].as_str().context("a client id")?;
+    let path = format!("oauth/v2/authorize?client_id={id}&user_scope=admin.users:read");
+    let ordinary = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    let headers = [("content-type", "application/x-www-form-urlencoded"), ("origin", ann.origin())];
+    for (browser, token, is_granted) in
+        [(&ann, "", false), (&ann, ordinary.trim(), false), (&admin, "", true)]
+    {
+        let reply = browser.send("POST", &path, &headers, &format!("answer=allow&token={token}")).await?;
+        assert_eq!(reply.header("location").is_some_and(|url| url.contains("code=")), is_granted);
+    }
+    Ok(())
+}

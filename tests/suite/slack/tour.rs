@@ -4,6 +4,7 @@
 //! Here the tour runs with arguments as a form, as JSON and in the query string. Every response field that Slack
 //! documents must appear at least once.
 
+use super::admin_commands::admin_scopes;
 use super::fixture::{SlackFixture, SlackUser, body};
 use actors::dispatch;
 use actors::methods::METHODS;
@@ -42,6 +43,7 @@ enum ArgEncoding {
 /// Methods whose response to a repeated call differs: it reports that nothing changed, or has a new ticket. Only
 /// `files.upload` repeats its effect, because a proxy that retries calls leaves file uploads to the client.
 const DIFFERENT_ON_RETRY: &[&str] = &[
+    "admin.conversations.delete",
     "apps.connections.open",
     "conversations.open",
     "files.delete",
@@ -78,7 +80,9 @@ impl Tour<'_> {
         fixture.admin("emoji.add", emoji).await;
         let soon = fixture.context.host.now_us() / 1_000_000 + 3600;
         let known = json!({ "soon": soon, "app_token": app.token });
-        let users = [("ann", ann), ("bob", bob), ("robo", robo), ("program", app)].into();
+        let olga = fixture.member("acme", "olga", json!({ "role": "owner" })).await;
+        let olga = fixture.scoped(&olga, &admin_scopes()).await;
+        let users = [("olga", olga), ("ann", ann), ("bob", bob), ("robo", robo), ("program", app)].into();
         let known = known.as_object().unwrap().clone();
         Tour { fixture, shape, users, known, seen_fields: BTreeMap::new(), others: BTreeSet::new() }
     }

@@ -88,6 +88,9 @@ impl Source {
                     FileReference::User(workspace, user, row) => inventory::of_photo(workspace, user, row),
                 });
             })?;
+            snapshot.visit_emoji(|workspace, emoji| {
+                names.extend(actors_files::emoji::blob(workspace, &emoji.url))
+            })?;
             Ok((snapshot, names))
         })
         .await

@@ -2,8 +2,10 @@
 
 use super::{SpecialCommand, app, cluster};
 use actors::node::commands::descriptions;
+use actors_files::emoji;
 use cells_operator::Request;
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand};
+use std::io::Read;
 
 /// The help for the first word of the commands, in the order shown.
 const GROUPS: &[(&str, &str)] = &[
@@ -11,6 +13,7 @@ const GROUPS: &[(&str, &str)] = &[
     ("user", "Manage users and bots"),
     ("token", "Manage tokens. Each token is shown only once"),
     ("channel", "Manage channels"),
+    ("usergroup", "Manage user groups"),
     ("app", "Manage Slack apps and their bots"),
     ("webhook", "Manage incoming webhooks"),
     ("emoji", "Manage a workspace's custom emoji"),
@@ -80,8 +83,16 @@ fn read_files(arg: Arg) -> Arg {
     match arg.get_id().as_str() {
         "manifest" => arg.value_parser(app::read_manifest),
         "revoked" => arg.value_parser(cluster::read_certificate_id),
+        "image" => arg.value_parser(read_image),
         _ => arg,
     }
+}
+
+/// Reads an emoji's image. Of a larger file than allowed, it reads just enough for the node to refuse it.
+fn read_image(path: &str) -> std::io::Result<serde_json::Value> {
+    let mut image = Vec::new();
+    std::fs::File::open(path)?.take(emoji::BYTES_MAX as u64 + 1).read_to_end(&mut image)?;
+    Ok(emoji::encode(&image).into())
 }
 
 #[cfg(test)]

@@ -61,6 +61,15 @@ pub(super) fn effect(has_happened: bool, received: String) -> Outcome {
     (if has_happened { Ok(()) } else { Err("no effect".to_owned()) }, received)
 }
 
+/// Gives an actor its role for the `admin.*` rows, and returns a token with their scopes.
+async fn admin_token(fixture: &SlackFixture, me: &SlackUser, actor: &str) -> String {
+    if ["owner", "nonmember", "deactivated", "reactivated"].contains(&actor) {
+        let role = if actor == "owner" { "owner" } else { "admin" };
+        fixture.admin("user.role", json!({ "workspace": me.workspace, "user": me.id, "role": role })).await;
+    }
+    fixture.scoped(me, &crate::slack::admin_commands::admin_scopes()).await.token
+}
+
 impl<'a> Probes<'a> {
     pub(super) fn new(fixture: &'a SlackFixture) -> Self {
         Self { fixture, accounts: Accounts::default(), outbox: Arc::default() }
@@ -81,6 +90,9 @@ impl<'a> Probes<'a> {
         let link = async || {
             links::create(context, &workspace, &user).await.unwrap().rsplit('/').next().unwrap().to_owned()
         };
+        if row.surface.starts_with("admin.") {
+            found.push(("token", Box::pin(admin_token(fixture, me, actor)).await));
+        }
         if needs("$app_token") {
             found.push(("app_token", app_token(me).await));
         }

@@ -1,0 +1,71 @@
+//! Keeps an administrator from reading private conversations through a bot.
+//!
+//! A bot's new token, secret or URL gives its holder what the bot sees. If the bot sees more than the administrator,
+//! the administrator must therefore prove that they have this access already, with one of the bot's valid tokens.
+
+use crate::AdminError;
+use crate::command::Secret;
+use crate::manager::Manager;
+use actors_access::{auth, visibility};
+use actors_apps::upkeep::other_installations;
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_context::app_registry::app_settings;
+use actors_model::scopes::Scopes;
+use actors_store::READ_ROWS_MAX;
+use proto::id::UserId;
+use proto::refusal::Refusal;
+use proto::v1::{ConversationKind, TokenKind};
+
+const NEEDS_TOKEN: &str = "this bot is in a private conversation or a workspace that you are not in; \
+    enter its current bot token, or ask an operator";
+
+/// Returns whether a bot is in a conversation or a workspace that is hidden from the caller.
+pub(super) async fn sees_more(manager: &Manager<'_>, bot: &UserId) -> Result<bool, AdminError> {
+    let (context, workspace) = (manager.context, &manager.workspace);
+    let Some(admin) = manager.admin else { return Ok(false) };
+    let joined = load::all_pages(|after| context.store.joined(workspace, bot, after, READ_ROWS_MAX)).await?;
+    for (id, row) in joined {
+        let log = Context::conversation(workspace, &id);
+        if row.kind() != ConversationKind::Public
+            && context.store.member(&log, bot).await?.is_some()
+            && visibility::visible(context, &admin.login, id).await?.is_none()
+        {
+            return Ok(true);
+        }
+    }
+    Ok(!other_installations(context, workspace, bot).await?.is_empty())
+}
+
+/// Checks that the caller may control a bot, with its app's scopes and these further ones.
+pub(crate) async fn check(
+    manager: &Manager<'_>,
+    bot: &UserId,
+    scopes: &[String],
+    current_token: Option<&Secret>,
+) -> Result<(), AdminError> {
+    if !Box::pin(sees_more(manager, bot)).await? {
+        return Ok(());
+    }
+    let held = match auth::identify(manager.context, current_token.map_or("", Secret::expose).trim()).await {
+        Ok(me)
+            if me.login.workspace == manager.workspace
+                && me.login.user == *bot
+                && me.kind == TokenKind::Bot =>
+        {
+            me.login.scopes
+        }
+        Ok(_) | Err(Refusal::Named(_)) => return Err(AdminError::Usage(NEEDS_TOKEN.to_owned())),
+        Err(refusal) => return Err(refusal.into()),
+    };
+    // An app-level token and a URL receive the events that the app's scopes allow.
+    let app = app_settings(manager.context, &Context::user(&manager.workspace, bot)).await?;
+    let of_app = app.map_or_else(|| Scopes::default_for(TokenKind::Bot).to_vec(), |app| app.scopes);
+    let app_level = Scopes::default_for(TokenKind::App);
+    match of_app.iter().chain(scopes).find(|scope| !held.covers(scope) && !app_level.has(scope)) {
+        None => Ok(()),
+        Some(scope) => Err(AdminError::Usage(format!(
+            "this bot sees conversations that you do not, and the token lacks the scope {scope}; ask an operator"
+        ))),
+    }
+}

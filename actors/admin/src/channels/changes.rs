@@ -1,0 +1,124 @@
+//! The commands that rename and archive channels, and remove their members. An administrator need not be a member of a
+//! public channel to run them.
+
+use crate::command::{Definition, define};
+use crate::manager::{Changed, Manager, managed};
+use crate::{AdminError, arguments};
+use actors_context::Context;
+use actors_conversations::create_conversation::run_follow_ups;
+use actors_model::access::{Actor, InConversation, Place};
+use actors_model::command::{Command, Operation};
+use actors_model::names;
+use proto::id::ConversationId;
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Rename>(), define::<Archive>(), define::<Unarchive>(), define::<Kick>()];
+
+arguments! {
+    /// Rename a channel and print its id.
+    struct Rename {
+        /// The new name.
+        name: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Channel name or id.
+        #[arg(long)]
+        channel: String,
+    }
+
+    /// Archive a channel and print its id. Its messages stay readable.
+    struct Archive {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Channel name or id.
+        #[arg(long)]
+        channel: String,
+    }
+
+    /// Reopen an archived channel and print its id.
+    struct Unarchive {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Channel name or id.
+        #[arg(long)]
+        channel: String,
+    }
+
+    /// Remove a user from a channel and print the channel's id.
+    struct Kick {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Channel name or id.
+        #[arg(long)]
+        channel: String,
+        /// User name or id.
+        #[arg(long)]
+        user: String,
+    }
+}
+managed!(Rename, "channel.rename", "channel rename", ManageWorkspace, Change, Administer, Changed);
+managed!(Archive, "channel.archive", "channel archive", ManageWorkspace, Change, Administer, Changed);
+managed!(Unarchive, "channel.unarchive", "channel unarchive", ManageWorkspace, Change, Administer, Changed);
+managed!(Kick, "channel.kick", "channel kick", ManageWorkspace, Change, Administer, Changed);
+
+impl Rename {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let channel = allowing(manager, &self.channel, InConversation::Rename).await?;
+        let (id, name) = (channel.to_string(), names::compose(&self.name));
+        let done = manager.execute(Operation::RenameConversation { channel, name }).await?;
+        run_follow_ups(manager.context, manager.log(), done).await?;
+        Ok(Changed { id })
+    }
+}
+
+impl Archive {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let channel = allowing(manager, &self.channel, InConversation::Archive).await?;
+        execute(manager, &channel, Operation::Archive).await
+    }
+}
+
+impl Unarchive {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        execute(manager, &manager.channel(&self.channel).await?, Operation::Unarchive).await
+    }
+}
+
+impl Kick {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let channel = allowing(manager, &self.channel, InConversation::Kick).await?;
+        execute(manager, &channel, Operation::Kick { user: manager.user(&self.user).await? }).await
+    }
+}
+
+/// Finds a channel that the caller may see, and in which a member may do the action.
+pub(crate) async fn allowing(
+    manager: &Manager<'_>,
+    name: &str,
+    action: InConversation,
+) -> Result<ConversationId, AdminError> {
+    let channel = manager.channel(name).await?;
+    let row = manager.context.store.conversation(&manager.workspace, &channel).await?.unwrap_or_default();
+    Actor::MEMBER.may_in(Place::new(&row, true), action)?;
+    Ok(channel)
+}
+
+/// Executes an operation on a channel: in the caller's name if they are a member, and otherwise as the system.
+pub(super) async fn execute(
+    manager: &Manager<'_>,
+    channel: &ConversationId,
+    operation: Operation,
+) -> Result<Changed, AdminError> {
+    let (context, log) = (manager.context, Context::conversation(&manager.workspace, channel));
+    let command = match manager.sender() {
+        Some(user) if context.store.member(&log, user).await?.is_some() => Command::by(user, operation),
+        _ => Command::system("", operation),
+    };
+    let done = context.execute(log.clone(), command).await?;
+    run_follow_ups(context, log, done).await?;
+    Ok(Changed { id: channel.to_string() })
+}

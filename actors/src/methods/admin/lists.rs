@@ -1,0 +1,59 @@
+//! The `admin.*` methods that describe the workspace, its emoji and apps, and a user group's channels.
+
+use super::{list_page, run, text};
+use actors_api::account::base_url;
+use actors_api::conversations::conversation_json;
+use actors_api::{ApiResult, Call, access, page};
+use actors_slack::json::{Object, object};
+use serde_json::{Value, json};
+
+/// `admin.teams.settings.info`.
+pub(crate) async fn team(call: &Call) -> ApiResult {
+    let (own, url) = (run(call, "workspace.show", json!({})).await?, base_url(&call.context));
+    Ok(object(
+        json!({ "team": { "id": own["id"], "name": own["name"], "domain": own["domain"], "url": url } }),
+    ))
+}
+
+/// `admin.teams.list`: only the caller's workspace.
+pub(crate) async fn teams(call: &Call) -> ApiResult {
+    let own = run(call, "workspace.show", json!({})).await?;
+    let team = json!({ "id": own["id"], "name": own["name"], "team_url": base_url(&call.context) });
+    Ok(object(json!({ "teams": [team], "response_metadata": page::next(None) })))
+}
+
+/// `admin.emoji.list`.
+pub(crate) async fn emoji(call: &Call) -> ApiResult {
+    let ((rows, next), mut emoji) = (list_page(call, "emoji.list", "emoji", json!({})).await?, Object::new());
+    for row in rows {
+        let [name, url, alias] =
+            ["name", "url", "alias_for"].map(|field| row[field].as_str().unwrap_or_default());
+        let url = if alias.is_empty() { url.to_owned() } else { format!("alias:{alias}") };
+        let shown = json!({ "url": url, "date_created": row["created"], "uploaded_by": row["creator"] });
+        emoji.insert(name.to_owned(), shown);
+    }
+    Ok(object(json!({ "emoji": emoji, "response_metadata": next })))
+}
+
+/// `admin.apps.approved.list`: the installed apps.
+pub(crate) async fn apps(call: &Call) -> ApiResult {
+    let (rows, next) = list_page(call, "app.list", "apps", json!({})).await?;
+    let installed = rows.iter().filter(|app| app["installed"] == true);
+    let apps: Value =
+        installed.map(|app| json!({ "app": { "id": app["id"], "name": app["name"] } })).collect();
+    Ok(object(json!({ "approved_apps": apps, "response_metadata": next })))
+}
+
+/// `admin.usergroups.listChannels`: the group's default channels that the caller may see.
+pub(crate) async fn group_channels(call: &Call) -> ApiResult {
+    let listed = run(call, "usergroup.list", json!({ "usergroup": text(call, "usergroup_id") })).await?;
+    let mut channels = Vec::new();
+    for id in listed["usergroups"][0]["channels"].as_array().cloned().unwrap_or_default() {
+        if let Ok(id) = access::id(id.as_str().unwrap_or_default())
+            && let Some(channel) = call.visible(id).await?
+        {
+            channels.push(conversation_json(call, &channel).await?);
+        }
+    }
+    Ok(object(json!({ "channels": channels })))
+}

@@ -1,0 +1,100 @@
+//! `admin.users.*`, and the lists of a workspace's administrators and owners.
+
+use super::{change, for_each_user, forward, ids, list_page, run, text, warn_of_ignored};
+use actors_api::{ApiResult, Call, args};
+use actors_slack::failure::Failure;
+use actors_slack::json::{Object, object};
+use serde_json::{Value, json};
+
+/// `admin.users.list`.
+pub(crate) async fn list(call: &Call) -> ApiResult {
+    let is_active = args::flag(&call.args, "is_active", true)?;
+    let state = if is_active { "active" } else { "deactivated" };
+    let (rows, next) = list_page(call, "user.list", "users", json!({ "state": state })).await?;
+    let users = rows.iter().map(|user| {
+        let is = |role: &str| user["role"] == role;
+        json!({
+            "id": user["id"], "email": user["email"], "username": user["name"], "full_name": user["real_name"],
+            "is_admin": is("admin") || is("owner"), "is_owner": is("owner"), "is_primary_owner": false,
+            "is_restricted": is("guest"), "is_ultra_restricted": false, "is_bot": is("bot"),
+            "is_active": is_active, "workspaces": [call.workspace().as_str()],
+        })
+    });
+    Ok(object(json!({ "users": Value::from_iter(users), "response_metadata": next })))
+}
+
+/// `admin.teams.admins.list`.
+pub(crate) async fn admins(call: &Call) -> ApiResult {
+    with_role(call, "admin", "admin_ids").await
+}
+
+/// `admin.teams.owners.list`.
+pub(crate) async fn owners(call: &Call) -> ApiResult {
+    with_role(call, "owner", "owner_ids").await
+}
+
+async fn with_role(call: &Call, role: &str, field: &str) -> ApiResult {
+    let (rows, next) =
+        list_page(call, "user.list", "users", json!({ "role": role, "state": "active" })).await?;
+    let ids: Value = rows.iter().map(|user| user["id"].clone()).collect();
+    Ok(object(json!({ field: ids, "response_metadata": next })))
+}
+
+fn is_guest(call: &Call) -> Result<bool, Failure> {
+    Ok(args::flag(&call.args, "is_restricted", false)?
+        || args::flag(&call.args, "is_ultra_restricted", false)?)
+}
+
+/// `admin.users.invite`.
+pub(crate) async fn invite(call: &Call) -> ApiResult {
+    if text(call, "guest_expiration_ts").is_some() {
+        return Err(Failure::argument("guest_expiration_ts", "Waggle's guest accounts do not expire"));
+    }
+    warn_of_ignored(call, &["channel_ids", "custom_message", "real_name"]);
+    change(call, "invitation.create", json!({ "email": text(call, "email"), "guest": is_guest(call)? })).await
+}
+
+/// `admin.users.assign`: reactivates a user, and adds them to channels.
+pub(crate) async fn assign(call: &Call) -> ApiResult {
+    let (user, is_guest, channels) = (text(call, "user_id"), is_guest(call)?, ids(call, "channel_ids")?);
+    run(call, "user.reactivate", json!({ "user": user })).await?;
+    if is_guest {
+        run(call, "user.role", json!({ "user": user, "role": "guest" })).await?;
+    }
+    for channel in channels {
+        run(call, "channel.join", json!({ "user": user, "channel": channel })).await?;
+    }
+    Ok(Object::new())
+}
+
+/// `admin.users.session.list`.
+pub(crate) async fn sessions(call: &Call) -> ApiResult {
+    let (rows, next) =
+        list_page(call, "session.list", "sessions", json!({ "user": text(call, "user_id") })).await?;
+    let sessions = rows.iter().map(|session| {
+        json!({
+            "session_id": session["id"], "user_id": session["user"], "team_id": call.workspace().as_str(),
+            "created": { "slack_client_version": session["user_agent"] },
+        })
+    });
+    Ok(object(json!({ "active_sessions": Value::from_iter(sessions), "response_metadata": next })))
+}
+
+/// `admin.users.session.invalidate`.
+pub(crate) async fn end_session(call: &Call) -> ApiResult {
+    let session = text(call, "session_id").and_then(|id| id.parse::<u64>().ok());
+    let session = session.ok_or_else(|| Failure::argument("session_id", "must be a number"))?;
+    change(call, "session.end", json!({ "session": session })).await
+}
+
+/// `admin.users.session.reset`. A phone's session is a browser's too, so every session ends.
+pub(crate) async fn reset(call: &Call) -> ApiResult {
+    warn_of_ignored(call, &["mobile_only"]);
+    forward(call, "user.end_sessions", &["user_id"], &[]).await
+}
+
+/// `admin.users.session.resetBulk`.
+pub(crate) async fn reset_bulk(call: &Call) -> ApiResult {
+    warn_of_ignored(call, &["mobile_only"]);
+    for_each_user(call, "user.end_sessions", json!({})).await
+}
