@@ -333,7 +333,7 @@ fn new_context(
         ),
         arrivals: Batcher::new(host.clone(), store.clone(), LOGIN_SNAPSHOTS),
         host: host.clone(),
-        store: store.clone(),
+        store: actors_store::live::without_deleted(store.clone()),
         router,
         returns: ResumeCache::new(host.clone(), config.sessions_max),
         files: SharedFileStore::new(actors_files::start_jobs),

@@ -4,6 +4,7 @@
 //! invalid log produces an error that gives the offending seq.
 
 mod conversation;
+mod deletion;
 mod items;
 mod user;
 mod workspace;

@@ -22,7 +22,10 @@ const EVENT_TYPES: &[(Requirement, &[&str])] = &[
     (Requirement::InConversation("read"), &["channel_archive", "channel_unarchive"]),
     (Requirement::InConversation("read"), &["member_joined_channel", "member_left_channel"]),
     (Requirement::Scope("app_mentions:read"), &["app_mention"]),
-    (Requirement::Scope("channels:read"), &["channel_created", "channel_left", "channel_rename"]),
+    (
+        Requirement::Scope("channels:read"),
+        &["channel_created", "channel_deleted", "channel_left", "channel_rename"],
+    ),
     (Requirement::Scope("dnd:read"), &["dnd_updated", "dnd_updated_user"]),
     (Requirement::Scope("emoji:read"), &["emoji_changed"]),
     (Requirement::Scope("files:read"), &["file_change", "file_created", "file_deleted"]),

@@ -54,7 +54,9 @@ impl Timers {
     /// the log finds nothing to do.
     pub fn update_schedule(&self, log: &LogId, row: &DueRow, host: &Host) {
         // Fire soon for a new app, so that it gets events from now on rather than from the next periodic firing.
-        let soon = schedule::has_http_app(row).then_some(FireTime::After(RETRY_DELAY));
+        // A new deletion starts in the same way.
+        let is_new = schedule::has_http_app(row) || actors_model::deletion::unfinished(row).next().is_some();
+        let soon = is_new.then_some(FireTime::After(RETRY_DELAY));
         self.schedule(log, fire_times(row).chain(soon), host);
     }
 

@@ -51,6 +51,14 @@ pub async fn own_event(context: &Context, login: &Login, event: &Event) -> Resul
         Some(Body::Marked(marked)) => marked_frame(context, login, marked).await?,
         Some(Body::ConversationAdded(added)) => created_frame(login, event, added),
         Some(Body::ConversationRenamed(renamed)) => renamed_frame(context, login, event, renamed).await?,
+        Some(Body::Erased(erased))
+            if erased.was_public && login.actor().may(InWorkspace::Explore).is_ok() =>
+        {
+            let event_ts = ts::format(event.us);
+            Some(object(
+                json!({ "type": "channel_deleted", "channel": erased.channel, "event_ts": event_ts }),
+            ))
+        }
         Some(Body::UserAdded(added)) => return Ok(user_added(context, login, event, added)),
         Some(Body::UserChanged(changed)) => return user_changed(context, login, event, changed).await,
         Some(Body::Whispered(ephemeral)) => Some(ephemeral_frame(login, event, ephemeral)),

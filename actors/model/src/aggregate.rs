@@ -147,6 +147,9 @@ pub enum Aggregate {
 impl Aggregate {
     /// Decides how to handle a command at time `now`.
     pub fn decide(&mut self, command: &Command, now: Micros) -> Decision {
+        if let Some(decision) = self.decide_deletion(command) {
+            return decision;
+        }
         match self {
             Self::Conversation(conversation) => conversation.decide(command),
             Self::Workspace(workspace_log) => workspace_log.decide(command),
@@ -155,6 +158,9 @@ impl Aggregate {
     }
     /// Applies an event to the state. Called once per event, in order, before the event is durable.
     pub fn apply(&mut self, event: &Event) -> EventEffects {
+        if let Some(effects) = self.apply_deletion(event) {
+            return effects;
+        }
         match self {
             Self::Conversation(conversation) => conversation.apply(event),
             Self::Workspace(workspace_log) => workspace_log.apply(event),
@@ -164,8 +170,8 @@ impl Aggregate {
     /// Reapplies an event whose follow-ups may be incomplete to a state that was loaded from the views. The view of a
     /// renamed conversation has the new name only after the follow-up has reached the conversation's log.
     pub fn apply_pending_follow_up(&mut self, event: &Event) {
-        if let Self::Workspace(workspace_log) = self {
-            workspace_log.apply(event);
+        if let Self::Workspace(_) = self {
+            self.apply(event);
         }
     }
     /// Completes a decision with the rules that depend on the sender's role or on the workspace's settings. Returns

@@ -4,6 +4,7 @@
 //! `apply.rs`) turns events into rows. Both use only in-memory state; a missing row is requested from the caller.
 
 mod apply;
+mod deletion;
 pub mod files;
 mod import;
 mod message_cache;

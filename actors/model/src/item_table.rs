@@ -43,6 +43,7 @@ pub const USER_KINDS: &[ItemKind] = &[
     ItemKind::NotificationQueue,
     ItemKind::PushDevice,
     ItemKind::Listener,
+    ItemKind::Deletion,
 ];
 /// The item kinds of a workspace's log. Its preferences are the workspace's settings.
 pub const WORKSPACE_KINDS: &[ItemKind] = &[

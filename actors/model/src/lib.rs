@@ -9,6 +9,7 @@ pub mod calendar;
 pub mod command;
 mod compat;
 pub mod conversation;
+pub mod deletion;
 pub mod follow_ups;
 pub mod idempotency;
 pub mod item_table;

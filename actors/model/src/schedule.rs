@@ -90,6 +90,7 @@ pub fn is_timed(kind: ItemKind) -> bool {
             | ItemKind::Snooze
             | ItemKind::App
             | ItemKind::NotificationQueue
+            | ItemKind::Deletion
     )
 }
 
@@ -102,6 +103,7 @@ pub fn time_of(item: &ItemRow) -> Option<Micros> {
         Some(What::NotificationQueue(queue)) => notification_queue::due_us(queue),
         // The actor must stay active to deliver events to the app.
         Some(What::App(app)) if uses_http(app) => return Some(ALWAYS),
+        Some(What::Deletion(deletion)) if deletion.finished_us == 0 => return Some(ALWAYS),
         _ => return None,
     };
     Some(at_us.max(1))

@@ -3,6 +3,7 @@
 //! This is the pure core of a channel whose log is `user:U`. Most of its commands are follow-ups from other logs, which
 //! are delivered at least once.
 
+mod deletion;
 mod due;
 pub mod notification_queue;
 

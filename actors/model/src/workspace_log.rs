@@ -4,6 +4,7 @@
 //! This is the pure core of a channel whose log is `ws:T`.
 
 mod change_user;
+mod deletion;
 pub mod profile;
 
 use crate::aggregate::{Decision, EventDraft, EventEffects, LoadedRow};
@@ -224,6 +225,7 @@ impl WorkspaceLog {
                 let row = WorkspaceRow {
                     name: created.name.clone(),
                     domain: created.domain.clone(),
+                    deleted: false,
                     created_us: event.us,
                 };
                 self.workspace = Some(row.clone());

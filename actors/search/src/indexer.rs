@@ -45,6 +45,12 @@ impl Sink for Indexer {
             let (mut all, mut words, mut cursors) = (Vec::new(), 0, Vec::new());
             let mut damaged = Vec::new();
             'batches: for batch in &batches {
+                if let Some(channel) = deleted_conversation(batch) {
+                    let all = Condition::tag(tag::conversation(channel));
+                    self.index.remove(batch.log.workspace.clone(), all).await?;
+                    cursors.push((batch.log.clone(), batch.after, batch.end()));
+                    continue;
+                }
                 if batch.has_gap {
                     self.rebuild(batch).await?;
                     cursors.push((batch.log.clone(), batch.after, batch.tail));
@@ -85,6 +91,14 @@ impl Indexer {
         }
         Ok(())
     }
+}
+
+/// Returns the conversation if the batch deletes it. Its last event counts too, because a rebuild may have read the
+/// views in between.
+fn deleted_conversation(batch: &Batch) -> Option<&ConversationId> {
+    let deletes =
+        |event: &Event| matches!(&event.body, Some(Body::Erased(step)) if step.closed || step.emptied);
+    batch.log.channel.conversation().filter(|_| batch.events.iter().any(deletes))
 }
 
 fn change(

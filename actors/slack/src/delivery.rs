@@ -73,7 +73,9 @@ fn restricted_event(event: &Event, actor: Actor, sees_email: bool) -> Option<Eve
         Body::ItemKept(_) if is_about_usergroup(event) && !may(InWorkspace::UseUsergroups) => {
             Body::ItemKept(v1::ItemKept::default())
         }
-        Body::ConversationAdded(_) | Body::ConversationRenamed(_) if !may(InWorkspace::Explore) => {
+        Body::ConversationAdded(_) | Body::ConversationRenamed(_) | Body::Erased(_)
+            if !may(InWorkspace::Explore) =>
+        {
             let mut event = event.clone();
             redact_conversation(&mut event, |_| true);
             return Some(event);
@@ -117,6 +119,11 @@ fn redact_conversation(event: &mut Event, is_hidden: impl Fn(ConversationKind) -
     match &mut event.body {
         Some(Body::ConversationAdded(added)) if is_hidden(added.kind()) => {
             *added = v1::ConversationAdded { kind: added.kind, ..v1::ConversationAdded::default() };
+        }
+        Some(Body::Erased(erased))
+            if !erased.channel.is_empty() && (!erased.was_public || is_hidden(ConversationKind::Public)) =>
+        {
+            erased.channel.clear()
         }
         Some(Body::ConversationRenamed(renamed)) if is_hidden(renamed.kind()) => {
             *renamed = v1::ConversationRenamed { kind: renamed.kind, ..v1::ConversationRenamed::default() };

@@ -14,10 +14,12 @@ pub mod fence;
 pub mod identity;
 pub mod journal;
 pub mod link;
+pub mod live;
 pub mod memory;
 pub mod message_pages;
 pub mod page;
 pub mod peer_codec;
+pub mod redaction;
 pub mod remote;
 pub mod row_keys;
 pub mod service;
@@ -34,6 +36,7 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Event, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow,
     MessageRow, TokenRow, UserRow, WorkspaceRow,
 };
+pub use redaction::redact;
 pub use snapshots::{ActivationSnapshot, AggregateRows, LoginSnapshot, MembershipSnapshot};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -227,31 +230,6 @@ pub fn body_hash(event: &Event) -> u64 {
     event.fingerprint
 }
 
-/// Erases an event's contents and leaves all other fields unchanged.
-pub fn redact(event: &mut Event) {
-    use proto::v1::{Content, File, event::Body, item_row::What};
-    let gone = || Some(Content { redacted: true, ..Content::default() });
-    let item = match &mut event.body {
-        Some(Body::ItemKept(kept)) => kept.item.as_mut(),
-        Some(Body::FellDue(fell)) => fell.item.as_mut(),
-        _ => None,
-    };
-    match item.and_then(|item| item.what.as_mut()) {
-        Some(What::Scheduled(message)) => message.content = gone(),
-        Some(What::FileRecord(record)) => record.text.clear(),
-        Some(What::KeptFile(kept)) => {
-            kept.file = kept.file.take().map(|file| File { id: file.id, deleted: true, ..File::default() });
-        }
-        _ => {}
-    }
-    match &mut event.body {
-        Some(Body::Posted(posted)) => posted.content = gone(),
-        Some(Body::Edited(edited)) => edited.content = gone(),
-        Some(Body::Settled(settled)) if settled.content.is_some() => settled.content = gone(),
-        _ => {}
-    }
-}
-
 /// The future that a store operation returns. It does not borrow from the call.
 pub type StoreFuture<T> = BoxFuture<'static, Result<T, StoreError>>;
 
@@ -402,6 +380,10 @@ pub trait Store: Send + Sync + 'static {
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize>;
     /// Drops messages, replies and reactions older than `before_us` from the views. Returns the message count.
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize>;
+    /// Returns the store behind this one, if this one hides deleted rows. See [`live`].
+    fn unfiltered(&self) -> Option<&dyn Store> {
+        None
+    }
     /// Returns whether the store is on this node's disk and refuses posts because that disk is full.
     fn is_disk_full(&self) -> bool {
         false

@@ -38,6 +38,7 @@ pub fn kind_of(item: &ItemRow) -> ItemKind {
         Some(What::Thread(_)) => ItemKind::Thread,
         Some(What::NotificationQueue(_)) => ItemKind::NotificationQueue,
         Some(What::PushDevice(_)) => ItemKind::PushDevice,
+        Some(What::Deletion(_)) => ItemKind::Deletion,
         Some(What::Listener(_)) => ItemKind::Listener,
         Some(What::Emoji(_)) => ItemKind::Emoji,
         Some(What::Usergroup(_)) => ItemKind::Usergroup,

@@ -54,11 +54,11 @@ pub struct Reserve {
 pub fn is_essential(append: &Append) -> bool {
     let is_essential = |event: &Event| match &event.body {
         Some(Body::TokenIssued(_) | Body::TokenRevoked(_) | Body::Deleted(_) | Body::ItemDropped(_)) => true,
-        Some(Body::Left(_) | Body::ConversationLeft(_)) => true,
+        Some(Body::Left(_) | Body::ConversationLeft(_) | Body::Erased(_)) => true,
         Some(Body::UserChanged(changed)) => changed.deactivated,
         Some(Body::ItemKept(kept)) => match kept.item.as_ref().map(kind_of) {
             Some(ItemKind::Preference) => matches!(append.log.channel, proto::id::ChannelId::Workspace(_)),
-            kind => kind == Some(ItemKind::Credential),
+            kind => matches!(kind, Some(ItemKind::Credential | ItemKind::Deletion)),
         },
         _ => false,
     };

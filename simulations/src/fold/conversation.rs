@@ -1,5 +1,6 @@
 //! The fold of a conversation log.
 
+mod deletion;
 mod queries;
 
 use super::{Items, check_order, invalid_event, unless, user};
@@ -57,6 +58,9 @@ impl ConversationFold {
     /// Folds a whole log. An error gives the seq of the first invalid event.
     pub fn of(events: &[Event]) -> Result<Self, String> {
         check_order(events)?;
+        if let Some(fold) = Self::of_deleted(events)? {
+            return Ok(fold);
+        }
         let edited = events.iter().filter_map(|event| match &event.body {
             Some(Body::Edited(edited)) => Some(edited.target_us),
             _ => None,
@@ -106,6 +110,7 @@ impl ConversationFold {
                 self.row.kind = created.kind;
                 created.members.iter().try_for_each(|user| self.add_member(event, user, ""))
             }
+            Body::Erased(_) => Ok(()),
             Body::Posted(posted) => self.post(event, posted),
             Body::Edited(edited) => self.edit(event, edited),
             Body::Deleted(deleted) => self.delete(event, deleted.target_us),

@@ -14,6 +14,9 @@ impl Items {
     /// Applies an event that stores, drops or fires an item. Any other event is an error.
     pub(super) fn apply(&mut self, event: &Event) -> Result<(), String> {
         match &event.body {
+            // A deletion has removed the item, and blanked its events.
+            Some(Body::ItemKept(kept)) if *kept == Default::default() => Ok(()),
+            Some(Body::ItemDropped(dropped)) if dropped.id.is_empty() => Ok(()),
             Some(Body::ItemKept(kept)) => {
                 let item = kept.item.clone().ok_or_else(|| invalid_event(event, "stores no item"))?;
                 let what = item
@@ -130,6 +133,7 @@ fn kind(what: &What) -> ItemKind {
         What::Thread(_) => ItemKind::Thread,
         What::NotificationQueue(_) => ItemKind::NotificationQueue,
         What::PushDevice(_) => ItemKind::PushDevice,
+        What::Deletion(_) => ItemKind::Deletion,
         What::Listener(_) => ItemKind::Listener,
         What::Emoji(_) => ItemKind::Emoji,
         What::Usergroup(_) => ItemKind::Usergroup,

@@ -102,6 +102,11 @@ impl UserFold {
                 let new = self.tokens.insert(issued.hash.clone(), row).is_none();
                 unless(new, event, || "issues an existing token".into())?;
             }
+            Body::Erased(erased) if erased.closed => {
+                _ = self.marks.insert(conversation(event, "CCLOSED")?, MarkRow::default())
+            }
+            Body::Erased(_) => {}
+            Body::TokenRevoked(revoked) if revoked.hash.is_empty() => {}
             Body::TokenRevoked(revoked) => {
                 let row = self.tokens.get_mut(&revoked.hash);
                 row.ok_or_else(|| invalid_event(event, "revokes a token that was never issued"))?.revoked =

@@ -74,10 +74,13 @@ impl WorkspaceFold {
         let begins = matches!(body, Body::WorkspaceCreated(_));
         let first = self.workspace.is_none();
         unless(begins == first, event, || "repeats or precedes the workspace's creation".into())?;
+        if self.apply_deletion(event, body)? {
+            return Ok(());
+        }
         match body {
             Body::WorkspaceCreated(created) => {
                 let (name, domain) = (created.name.clone(), created.domain.clone());
-                self.workspace = Some(WorkspaceRow { name, domain, created_us: event.us });
+                self.workspace = Some(WorkspaceRow { name, domain, created_us: event.us, deleted: false });
                 Ok(())
             }
             Body::UserAdded(added) => self.add_user(event, added),
@@ -109,6 +112,7 @@ impl WorkspaceFold {
             app_id: added.app_id.clone(),
             admin: added.admin,
             deactivated: false,
+            erased: false,
             updated_us: event.us,
             profile: None,
             guest: false,
@@ -164,7 +168,9 @@ impl WorkspaceFold {
             .cloned()
             .ok_or_else(|| invalid_event(event, format!("renames unknown conversation {channel}")))?;
         let name = &renamed.name;
-        unless(named.name() != name, event, || format!("renames {channel} to its current name {name}"))?;
+        unless(name.is_empty() || named.name() != name, event, || {
+            format!("renames {channel} to its current name {name}")
+        })?;
         let kind = renamed.kind();
         unless(kind == named.kind, event, || {
             format!("gives {channel} kind {kind:?}, expected {:?}", named.kind)
@@ -185,7 +191,7 @@ impl WorkspaceFold {
         channel: &ConversationId,
         named: &ConversationEntry,
     ) -> Result<(), String> {
-        if named.is_direct() {
+        if named.is_direct() || named.name().is_empty() {
             return Ok(());
         }
         let name = named.name();

@@ -218,7 +218,7 @@ pub async fn users_conversations_and_workspaces_are_kept_by_the_workspace(store:
     let mut log = LogBuilder::new("ws:T1");
     let person = UserRow { name: "ann".into(), email: "ann@example.org".into(), ..UserRow::default() };
     let general = ConversationRow { name: "general".into(), members: 2, ..ConversationRow::default() };
-    let home = WorkspaceRow { name: "Home".into(), domain: "home".into(), created_us: 5 };
+    let home = WorkspaceRow { name: "Home".into(), domain: "home".into(), created_us: 5, deleted: false };
     let views = vec![
         ViewWrite::User { user: user("U2"), row: UserRow { name: "bob".into(), ..UserRow::default() } },
         ViewWrite::User { user: user("U1"), row: person.clone() },

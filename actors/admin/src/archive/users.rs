@@ -189,6 +189,7 @@ async fn import_profile(
         real_name: real_name(user),
         display_name: field("display_name"),
         deactivated: user["deleted"] == true,
+        erased: false,
         profile: Some(UserProfile {
             title: field("title"),
             phone: field("phone"),

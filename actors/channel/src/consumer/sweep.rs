@@ -3,6 +3,7 @@
 
 use super::backlog::LOGS_MAX;
 use super::{BACKOFF_MAX, Consumer, ConsumerError};
+use actors_store::live::with_deleted;
 use actors_store::{LogId, READ_ROWS_MAX};
 use cluster::jobs::{JobError, Next, Work};
 use proto::id::WorkspaceId;
@@ -47,7 +48,8 @@ impl Work for Sweep {
 }
 
 async fn sweep(consumer: &Consumer) -> Result<(), ConsumerError> {
-    for (workspace, _) in consumer.0.store.workspaces().await? {
+    // A sink that missed a deletion learns of it from the deleted conversation's log.
+    for (workspace, _) in with_deleted(&*consumer.0.store).workspaces().await? {
         sweep_workspace(consumer, &workspace).await?;
     }
     Ok(())
@@ -59,7 +61,7 @@ async fn sweep_workspace(consumer: &Consumer, workspace: &WorkspaceId) -> Result
         while shared.backlog.size_and_lag().0 > LOGS_MAX / 2 {
             shared.router.host().sleep(PAUSE_MIN).await;
         }
-        let page = shared.store.conversations(workspace, after, PAGE).await?;
+        let page = with_deleted(&*shared.store).conversations(workspace, after, PAGE).await?;
         let logs = page.rows.iter().map(|(channel, _)| LogId::of_conversation(workspace, channel));
         let logs: Vec<LogId> = logs.filter(|log| consumer.follows(log)).collect();
         let cursors = shared.sink.cursors(logs.clone()).await?;

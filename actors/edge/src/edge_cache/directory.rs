@@ -138,6 +138,11 @@ impl Directory {
                     self.put_channel(id, &added.name, added.kind());
                 }
             }
+            Some(Body::Erased(erased)) => {
+                if let Ok(id) = ConversationId::parse(&erased.channel) {
+                    self.put_channel(id, "", ConversationKind::Unknown);
+                }
+            }
             Some(Body::ConversationRenamed(renamed)) => {
                 if let Some(channel) = self.channel(&renamed.channel) {
                     let (id, kind) = (channel.id.clone(), channel.kind);
@@ -164,9 +169,9 @@ impl Directory {
         self.add_to_index(keys, at);
     }
 
-    /// Adds or renames a channel. A conversation without a name is ignored.
+    /// Adds or renames a channel. A new conversation without a name is ignored.
     pub fn put_channel(&mut self, id: ConversationId, name: &str, kind: ConversationKind) {
-        if name.is_empty() {
+        if name.is_empty() && self.channel(id.as_str()).is_none() {
             return;
         }
         let known = self.exact(Key::ChannelId, id.as_str()).next();

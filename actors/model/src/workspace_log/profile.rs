@@ -179,6 +179,10 @@ pub fn new_row(added: &UserAdded, us: Micros) -> UserRow {
 
 /// Applies a change event to a user's row.
 pub fn apply_change(row: &mut UserRow, changed: &UserChanged) {
+    if changed.erased {
+        *row = crate::deletion::erased_row(&changed.user, row);
+        return;
+    }
     row.real_name.clone_from(&changed.real_name);
     row.display_name.clone_from(&changed.display_name);
     (row.deactivated, row.guest) = (changed.deactivated, changed.guest);

@@ -78,7 +78,9 @@ fn kept_frame(workspace: &WorkspaceId, channel: &str, id: &str, row: &ItemRow) -
         What::Bookmark(_) | What::SharedFile(_) | What::FileRecord(_) => return None,
         What::Scheduled(_) | What::Reminder(_) | What::Credential(_) => return None,
         What::App(_) | What::Heard(_) | What::Answered(_) | What::Command(_) => return None,
-        What::NotificationQueue(_) | What::PushDevice(_) | What::Listener(_) => return None,
+        What::NotificationQueue(_) | What::PushDevice(_) | What::Listener(_) | What::Deletion(_) => {
+            return None;
+        }
         What::View(view) if id.starts_with('V') => {
             let event_type = if row.created_us == row.updated_us { "view_opened" } else { "view_updated" };
             let rendered = json::view_without_app(workspace, id, view);
@@ -123,7 +125,9 @@ fn dropped_frame(channel: &str, kind: ItemKind, id: &str, event: &Event) -> Opti
         | ItemKind::Scheduled
         | ItemKind::Reminder
         | ItemKind::Unknown => return None,
-        ItemKind::NotificationQueue | ItemKind::PushDevice | ItemKind::Listener => return None,
+        ItemKind::NotificationQueue | ItemKind::PushDevice | ItemKind::Listener | ItemKind::Deletion => {
+            return None;
+        }
         // Users who can see a deleted file are notified through the conversation.
         ItemKind::SharedFile | ItemKind::File | ItemKind::FileRecord => return None,
     })

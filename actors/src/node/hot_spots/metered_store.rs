@@ -49,6 +49,10 @@ impl Store for MeteredStore {
         self.store.append_shared(append).inspect(count).boxed()
     }
 
+    fn unfiltered(&self) -> Option<&dyn Store> {
+        self.store.unfiltered()
+    }
+
     fn is_disk_full(&self) -> bool {
         self.store.is_disk_full()
     }

@@ -13,6 +13,7 @@ use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash};
 use cluster::planted;
 use proto::id::ChannelId;
 use proto::record::Record;
+use proto::v1::event::Body;
 use proto::v1::{Event, ItemKind, LogRow, ReactionRow, ReplyOfRow};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,7 +74,11 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
         .cleared
         .into_iter()
         .map(|(at, us)| write(at, keys::number(us), Vec::new(), keys::beyond(us)));
-    let mut redo = Redo { writes: rows.chain(ranges).collect(), ..Redo::default() };
+    let emptied = emptied_items(append).map(|at| {
+        let all = at.all(0);
+        write(all.partition, all.from, Vec::new(), all.before)
+    });
+    let mut redo = Redo { writes: rows.chain(ranges).chain(emptied).collect(), ..Redo::default() };
     for (seq, current) in erasures.into_iter().filter(|(seq, _)| (1..=append.tail).contains(seq)) {
         match (current, redo.revised.iter_mut().find(|known| Some(&known.content) == current)) {
             (None, _) => redo.redacted.push(seq),
@@ -84,6 +89,18 @@ pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
         }
     }
     redo
+}
+
+/// Returns the partitions to delete if the append empties its log. A soft-deleted row keeps its key, and users choose
+/// the keys of these items.
+fn emptied_items(append: &Append) -> impl Iterator<Item = Partition> {
+    let empties = |event: &Event| matches!(&event.body, Some(Body::Erased(erased)) if erased.emptied);
+    let kinds = append.events.iter().any(empties).then_some([
+        ItemKind::Emoji,
+        ItemKind::Command,
+        ItemKind::Preference,
+    ]);
+    kinds.into_iter().flatten().map(|kind| keys::of_log(Table::Item, &append.log, kind as u64))
 }
 
 /// Returns the rows that hold these events and view rows of a log. A copy writes them without an append.
