@@ -321,6 +321,7 @@ fn new_context(
 ) -> Context {
     let Appender { host, store, routes, .. } = appender;
     let rpc = handles.map(|handles| handles.board.clone());
+    actors_deletion::install(&router);
     let is_url_for_all = handles.is_none_or(|handles| handles.shares_url);
     Context {
         feeds: AppsHandle::new(AppDispatchers::new(rpc.clone())),

@@ -34,12 +34,14 @@ pub struct Bootstrap {
 /// Creates workspace `demo` with user `admin` and channels `general` and `random`, unless the store already has a
 /// workspace. An interrupted bootstrap is completed at the next start.
 pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminError> {
-    let workspace = match &context.store.workspaces().await?[..] {
+    // What was deleted must not be created again.
+    let store = actors_store::live::with_deleted(&*context.store);
+    let workspace = match &store.workspaces().await?[..] {
         [] => create_workspace(context, NAME, WorkspaceId::new(WORKSPACE_ID_SEED, Spread::Blocks(0))).await?,
         [(id, row)] if row.name == NAME => id.clone(),
         _ => return Ok(None),
     };
-    let conversations = context.store.conversations(&workspace, None, CHANNELS.len()).await?;
+    let conversations = store.conversations(&workspace, None, CHANNELS.len()).await?;
     if conversations.rows.len() >= CHANNELS.len() {
         return Ok(None);
     }

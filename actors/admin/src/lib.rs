@@ -11,6 +11,7 @@ pub mod bootstrap;
 mod channels;
 pub mod command;
 mod compat;
+mod deletion;
 mod emoji;
 mod find;
 mod invitations;
@@ -61,6 +62,7 @@ const TABLES: &[&[Definition<Context>]] = &[
     channels::COMMANDS,
     channels::changes::COMMANDS,
     usergroups::COMMANDS,
+    deletion::COMMANDS,
     app::COMMANDS,
     app::upkeep::COMMANDS,
     emoji::COMMANDS,

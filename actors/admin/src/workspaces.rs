@@ -193,7 +193,7 @@ pub(crate) async fn create_workspace(
 }
 
 /// Derives a URL-safe domain from a name: lower-case letters, digits and dashes.
-fn domain(name: &str) -> String {
+pub(crate) fn domain(name: &str) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let domain: String = name.chars().map(plain).collect();
     domain.trim_matches('-').to_owned()

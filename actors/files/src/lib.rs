@@ -30,6 +30,7 @@ pub mod usage;
 
 pub use actors_context::SharedFileStore;
 pub use actors_files_contract::{BlobNames, FileLimits, FileStore, blobs, cdn};
+pub use records::record_logs;
 
 use actors_context::Context;
 use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};

@@ -53,6 +53,12 @@ fn shared_log(name: &str) -> LogId {
     log(&WorkspaceId::parse("TFILES").expect("the constant is a valid id"), name)
 }
 
+/// Returns the logs of all of a workspace's tables.
+pub fn record_logs(workspace: &WorkspaceId) -> Vec<LogId> {
+    let of_table = |table| (0..16).map(move |digit| log(workspace, &format!("{table}{digit:X}")));
+    ["CONTENTS", "REFERENCES", "HOLDERS", "TEXTS", "IMPORTS"].into_iter().flat_map(of_table).collect()
+}
+
 impl Table {
     /// Returns the rows for an id or a hash.
     pub(super) fn rows(self, workspace: &WorkspaceId, id: &str) -> Rows {

@@ -20,6 +20,8 @@ pub mod transport;
 mod unread;
 pub mod unsubscribe;
 
+pub use logs::{of_user as user_log, shared_logs};
+
 use actors_channel::consumer::{Consumer, Scope};
 use actors_context::Context;
 use actors_model::command::CommandResult;

@@ -33,7 +33,7 @@ pub(super) fn short_hash(text: &str) -> String {
 }
 
 /// Returns the log of a user's queues and devices.
-pub(super) fn of_user(workspace: &WorkspaceId, user: &UserId) -> LogId {
+pub fn of_user(workspace: &WorkspaceId, user: &UserId) -> LogId {
     named(workspace, &short_hash(user.as_str()))
 }
 
@@ -50,6 +50,11 @@ pub(super) fn cursors(workspace: &WorkspaceId) -> LogId {
 /// Returns the log of a workspace's thread subscriptions.
 pub(super) fn threads(workspace: &WorkspaceId) -> LogId {
     named(workspace, "THREADS")
+}
+
+/// Returns a workspace's logs that hold the settings of all its users.
+pub fn shared_logs(workspace: &WorkspaceId) -> [LogId; 2] {
+    [listeners(workspace), threads(workspace)]
 }
 
 /// Returns whether this is one of these logs.

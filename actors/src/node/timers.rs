@@ -85,6 +85,7 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
         Ok(()) => context.execute(log.clone(), Command::system("", Operation::Ring)).await,
         Err(refusal) => Err(refusal),
     };
+    actors_deletion::timer_fired(context, &log);
     fired.iter().for_each(|done| Notifier::timer_fired(context, &log, done));
     let (row, now) = (context.store.due(&log).await, context.host.now_us());
     let is_app_started = !row.as_ref().is_ok_and(schedule::has_http_app)

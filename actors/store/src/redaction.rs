@@ -39,7 +39,7 @@ pub fn redact(event: &mut Event) {
         }
         Body::UserChanged(changed) => {
             (changed.real_name, changed.profile) = (ERASED_NAME.to_owned(), Some(UserProfile::default()));
-            (changed.display_name, changed.email) = Default::default();
+            (changed.name, changed.display_name, changed.email) = Default::default();
         }
         Body::ItemKept(kept) => match &mut kept.item {
             Some(item) if keeps_id(kind_of(item)) => redact_item(item),
@@ -77,7 +77,7 @@ fn redact_item(item: &mut ItemRow) {
     match &mut item.what {
         Some(What::Scheduled(message)) => message.content = gone(),
         Some(What::Reminder(reminder)) => reminder.text.clear(),
-        Some(What::FileRecord(record)) => record.text.clear(),
+        Some(What::FileRecord(record)) => (record.text, record.sha256) = Default::default(),
         Some(What::Deletion(deletion)) => deletion.names.clear(),
         Some(What::KeptFile(kept)) => {
             kept.file = kept.file.take().map(|file| File { id: file.id, deleted: true, ..File::default() });

@@ -49,6 +49,9 @@ pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn B
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
     }
     cells_data::archive::runner::enable(context, &config.node.data);
+    if config.node.has_role("gateway") {
+        actors_deletion::attach_file_storage(context);
+    }
     context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
 }
 

@@ -1,1 +1,7 @@
-//! Deleting channels, workspaces and people.
+//! Deleting channels and workspaces, and erasing people.
+
+mod cassandra;
+mod logs;
+mod markers;
+mod rules;
+mod site;

@@ -1,4 +1,4 @@
-//! Frees the names of erased users and deleted channels, and renames and closes the workspace.
+//! Erases users, frees the names of deleted channels, and renames and closes the workspace.
 
 use super::WorkspaceLog;
 use super::profile::DEACTIVATED;
@@ -39,7 +39,7 @@ impl WorkspaceLog {
                 _ => return None,
             },
             (_, Operation::ChangeUser { user, fields }) if self.is_erased(user.as_str()) => {
-                match fields.iter().all(|(name, value)| name == DEACTIVATED && value == "true") {
+                match fields.iter().any(|(name, value)| name == DEACTIVATED && value == "true") {
                     true => Decision::Nothing(None),
                     false => Decision::refuse("user_erased"),
                 }
@@ -70,12 +70,6 @@ impl WorkspaceLog {
                     self.conversations.entry(channel).and_modify(|(name, _)| name.clear());
                 }
                 return Some(Vec::new());
-            }
-            Body::UserChanged(changed) if changed.erased => {
-                let user = UserId::parse(&changed.user).ok()?;
-                let handle = self.users.get(&user)?.name.to_lowercase();
-                self.user_names.remove(&handle);
-                return None;
             }
             _ => return None,
         };

@@ -2,7 +2,7 @@
 //! str`.
 
 /// All codes, sorted. Obsolete codes stay in the list, because an owner that runs an older version may return them.
-pub const CODES: [&str; 54] = [
+pub const CODES: [&str; 56] = [
     "account_inactive",
     "already_archived",
     "already_reacted",
@@ -11,6 +11,7 @@ pub const CODES: [&str; 54] = [
     "cant_kick_from_general",
     "cant_leave_general",
     "cant_update_message",
+    "channel_deleted",
     "channel_not_found",
     "edit_window_closed",
     "email_taken",
@@ -55,6 +56,7 @@ pub const CODES: [&str; 54] = [
     "too_long",
     "too_many_emoji",
     "user_disabled",
+    "user_erased",
     "user_is_bot",
     "user_not_found",
 ];

@@ -1,0 +1,342 @@
+//! The commands that delete channels and workspaces, erase people, and rename workspaces.
+//!
+//! A subject's name is a [`Secret`], because the command's own audit entry would otherwise bring it back.
+
+use crate::command::{Command, Definition, Effect, Right, Secret, define};
+use crate::{AdminError, arguments, find, settings};
+use actors_access::auth::Identity;
+use actors_access::deactivation;
+use actors_context::{Context, workspaces};
+use actors_deletion::Subject;
+use actors_model::access::{GENERAL, InWorkspace, Role};
+use actors_model::deletion::WORKSPACE_NAME_ITEM_ID;
+use proto::id::{ConversationId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::{ConversationKind, Deletion};
+use serde::Serialize;
+use serde_json::json;
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[
+    define::<DeleteChannel>(),
+    define::<EraseUser>(),
+    define::<DeleteWorkspace>(),
+    define::<List>(),
+    define::<Rename>(),
+];
+
+/// Maximum number of a channel's earlier names that a deletion looks for in the operators' audit log.
+const EARLIER_NAMES_MAX: usize = 100;
+
+arguments! {
+    /// Permanently delete a channel, its messages, and the files that are shared nowhere else.
+    struct DeleteChannel {
+        /// Channel name or id.
+        channel: Secret,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Only count what would be deleted.
+        #[arg(long)]
+        dry_run: bool,
+        /// The channel's name, as confirmation.
+        #[arg(long, value_name = "NAME")]
+        confirm: Option<Secret>,
+    }
+
+    /// Permanently erase a person's profile, credentials and private data.
+    struct EraseUser {
+        /// User handle or id.
+        user: Secret,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// Also delete the person's messages.
+        #[arg(long)]
+        messages: bool,
+        /// Also delete the person's files.
+        #[arg(long)]
+        files: bool,
+        /// Only count what would be deleted.
+        #[arg(long)]
+        dry_run: bool,
+        /// The person's handle, as confirmation.
+        #[arg(long, value_name = "HANDLE")]
+        confirm: Option<Secret>,
+    }
+
+    /// Permanently delete a workspace with everything in it.
+    struct DeleteWorkspace {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: Secret,
+        /// Only count what would be deleted.
+        #[arg(long)]
+        dry_run: bool,
+        /// The workspace's name, as confirmation.
+        #[arg(long, value_name = "NAME")]
+        confirm: Option<Secret>,
+    }
+
+    /// Show the progress of the deletions of channels, people and workspaces.
+    struct List {
+        /// Workspace name or id. Without it, the list includes deleted workspaces.
+        #[arg(long)]
+        workspace: Option<String>,
+    }
+
+    /// Rename a workspace. Its domain follows the name, and its id stays.
+    struct Rename {
+        /// The new name.
+        name: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+fn usage<T>(why: impl Into<String>) -> Result<T, AdminError> {
+    Err(AdminError::Usage(why.into()))
+}
+
+/// A deletion that the caller may make.
+struct Plan {
+    workspace: WorkspaceId,
+    subject: Subject,
+    /// The name that confirms it.
+    name: String,
+    other_names: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct Planned {
+    id: String,
+    dry_run: bool,
+    confirm: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    counts: Vec<Counted>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warnings: Option<[&'static str; 1]>,
+}
+
+#[derive(Serialize)]
+struct Counted {
+    what: &'static str,
+    count: usize,
+    at_least: bool,
+}
+
+impl Plan {
+    async fn run(
+        self,
+        context: &Context,
+        dry_run: bool,
+        confirm: Option<Secret>,
+    ) -> Result<Planned, AdminError> {
+        let Self { workspace, subject, name, mut other_names } = self;
+        let id = subject.id(&workspace).to_owned();
+        let mut planned = Planned { id, dry_run, confirm: name.clone(), counts: Vec::new(), warnings: None };
+        if dry_run {
+            for found in Box::pin(actors_deletion::count(context, &workspace, &subject)).await? {
+                planned.counts.push(Counted {
+                    what: found.what,
+                    count: found.count,
+                    at_least: found.at_least,
+                });
+            }
+            return Ok(planned);
+        }
+        let confirm = confirm.as_ref().map_or("", Secret::expose);
+        if confirm != name && confirm.trim().trim_start_matches(['#', '@']) != name {
+            let kind = subject.kind();
+            return usage(format!(
+                "nothing was deleted: this cannot be undone, so confirm must be the {kind}'s name"
+            ));
+        }
+        if let Subject::User { user, .. } = &subject {
+            // The workspace's log refuses this for its last owner, whatever has happened since the check.
+            Box::pin(deactivation::deactivate(context, &workspace, user)).await?;
+        }
+        other_names.push(name);
+        let has_ended = Box::pin(actors_deletion::start(context, &workspace, &subject, other_names)).await?;
+        planned.warnings =
+            (!has_ended).then_some(["the deletion has started, but access has not yet ended for all"]);
+        Ok(planned)
+    }
+}
+
+impl DeleteChannel {
+    async fn delete(
+        self,
+        context: &Context,
+        workspace: WorkspaceId,
+        id: ConversationId,
+    ) -> Result<Planned, AdminError> {
+        let row =
+            context.store.conversation(&workspace, &id).await?.ok_or(Refusal::Named("channel_not_found"))?;
+        match row.kind() {
+            ConversationKind::Public if row.name == GENERAL => return usage("#general cannot be deleted"),
+            ConversationKind::Public | ConversationKind::Private => {}
+            _ => return usage("a direct conversation cannot be deleted"),
+        }
+        let other_names = row.previous_names.into_iter().rev().take(EARLIER_NAMES_MAX).collect();
+        let plan = Plan { workspace, subject: Subject::Channel(id), name: row.name, other_names };
+        plan.run(context, self.dry_run, self.confirm).await
+    }
+}
+
+impl Command for DeleteChannel {
+    const VERB: &'static str = "channel.delete";
+    const WORDS: &'static str = "channel delete";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Planned;
+
+    async fn run(self, context: &Context) -> Result<Planned, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let id = find::channel(context, &workspace, self.channel.expose()).await?;
+        self.delete(context, workspace, id).await
+    }
+
+    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Planned, AdminError> {
+        let id = find::channel(context, &admin.login.workspace, self.channel.expose()).await?;
+        let visible = actors_access::visibility::visible(context, &admin.login, id).await?;
+        let id = visible.ok_or(Refusal::Named("channel_not_found"))?.id;
+        self.delete(context, admin.login.workspace.clone(), id).await
+    }
+}
+
+impl Command for EraseUser {
+    const VERB: &'static str = "user.erase";
+    const WORDS: &'static str = "user erase";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Planned;
+
+    async fn run(self, context: &Context) -> Result<Planned, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let user = find::user(context, &workspace, self.user.expose()).await?;
+        let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
+        if row.bot {
+            return usage("a bot cannot be erased; remove its app or deactivate it");
+        }
+        if Role::of(&row) == Role::Owner && !row.deactivated {
+            return usage("an active owner cannot be erased; give them another role first");
+        }
+        let subject = Subject::User { user, messages: self.messages, files: self.files };
+        let plan = Plan { workspace, subject, name: row.name, other_names: vec![row.email] };
+        plan.run(context, self.dry_run, self.confirm).await
+    }
+}
+
+impl Command for DeleteWorkspace {
+    const VERB: &'static str = "workspace.delete";
+    const WORDS: &'static str = "workspace delete";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Planned;
+
+    async fn run(self, context: &Context) -> Result<Planned, AdminError> {
+        let workspace = find::workspace(context, self.workspace.expose()).await?;
+        let row = workspaces::row(context, &workspace).await?.ok_or(Refusal::Named("team_not_found"))?;
+        let plan =
+            Plan { workspace, subject: Subject::Workspace, name: row.name, other_names: vec![row.domain] };
+        plan.run(context, self.dry_run, self.confirm).await
+    }
+}
+
+impl Command for List {
+    const VERB: &'static str = "deletion.list";
+    const WORDS: &'static str = "workspace deletions";
+    const RIGHT: Right = Right::Inspect;
+    const EFFECT: Effect = Effect::FrequentRead;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Deletions;
+
+    async fn run(self, context: &Context) -> Result<Deletions, AdminError> {
+        let workspace = match &self.workspace {
+            Some(name) => Some(find::workspace(context, name).await?),
+            None => None,
+        };
+        let records = actors_deletion::list(context, workspace.as_ref()).await?;
+        Ok(Deletions { deletions: records.into_iter().map(Progress::of).collect() })
+    }
+}
+
+#[derive(Serialize)]
+struct Deletions {
+    deletions: Vec<Progress>,
+}
+
+#[derive(Serialize)]
+struct Progress {
+    id: String,
+    kind: &'static str,
+    workspace: String,
+    state: &'static str,
+    step: String,
+    percent: u64,
+    started: u64,
+    finished: u64,
+}
+
+impl Progress {
+    fn of(record: Deletion) -> Self {
+        let is_done = record.finished_us != 0;
+        Self {
+            kind: Subject::of(&record).map_or("unknown", |subject| subject.kind()),
+            state: if is_done { "done" } else { "running" },
+            percent: if is_done { 100 } else { (record.visited * 100 / record.visits.max(1)).min(99) },
+            started: record.started_us / 1_000_000,
+            finished: record.finished_us / 1_000_000,
+            id: record.subject,
+            workspace: record.workspace,
+            step: record.step,
+        }
+    }
+}
+
+impl Command for Rename {
+    const VERB: &'static str = "workspace.rename";
+    const WORDS: &'static str = "workspace rename";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Renamed;
+
+    async fn run(self, context: &Context) -> Result<Renamed, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let name = self.name.trim().to_owned();
+        if name.is_empty() || name.chars().any(char::is_control) {
+            return usage("name must not be blank or contain control characters");
+        }
+        // People and operators find a workspace by its id, name or domain, so none may lead to another one.
+        let domain = crate::workspaces::domain(&name);
+        let is_wanted =
+            |text: &str| !text.is_empty() && [&name.to_lowercase(), &domain].contains(&&text.to_lowercase());
+        for (id, row) in context.store.workspaces().await? {
+            if id != workspace
+                && [id.as_str(), row.name.as_str(), row.domain.as_str()].into_iter().any(is_wanted)
+            {
+                return Err(Refusal::Named("name_taken").into());
+            }
+        }
+        settings::put(context, &workspace, WORKSPACE_NAME_ITEM_ID, json!({ "name": name, "domain": domain }))
+            .await?;
+        Ok(Renamed { id: workspace.to_string(), name, domain })
+    }
+}
+
+#[derive(Serialize)]
+struct Renamed {
+    id: String,
+    name: String,
+    domain: String,
+}

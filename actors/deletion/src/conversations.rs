@@ -1,0 +1,84 @@
+//! Empties deleted conversations, and removes an erased person from the others.
+
+use crate::messages::Messages;
+use crate::{StepResult, Subject, Task, logs};
+use actors_context::Context;
+use actors_model::command::Operation;
+use actors_model::item_table::CONVERSATION_KINDS;
+use actors_store::LogId;
+use proto::id::{self, ConversationId, UserId};
+use proto::v1::event::Body;
+use proto::v1::{ConversationKind, ConversationRow, Event, ItemKind};
+
+/// Number of a log's newest buckets that are redacted instead of dropped. An owner loads their idempotency keys.
+const BUCKETS_KEPT: usize = 2;
+
+impl Task<'_> {
+    /// Removes what one conversation holds of an erased person or a deleted workspace.
+    pub(crate) async fn erase_in_conversation(
+        &self,
+        channel: &ConversationId,
+        row: &ConversationRow,
+    ) -> StepResult {
+        let (context, log) = (self.context, Context::conversation(self.workspace, channel));
+        match self.subject {
+            // Nobody else can read a person's conversation with themselves, and it has their reminders.
+            Subject::User { user, messages, .. }
+                if *channel != id::direct(self.workspace, std::slice::from_ref(user)) =>
+            {
+                let is_channel = matches!(row.kind(), ConversationKind::Public | ConversationKind::Private);
+                if is_channel && !row.deleted && context.store.member(&log, user).await?.is_some() {
+                    logs::remove(context, &log, Operation::Kick { user: user.clone() }).await?;
+                }
+                if *messages && !row.deleted {
+                    delete_messages(context, &log, user).await?;
+                    delete_descriptions(context, &log, user, row).await?;
+                }
+                Ok(())
+            }
+            _ => {
+                self.close_conversation(channel, row.kind()).await?;
+                self.empty_conversation(channel).await
+            }
+        }
+    }
+
+    /// Removes the content of a closed conversation. Nothing is added to it any more, so its rows can go in bulk.
+    pub(crate) async fn empty_conversation(&self, channel: &ConversationId) -> StepResult {
+        let (store, log) = (&self.context.store, Context::conversation(self.workspace, channel));
+        let last_us = store.head(&log).await?.map_or(0, |(_, head)| head.last_us);
+        store.retain_views(&log, last_us + 1).await?;
+        // Later events may have unfinished follow-ups.
+        store.retain_log(&log, self.record.started_us, BUCKETS_KEPT).await?;
+        logs::empty(self.context, &log, &[CONVERSATION_KINDS, &[ItemKind::SharedFile]].concat()).await
+    }
+}
+
+async fn delete_messages(context: &Context, log: &LogId, user: &UserId) -> StepResult {
+    let mut messages = Messages::default();
+    while let Some(rows) = messages.next(&*context.store, log).await? {
+        let mut deletions = Vec::new();
+        for row in rows.iter().filter(|row| row.sender == user.as_str()) {
+            deletions.push(logs::remove(context, log, Operation::Delete { target_us: row.us }));
+        }
+        logs::run_all(deletions).await?;
+    }
+    Ok(())
+}
+
+/// Removes the topics and purposes that a user has written.
+async fn delete_descriptions(
+    context: &Context,
+    log: &LogId,
+    user: &UserId,
+    row: &ConversationRow,
+) -> StepResult {
+    if row.topic_by == user.as_str() && !row.topic.is_empty() {
+        logs::remove(context, log, Operation::SetTopic { topic: String::new() }).await?;
+    }
+    if row.purpose_by == user.as_str() && !row.purpose.is_empty() {
+        logs::remove(context, log, Operation::SetPurpose { purpose: String::new() }).await?;
+    }
+    let is_description = |event: &Event| matches!(event.body, Some(Body::TopicSet(_) | Body::PurposeSet(_)));
+    logs::redact(context, log, &|event| event.sender == user.as_str() && is_description(event)).await
+}

@@ -1,0 +1,116 @@
+//! Deletes files, profile photos, emoji images, unfinished uploads and export archives.
+
+use crate::{StepResult, Subject, Task, logs};
+use actors_context::Context;
+use actors_files::{BlobNames, access, content};
+use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
+use actors_model::command::Operation;
+use actors_model::conversation::files::share_id;
+use actors_store::StoreError;
+use futures::FutureExt;
+use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, KeptFile};
+
+fn channels(file: &KeptFile) -> Vec<ConversationId> {
+    file.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect()
+}
+
+/// Returns whether a file was shared in this channel, and in no other conversation that exists.
+pub(crate) async fn is_only_in(
+    context: &Context,
+    workspace: &WorkspaceId,
+    file: &KeptFile,
+    channel: &ConversationId,
+) -> Result<bool, StoreError> {
+    let all = channels(file);
+    if !all.contains(channel) {
+        return Ok(false);
+    }
+    for other in &all {
+        if other != channel && context.store.conversation(workspace, other).await?.is_some() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+impl Task<'_> {
+    /// Deletes those of a user's files that go with the subject.
+    pub(crate) async fn delete_files_of(&self, owner: &UserId) -> StepResult {
+        if matches!(self.subject, Subject::User { user, files, .. } if user != owner || !files) {
+            return Ok(());
+        }
+        let (log, mut after, mut more) = (Context::user(self.workspace, owner), None, true);
+        while more {
+            let page = self.context.store.items(&log, ItemKind::File, after, logs::PAGE_ITEMS).await?;
+            (after, more) = (page.rows.last().map(|(id, _)| id.clone()), page.more);
+            let mut deletions = Vec::new();
+            for (id, row) in page.rows {
+                if let (Ok(id), Some(What::KeptFile(file))) = (FileId::parse(&id), row.what) {
+                    deletions.push(self.delete_file(owner, id, file).boxed());
+                }
+            }
+            logs::run_all(deletions).await?;
+        }
+        Ok(())
+    }
+
+    async fn delete_file(&self, owner: &UserId, id: FileId, file: KeptFile) -> StepResult {
+        let Self { context, workspace, .. } = *self;
+        if let Subject::Channel(channel) = self.subject
+            && !is_only_in(context, workspace, &file, channel).await?
+        {
+            return Ok(());
+        }
+        let store = context.files.store().ok_or("there are files, but this gateway has no file storage")?;
+        let names = BlobNames::new(workspace, &id);
+        store.record_deletion(&names).await?;
+        for channel in channels(&file) {
+            for share in access::sharing_messages(context, workspace, &channel, &id).await? {
+                let drop =
+                    Operation::Drop { kind: ItemKind::SharedFile, id: share_id(id.as_str(), share.us) };
+                logs::remove(context, &Context::conversation(workspace, &channel), drop).await?;
+            }
+        }
+        let drop = Operation::Drop { kind: ItemKind::File, id: id.to_string() };
+        logs::remove(context, &Context::user(workspace, owner), drop).await?;
+        content::release(context, store, workspace, &id).await?;
+        for record in [names.request_record(), names.arrival_record(), names.deletion_record()] {
+            store.blobs.remove(&record).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the blobs that belong to no file, or to one whose deletion was interrupted.
+    pub(crate) async fn remove_other_blobs(&self) -> StepResult {
+        let Self { context, workspace, subject, .. } = *self;
+        actors_files::archives::forget(context, workspace).await?;
+        let Some(store) = context.files.store() else { return Ok(()) };
+        let uploads = store.blobs.list(UPLOADS_FOLDER).await?;
+        for name in &uploads {
+            let file = BlobNames::parse(name.split(['.', '#']).next().unwrap_or_default());
+            let Some((_, id)) = file.filter(|(of, _)| of == workspace) else { continue };
+            let is_wanted = match subject {
+                Subject::Channel(_) => uploads.contains(&format!("{workspace}-{id}.leaving")),
+                Subject::User { user, .. } => id.owner().as_ref() == Some(user),
+                Subject::Workspace => true,
+            };
+            if is_wanted && access::stored_metadata(context, workspace, &id).await?.is_none() {
+                content::release(context, store, workspace, &id).await?;
+                store.blobs.remove(&format!("{UPLOADS_FOLDER}/{name}")).await?;
+            }
+        }
+        let prefix = match subject {
+            Subject::Channel(_) => return Ok(()),
+            Subject::User { user, .. } => format!("{workspace}-{user}-"),
+            Subject::Workspace => format!("{workspace}-"),
+        };
+        for name in store.blobs.list(FILES_FOLDER).await? {
+            if name.starts_with(&prefix) {
+                store.blobs.remove(&format!("{FILES_FOLDER}/{name}")).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,90 @@
+//! The records of all deletions. They are items of a log outside all workspaces, so they outlive their subjects.
+//!
+//! An unfinished record has an entry in the log's schedule. The log's timer therefore starts the job on whichever node
+//! owns the log, also after a restart, a failover or a restore.
+
+use crate::{StepResult, logs};
+use actors_access::auth;
+use actors_context::Context;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::event::Body;
+use proto::v1::item_row::What;
+use proto::v1::{Deletion, ItemKind, ItemRow};
+use std::cmp::Reverse;
+
+/// Maximum number of records in a list.
+const LISTED_MAX: usize = 200;
+/// Number of hexadecimal digits that identify a deletion in its workspace.
+const HASH_CHARS: usize = 32;
+
+/// Returns the log. No workspace has its id, because generated ids are longer.
+pub(crate) fn log() -> LogId {
+    let workspace = WorkspaceId::parse("TDELETE").expect("the constant is a valid id");
+    LogId::of_user(&workspace, &UserId::parse("WDELETIONS").expect("the constant is a valid id"))
+}
+
+/// The id includes the choices, so that a second erasure of a person never narrows the first.
+fn id_of(record: &Deletion) -> String {
+    let hash = auth::hash(&format!("{} {} {}", record.subject, record.messages, record.files));
+    format!("{}:{}", record.workspace, &hash[..HASH_CHARS])
+}
+
+fn record_of(item: ItemRow) -> Option<Deletion> {
+    if let Some(What::Deletion(record)) = item.what { Some(record) } else { None }
+}
+
+pub(crate) async fn get(context: &Context, id: &str) -> Result<Option<Deletion>, StoreError> {
+    Ok(context.store.item(&log(), ItemKind::Deletion, id).await?.and_then(record_of))
+}
+
+/// Stores a new record, unless the same deletion is running.
+pub(crate) async fn put(context: &Context, record: Deletion) -> Result<(), Refusal> {
+    match get(context, &id_of(&record)).await? {
+        Some(running) if running.finished_us == 0 => Ok(()),
+        _ => write(context, record).await,
+    }
+}
+
+/// Stores progress, unless another node has done so. If both do, a step is at worst repeated.
+pub(crate) async fn advance(context: &Context, from: &Deletion, to: Deletion) -> Result<(), Refusal> {
+    if get(context, &id_of(from)).await?.as_ref() == Some(from) { write(context, to).await } else { Ok(()) }
+}
+
+async fn write(context: &Context, record: Deletion) -> Result<(), Refusal> {
+    let id = id_of(&record);
+    let item = ItemRow { what: Some(What::Deletion(record)), ..ItemRow::default() };
+    let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
+    Box::pin(context.execute(log(), keep)).await.map(drop)
+}
+
+/// Removes the subject's names from the earlier versions of a record.
+pub(crate) async fn forget_names(context: &Context, record: &Deletion) -> StepResult {
+    let id = id_of(record);
+    logs::redact(context, &log(), &|event| matches!(&event.body, Some(Body::ItemKept(kept)) if kept.id == id))
+        .await
+}
+
+pub(crate) async fn list(
+    context: &Context,
+    workspace: Option<&WorkspaceId>,
+) -> Result<Vec<Deletion>, StoreError> {
+    let prefix = workspace.map(|workspace| format!("{workspace}:"));
+    let is_wanted = |id: &str| prefix.as_ref().is_none_or(|prefix| id.starts_with(prefix));
+    let (mut after, mut all) = (prefix.clone(), Vec::new());
+    loop {
+        let page = context.store.items(&log(), ItemKind::Deletion, after, READ_ROWS_MAX).await?;
+        after = page.rows.last().map(|(id, _)| id.clone()).filter(|id| page.more && is_wanted(id));
+        all.extend(
+            page.rows.into_iter().filter(|(id, _)| is_wanted(id)).filter_map(|(_, item)| record_of(item)),
+        );
+        all.sort_by_key(|record| (record.finished_us != 0, Reverse(record.started_us)));
+        all.truncate(LISTED_MAX);
+        if after.is_none() {
+            return Ok(all);
+        }
+    }
+}

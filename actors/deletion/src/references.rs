@@ -1,0 +1,125 @@
+//! Erases the subject from the logs of users, of the workspace, of notifications and of the file pipeline.
+
+use crate::{StepResult, Subject, Task, logs};
+use actors_channel::channel::load::all_pages;
+use actors_context::Context;
+use actors_model::command::Operation;
+use actors_model::item_table::{PutCondition, USER_KINDS, WORKSPACE_KINDS};
+use actors_store::LogId;
+use proto::id::UserId;
+use proto::v1::event::Body;
+use proto::v1::item_row::What;
+use proto::v1::{Credential, Event, ItemKind, ItemRow};
+use serde_json::Value;
+
+/// The kinds of a user's items that can be about a channel or about another user.
+const REFERRING_KINDS: &[ItemKind] =
+    &[ItemKind::Scheduled, ItemKind::Reminder, ItemKind::Star, ItemKind::Credential];
+/// The kinds of items in the logs that hold the notifications of a whole workspace.
+const NOTIFICATION_KINDS: &[ItemKind] = &[ItemKind::Listener, ItemKind::Preference];
+
+impl Task<'_> {
+    pub(crate) async fn erase_in_logs_of(&self, owner: &UserId) -> StepResult {
+        let log = Context::user(self.workspace, owner);
+        if *self.subject != Subject::Workspace && self.record.subject != owner.as_str() {
+            return self.erase_references(&log, REFERRING_KINDS).await;
+        }
+        // The files that are left at this step are meant to stay.
+        let kinds: Vec<ItemKind> =
+            USER_KINDS.iter().copied().filter(|kind| *kind != ItemKind::File).collect();
+        logs::empty(self.context, &log, &kinds).await?;
+        logs::empty(self.context, &actors_notifications::user_log(self.workspace, owner), &kinds).await
+    }
+
+    pub(crate) async fn erase_shared_logs(&self) -> StepResult {
+        let Self { context, workspace, .. } = *self;
+        let (own, notifications) =
+            (Context::workspace(workspace), actors_notifications::shared_logs(workspace));
+        if *self.subject == Subject::Workspace {
+            for log in &notifications {
+                logs::empty(context, log, NOTIFICATION_KINDS).await?;
+            }
+            for log in actors_files::record_logs(workspace) {
+                logs::empty(context, &log, &[ItemKind::FileRecord]).await?;
+            }
+            return logs::empty(context, &own, WORKSPACE_KINDS).await;
+        }
+        for log in &notifications {
+            self.erase_references(log, NOTIFICATION_KINDS).await?;
+        }
+        self.leave_usergroups(&own).await?;
+        self.erase_references(&own, WORKSPACE_KINDS).await
+    }
+
+    async fn erase_references(&self, log: &LogId, kinds: &[ItemKind]) -> StepResult {
+        logs::drop_items(self.context, log, kinds, &|id, item| self.is_in_item(id, item)).await?;
+        logs::redact(self.context, log, &|event| self.is_in_event(event)).await
+    }
+
+    async fn leave_usergroups(&self, log: &LogId) -> StepResult {
+        let (store, subject) = (&self.context.store, &self.record.subject);
+        for (id, mut item) in
+            all_pages(|after| store.items(log, ItemKind::Usergroup, after, logs::PAGE_ITEMS)).await?
+        {
+            if let Some(What::Usergroup(group)) = &mut item.what
+                && (group.users.contains(subject) || group.channels.contains(subject))
+            {
+                group.users.retain(|user| user != subject);
+                group.channels.retain(|channel| channel != subject);
+                logs::remove(self.context, log, Operation::Keep { id, item, when: PutCondition::Present })
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether an event of another log holds the subject's names or content.
+    fn is_in_event(&self, event: &Event) -> bool {
+        let subject = &self.record.subject;
+        match &event.body {
+            Some(Body::UserAdded(added)) => added.user == *subject,
+            Some(Body::UserChanged(changed)) => changed.user == *subject,
+            Some(Body::ConversationAdded(added)) => added.channel == *subject,
+            Some(Body::ConversationRenamed(renamed)) => renamed.channel == *subject,
+            Some(Body::Whispered(message)) => message.channel == *subject || message.sender == *subject,
+            Some(Body::Settled(settled)) => settled.channel == *subject,
+            Some(Body::Asked(asked)) => {
+                [&asked.user, &asked.channel].contains(&subject)
+                    || asked.payload.contains(&format!("\"{subject}\""))
+            }
+            Some(Body::ItemKept(kept)) => {
+                kept.item.as_ref().is_some_and(|item| self.is_in_item(&kept.id, item))
+            }
+            Some(Body::FellDue(fell)) => {
+                fell.item.as_ref().is_some_and(|item| self.is_in_item(&fell.id, item))
+            }
+            _ => false,
+        }
+    }
+
+    /// Returns whether an item of another log is about the subject.
+    fn is_in_item(&self, id: &str, item: &ItemRow) -> bool {
+        let subject = &self.record.subject;
+        let is_in_id = id.split(':').any(|part| part == subject);
+        match &item.what {
+            Some(What::Scheduled(message)) => message.channel == *subject,
+            Some(What::Reminder(reminder)) => reminder.channel == *subject,
+            Some(What::Star(star)) => star.channel == *subject,
+            Some(What::Credential(credential)) => is_in_id || self.is_in_credential(id, credential),
+            Some(What::Preference(_) | What::Listener(_) | What::Snooze(_)) => is_in_id,
+            _ => false,
+        }
+    }
+
+    /// Recognises invitations, reports, and the records of single sign-on and provisioning.
+    fn is_in_credential(&self, id: &str, credential: &Credential) -> bool {
+        let (subject, data) =
+            (&self.record.subject, serde_json::from_str::<Value>(&credential.data).unwrap_or_default());
+        let is_own = |address: &str| {
+            self.record.names.iter().any(|name| name.to_lowercase() == address.to_lowercase())
+        };
+        [&credential.note, &credential.inviter, &credential.invitee].contains(&subject)
+            || ["channel", "author", "reporter"].iter().any(|field| data[field] == *subject)
+            || (id.starts_with("invitation:") && data["email"].as_str().is_some_and(is_own))
+    }
+}

@@ -1,0 +1,123 @@
+//! The order of a deletion's steps, and their division into parts after which progress is stored.
+
+use crate::{StepResult, Subject, Task, records};
+use actors_channel::channel::load::all_pages;
+use actors_context::Context;
+use actors_store::READ_ROWS_MAX;
+use actors_store::live::with_deleted;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::v1::Deletion;
+
+/// The name of the first step.
+pub(crate) const FIRST: &str = "access";
+/// Number of conversations or users in one part of a step.
+const PART_LOGS: usize = 16;
+
+/// Returns whether the current step needs the file storage. All others need the right to write to the store.
+pub(crate) fn needs_gateway(record: &Deletion) -> bool {
+    record.step == "files"
+}
+
+/// Runs the next part of a deletion, and returns the record that follows it.
+pub(crate) fn run_next<'a>(
+    context: &'a Context,
+    record: &'a Deletion,
+) -> BoxFuture<'a, StepResult<Deletion>> {
+    async move {
+        let workspace = &WorkspaceId::parse(&record.workspace)?;
+        let subject = &Subject::of(record).ok_or("the record of a deletion has an invalid subject")?;
+        let (task, Deletion { subject: id, step, .. }) =
+            (Task { context, workspace, subject, record }, record);
+        let next = task.run_part().await;
+        next.map_err(|error| {
+            format!("cannot finish the step `{step}` of deleting {id}, and will retry: {error}").into()
+        })
+    }
+    .boxed()
+}
+
+impl Task<'_> {
+    async fn run_part(&self) -> StepResult<Deletion> {
+        let Self { context, workspace, subject, record } = *self;
+        let mut next = record.clone();
+        let step = match record.step.as_str() {
+            FIRST => {
+                self.end_access().boxed().await?;
+                next.visits = self.expected_visits().await?;
+                "conversations"
+            }
+            "conversations" if self.visit_conversations(&mut next).boxed().await? => return Ok(next),
+            "conversations" => "files",
+            "files" | "logs" if self.visit_users(&mut next).boxed().await? => return Ok(next),
+            "files" => {
+                self.remove_other_blobs().boxed().await?;
+                "logs"
+            }
+            "logs" => {
+                self.erase_shared_logs().boxed().await?;
+                "audit"
+            }
+            "audit" => {
+                actors_audit::forget_names(context, workspace, &record.subject, &record.names)
+                    .boxed()
+                    .await?;
+                if *subject == Subject::Workspace {
+                    actors_audit::forget_workspace(context, workspace).boxed().await?;
+                }
+                next.names.clear();
+                "record"
+            }
+            "record" => {
+                records::forget_names(context, record).boxed().await?;
+                next.finished_us = context.host.now_us();
+                tracing::info!(%workspace, id = record.subject, kind = subject.kind(), "finished a deletion");
+                "done"
+            }
+            _ => return Err("only a newer version knows this step".into()),
+        };
+        Ok(Deletion { step: step.to_owned(), after: String::new(), ..next })
+    }
+
+    /// One step visits the conversations, and two visit the users.
+    async fn expected_visits(&self) -> StepResult<u64> {
+        let (store, workspace) = (with_deleted(&*self.context.store), self.workspace);
+        let users = all_pages(|after| store.users(workspace, after, READ_ROWS_MAX)).await?.len();
+        let conversations = match self.subject {
+            Subject::Channel(_) => 1,
+            _ => all_pages(|after| store.conversations(workspace, after, READ_ROWS_MAX)).await?.len(),
+        };
+        Ok((conversations + 2 * users) as u64)
+    }
+
+    /// Visits the next conversations. Returns whether more follow.
+    async fn visit_conversations(&self, next: &mut Deletion) -> StepResult<bool> {
+        if let Subject::Channel(channel) = self.subject {
+            self.empty_conversation(channel).boxed().await?;
+            next.visited += 1;
+            return Ok(false);
+        }
+        let after = ConversationId::parse(&next.after).ok();
+        let page = with_deleted(&*self.context.store).conversations(self.workspace, after, PART_LOGS).await?;
+        for (channel, row) in &page.rows {
+            self.erase_in_conversation(channel, row).boxed().await?;
+            (next.after, next.visited) = (channel.to_string(), next.visited + 1);
+        }
+        Ok(page.more)
+    }
+
+    /// Visits the next users. Returns whether more follow.
+    async fn visit_users(&self, next: &mut Deletion) -> StepResult<bool> {
+        let after = UserId::parse(&next.after).ok();
+        let page = self.context.store.users(self.workspace, after, PART_LOGS).await?;
+        for (user, _) in &page.rows {
+            match needs_gateway(next) {
+                true => self.delete_files_of(user).boxed().await?,
+                false => self.erase_in_logs_of(user).boxed().await?,
+            }
+            (next.after, next.visited) = (user.to_string(), next.visited + 1);
+        }
+        Ok(page.more)
+    }
+}

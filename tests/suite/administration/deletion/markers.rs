@@ -1,0 +1,158 @@
+//! Searches the store, the index, the file storage and a new backup for what was deleted.
+
+use super::site::{self, Author, Site, admin, admin_json, markers_in, text};
+use super::site::{CHANNEL, DELETE_CHANNEL, DELETE_WORKSPACE, ERASE_PERSON, KEPT, MARKERS, PERSON};
+use crate::native::fixture::connected;
+use crate::stored_data::eventually;
+use crate::up::processes;
+use anyhow::{Context, Result};
+use serde_json::{Value, json};
+use std::fs::{self, File};
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use tests::client::{Client, ClientOptions};
+use tests::harness::{LaunchMode, Node, ServeOptions, http, send_signal, step, until, wait_for_exit};
+
+fn files_below(folder: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
+    paths.flat_map(|path| if path.is_dir() { files_below(&path) } else { vec![path] }).collect()
+}
+
+/// Returns the files that hold a marker of something deleted.
+fn marked_files(folder: &Path) -> Vec<PathBuf> {
+    let is_marked = |bytes: Vec<u8>| markers_in(&bytes).iter().any(|marker| *marker != KEPT);
+    files_below(folder).into_iter().filter(|path| fs::read(path).is_ok_and(is_marked)).collect()
+}
+
+async fn markers_in_backup(node: &Node) -> Result<Vec<&'static str>> {
+    let path = node.data.root().join("backup.zip");
+    node.admin(&["backup", &path.display().to_string()]).await?;
+    let (mut archive, mut bytes) = (zip::ZipArchive::new(File::open(&path)?)?, Vec::new());
+    for index in 0..archive.len() {
+        archive.by_index(index)?.read_to_end(&mut bytes)?;
+    }
+    fs::remove_file(path)?;
+    Ok(markers_in(&bytes))
+}
+
+async fn until_indexed(node: &Node, messages: u64) -> Result<()> {
+    let mut status = Value::Null;
+    let counted = eventually("the index", async || {
+        status = admin_json(node, "search status").await?;
+        Ok(status["nodes"][0]["messages"] == messages)
+    });
+    counted.await.with_context(|| format!("expected {messages} messages: {status}"))
+}
+
+async fn socket(base_url: &str, author: &Author) -> Result<Client> {
+    connected(ClientOptions::new(http::socket_url(base_url, "connect"), author.token.clone())).await
+}
+
+async fn assert_dry_runs(node: &Node) -> Result<()> {
+    for (line, expected) in [(DELETE_CHANNEL, [3, 1]), (ERASE_PERSON, [5, 2]), (DELETE_WORKSPACE, [3, 1])] {
+        let counts = &admin_json(node, &format!("{line} --dry-run")).await?["counts"];
+        assert_eq!(json!([counts[0]["count"], counts[1]["count"]]), json!(expected), "{line}: {counts}");
+        let refused = admin(node, &format!("{line}x")).await.expect_err("a wrong confirmation");
+        assert!(refused.to_string().contains("nothing was deleted"), "{refused}");
+    }
+    assert_eq!(admin_json(node, "workspace deletions").await?["deletions"], json!([]));
+    Ok(())
+}
+
+async fn assert_no_access(node: &Node, site: &Site) -> Result<()> {
+    for method in ["chat.postMessage", "conversations.history", "conversations.info", "conversations.join"] {
+        assert_eq!(site.channel.error(node, method).await?, "channel_not_found", "{method}");
+        assert_eq!(site.person.error(node, method).await?, "account_inactive", "{method}");
+        assert_eq!(site.workspace.error(node, method).await?, "account_inactive", "{method}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()> {
+    let node = Node::serve(site::options(&[])).await?;
+    let site = Box::pin(Site::new(&node)).await?;
+    assert_dry_runs(&node).await?;
+    until_indexed(&node, 14).await?;
+    assert_eq!(markers_in_backup(&node).await?, MARKERS);
+
+    // The index misses the deletions, and must find them by itself after the restart.
+    admin(&node, "search pause").await?;
+    let sockets =
+        [socket(&node.base_url, &site.person).await?, socket(&node.base_url, &site.workspace).await?];
+    for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
+        admin(&node, line).await?;
+    }
+    assert_no_access(&node, &site).await?;
+    for socket in sockets {
+        step("the socket to close", socket.ended()).await?;
+    }
+    site::until_deleted(&node).await?;
+    assert_eq!(markers_in_backup(&node).await?, [KEPT]);
+    let blobs = files_below(&node.data.path().join("files/kept"));
+    assert_eq!(blobs.iter().map(fs::read_to_string).collect::<Result<Vec<_>, _>>()?, [KEPT]);
+
+    let data = Some(node.kill().await?);
+    let node =
+        Node::serve(ServeOptions { data, ..site::options(&["storage.erase_interval_ms=300"]) }).await?;
+    until_indexed(&node, 3).await?;
+    let folder = node.data.path();
+    let cleared = eventually("the disk to be cleared", async || Ok(marked_files(&folder).is_empty())).await;
+    cleared.with_context(|| format!("{:?}", marked_files(&folder)))?;
+    // The index encodes its words. They are gone once no segment has deleted entries.
+    let has_deletions = |path: &PathBuf| path.extension().is_some_and(|extension| extension == "del");
+    until("the index to be rewritten", || Ok(!files_below(&folder.join("search")).iter().any(has_deletions)))
+        .await?;
+
+    assert_no_access(&node, &site).await?;
+    let found = node.ok("search.messages", &site.kept.token, json!({ "query": KEPT })).await?;
+    assert_eq!(found["messages"]["total"], 3);
+    admin(&node, "workspace create zqspace").await?;
+    Author::in_new_channel(&node, &site::person(&node, "demo", PERSON).await?, CHANNEL).await.map(drop)
+}
+
+#[tokio::test]
+async fn another_node_finishes_the_deletions_of_a_killed_one() -> Result<()> {
+    let node = Node::serve(ServeOptions { launch: LaunchMode::Up(2), ..site::options(&[]) }).await?;
+    let (site, nodes) = (Box::pin(Site::new(&node)).await?, processes(&node)?);
+    let mut sockets = Vec::new();
+    for (_, _, url) in &nodes[..2] {
+        sockets.extend([socket(url, &site.person).await?, socket(url, &site.workspace).await?]);
+    }
+    // A file in place of a folder makes the file storage fail, which holds the deletions in the middle.
+    let (uploads, aside) = (node.data.path().join("files/new"), node.data.root().join("aside"));
+    fs::rename(&uploads, &aside)?;
+    fs::write(&uploads, "")?;
+    for line in [DELETE_CHANNEL, ERASE_PERSON, DELETE_WORKSPACE] {
+        admin(&node, line).await?;
+    }
+    assert_no_access(&node, &site).await?;
+    for socket in sockets {
+        step("the sockets of both nodes to close", socket.ended()).await?;
+    }
+    let mut owner = None;
+    eventually("the deletions to reach the files", async || {
+        for (_, pid, url) in &nodes[..2] {
+            // No other timer is due, so one has fired only at the owner of the deletions' log.
+            let metrics = http::send("GET", &format!("{url}metrics"), &[], Vec::new()).await?.text();
+            let has_fired = |line: &str| line.starts_with("waggle_rings_total") && !line.ends_with(" 0");
+            owner = owner.or(metrics.lines().any(has_fired).then_some(*pid));
+        }
+        let list = admin_json(&node, "workspace deletions").await?;
+        let steps: Result<Vec<_>> = (0..3).map(|at| text(&list["deletions"][at]["step"])).collect();
+        Ok(owner.is_some() && steps? == ["files"; 3])
+    })
+    .await?;
+    let owner = owner.context("the owner")?;
+    send_signal(owner, libc::SIGKILL)?;
+    wait_for_exit(&[owner]).await?;
+    fs::remove_file(&uploads)?;
+    fs::rename(&aside, &uploads)?;
+
+    // No request reaches the cluster meanwhile.
+    let finished = || Ok(node.data.log_tail(usize::MAX).matches("finished a deletion").count() >= 3);
+    until("the other node to finish", finished).await.with_context(|| node.data.log_tail(4096))?;
+    assert_eq!(markers_in_backup(&node).await?, [KEPT]);
+    assert_eq!(marked_files(&node.data.path().join("files")), Vec::<PathBuf>::new());
+    assert_no_access(&node, &site).await
+}

@@ -1,0 +1,99 @@
+//! Who may delete and rename what, and what an erasure leaves by choice.
+
+use super::site::{self, Author, admin, admin_json, text};
+use crate::accounts::browser::{Browser, code};
+use anyhow::Result;
+use serde_json::{Value, json};
+use tests::harness::{Node, ServeOptions};
+
+async fn signed_in(node: &Node, name: &str) -> Result<Browser> {
+    let (mut browser, link) =
+        (Browser::at(&node.base_url), admin(node, &format!("user link --workspace demo {name}")).await?);
+    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
+    Ok(browser)
+}
+
+async fn assert_refused(browser: &mut Browser, verb: &str, args: Value, code: &str) -> Result<()> {
+    let error = browser.error(&format!("admin/{verb}"), args.clone()).await?;
+    assert!(error.ends_with(code), "{verb} {args}: {error}");
+    Ok(())
+}
+
+async fn assert_rights(node: &Node, owner: &mut Browser, ann: &Author) -> Result<()> {
+    let mut other = signed_in(node, "ann").await?;
+    let channel = |name: &str| json!({ "channel": name, "confirm": name });
+    assert_refused(&mut other, "channel.delete", channel("random"), "not_admin").await?;
+    owner.ok("admin/user.role", json!({ "user": "ann", "role": "admin" })).await?;
+    for verb in ["user.erase", "workspace.delete", "workspace.rename"] {
+        assert_refused(&mut other, verb, json!({ "user": "bob", "name": "x", "dry_run": true }), "not_owner")
+            .await?;
+    }
+    node.ok("conversations.create", &ann.token, json!({ "name": "hidden", "is_private": true })).await?;
+    assert_refused(owner, "channel.delete", channel("hidden"), "channel_not_found").await?;
+    assert_refused(owner, "channel.delete", channel("general"), "invalid_arguments").await?;
+    assert_refused(owner, "channel.delete", json!({ "channel": "random" }), "invalid_arguments").await?;
+    assert_refused(owner, "user.erase", json!({ "user": "admin", "confirm": "admin" }), "invalid_arguments")
+        .await?;
+    other.ok("admin/channel.delete", channel("hidden")).await?;
+    other.ok("admin/channel.delete", channel("random")).await?;
+    admin(node, "channel create random --workspace demo").await?;
+
+    let (mut names, mut cursor) = (Vec::new(), json!(""));
+    while names.is_empty() || cursor != "" {
+        let args = json!({ "limit": 1, "cursor": cursor, "types": "public_channel,private_channel" });
+        let page = node.ok("conversations.list", &ann.token, args).await?;
+        names.extend(
+            page["channels"].as_array().into_iter().flatten().flat_map(|channel| text(&channel["name"])),
+        );
+        cursor = page["response_metadata"]["next_cursor"].clone();
+    }
+    names.sort();
+    assert_eq!(names, ["general", "random", "tea"]);
+    Ok(())
+}
+
+async fn assert_erasure_by_choice(node: &Node, owner: &mut Browser, ann: &Author) -> Result<()> {
+    let bob = ann.joined_by(node, site::person(node, "demo", "bob").await?).await?;
+    bob.call(node, "chat.postMessage", json!({ "text": "remark" })).await?;
+    let file = json!({ "file": bob.upload(node, "notes", "notes").await? });
+    let id = text(&owner.ok("admin/user.erase", json!({ "user": "bob", "confirm": "bob" })).await?["id"])?;
+    site::person(node, "demo", "bob").await?;
+    site::until_deleted(node).await?;
+    let user = &node.ok("users.info", &ann.token, json!({ "user": id })).await?["user"];
+    assert_eq!(json!([user["profile"]["real_name"], user["deleted"]]), json!(["Deleted user", true]));
+    assert_refused(owner, "user.reactivate", json!({ "user": id }), "user_erased").await?;
+    let history = async || anyhow::Ok(ann.call(node, "conversations.history", json!({})).await?.to_string());
+    assert!(history().await?.contains("remark") && history().await?.contains("notes.txt"));
+    node.ok("files.info", &ann.token, file.clone()).await?;
+
+    owner.ok("admin/user.erase", json!({ "user": id, "confirm": user["name"], "files": true })).await?;
+    site::until_deleted(node).await?;
+    assert!(history().await?.contains("remark") && !history().await?.contains("notes.txt"));
+    assert_eq!(node.api("files.info", &ann.token, file).await?["error"], "file_not_found");
+    Ok(())
+}
+
+#[tokio::test]
+async fn administrators_delete_channels_and_owners_do_the_rest() -> Result<()> {
+    let node = Node::serve(site::options(&[])).await?;
+    let mut owner = signed_in(&node, "admin").await?;
+    let ann = Author::in_new_channel(&node, &site::person(&node, "demo", "ann").await?, "tea").await?;
+    Box::pin(assert_rights(&node, &mut owner, &ann)).await?;
+    Box::pin(assert_erasure_by_choice(&node, &mut owner, &ann)).await?;
+
+    admin(&node, "workspace create other").await?;
+    assert_refused(&mut owner, "workspace.rename", json!({ "name": "Other!" }), "name_taken").await?;
+    admin(&node, "workspace delete --workspace other --confirm other").await?;
+    owner.ok("admin/workspace.rename", json!({ "name": "Other!" })).await?;
+    let team = &node.ok("team.info", &ann.token, json!({})).await?["team"];
+    assert_eq!(json!([team["name"], team["domain"]]), json!(["Other!", "other"]));
+    let own = owner.ok("admin/deletion.list", json!({})).await?;
+    assert_eq!(own["deletions"].as_array().map(Vec::len), Some(4), "{own}");
+
+    owner.ok("admin/workspace.delete", json!({ "confirm": "Other!" })).await?;
+    assert!(owner.error("token", json!({})).await?.starts_with("401"));
+    // A store whose last workspace is deleted is not a new one, and gets no demo workspace.
+    let node = Node::serve(ServeOptions { data: Some(node.kill().await?), ..site::options(&[]) }).await?;
+    assert_eq!(admin_json(&node, "workspace list").await?["workspaces"], json!([]));
+    site::until_deleted(&node).await
+}
