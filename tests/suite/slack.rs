@@ -38,6 +38,7 @@ mod rate_limits;
 mod read_after_write;
 mod refusals;
 mod responses;
+mod roles;
 mod rtm;
 mod rtm_events;
 mod rtm_start;

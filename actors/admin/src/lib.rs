@@ -17,9 +17,14 @@ mod find;
 mod invitations;
 mod limits;
 mod manager;
+mod moderation;
 mod page;
+mod permissions;
+mod posting;
+mod reports;
 mod retention;
 pub mod revocations;
+mod roles;
 mod settings;
 pub mod sign_in;
 mod storage;
@@ -54,6 +59,11 @@ const TABLES: &[&[Definition<Context>]] = &[
     audit::COMMANDS,
     audit::workspace::COMMANDS,
     users::COMMANDS,
+    roles::COMMANDS,
+    permissions::COMMANDS,
+    posting::COMMANDS,
+    moderation::COMMANDS,
+    reports::COMMANDS,
     users::sessions::COMMANDS,
     sign_in::COMMANDS,
     accounts::COMMANDS,

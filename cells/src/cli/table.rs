@@ -45,7 +45,15 @@ pub(super) fn table(head: &[&str], rows: Vec<Vec<String>>) -> String {
 pub(super) fn listing(rows: &[Value]) -> String {
     let Some(first) = rows.first().and_then(Value::as_object) else { return "none".to_owned() };
     let mut names: Vec<&str> = first.keys().map(String::as_str).collect();
-    names.sort_by_key(|name| (*name != "name", *name != "id", *name != "node", *name != "state"));
+    names.sort_by_key(|name| {
+        (
+            *name != "name" && *name != "setting",
+            *name != "value",
+            *name != "id",
+            *name != "node",
+            *name != "state",
+        )
+    });
     let head: Vec<String> = names.iter().map(|name| name.to_uppercase().replace('_', " ")).collect();
     let head: Vec<&str> = head.iter().map(String::as_str).collect();
     table(&head, rows.iter().map(|row| names.iter().map(|name| cell(&row[name])).collect()).collect())

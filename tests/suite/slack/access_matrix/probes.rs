@@ -63,7 +63,7 @@ pub(super) fn effect(has_happened: bool, received: String) -> Outcome {
 
 /// Gives an actor its role for the `admin.*` rows, and returns a token with their scopes.
 async fn admin_token(fixture: &SlackFixture, me: &SlackUser, actor: &str) -> String {
-    if ["owner", "nonmember", "deactivated", "reactivated"].contains(&actor) {
+    if ["owner", "deactivated", "reactivated"].contains(&actor) {
         let role = if actor == "owner" { "owner" } else { "admin" };
         fixture.admin("user.role", json!({ "workspace": me.workspace, "user": me.id, "role": role })).await;
     }
@@ -148,6 +148,14 @@ impl<'a> Probes<'a> {
                 let answer =
                     self.web(action, &arguments, SessionKey::from_cookie(scene.variable("cookie"))).await;
                 outcome(answer, |(answer, _)| answer.to_string())
+            }
+            Some(("command", verb)) => {
+                let answer = async {
+                    let me =
+                        actors_access::auth::identify(&fixture.context, &scene.user(actor).token).await?;
+                    actors_admin::administrator::run(&fixture.context, &me, verb, arguments).await
+                };
+                outcome(Box::pin(answer).await, |answer| answer.to_string())
             }
             Some(("url", route)) => Box::pin(self.url(route, &arguments)).await,
             Some(("timer", kind)) => Box::pin(self.timer(scene, kind, actor)).await,

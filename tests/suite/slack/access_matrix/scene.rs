@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The owner comes last, because its attempts may remove its objects.
-pub(super) const ACTORS: [&str; 11] = [
+pub(super) const ACTORS: [&str; 13] = [
     "member",
     "nonmember",
     "removed",
@@ -21,6 +21,8 @@ pub(super) const ACTORS: [&str; 11] = [
     "deactivated",
     "reactivated",
     "foreigner",
+    "outside_admin",
+    "admin",
     "owner",
 ];
 /// The actors that are members while a row is prepared, and then lose that status or their credentials.
@@ -59,6 +61,11 @@ impl<'a> Scene<'a> {
             scene
                 .users
                 .insert(name, fixture.member(if admin { &other } else { &workspace }, name, role).await);
+            if name.ends_with("admin") {
+                fixture
+                    .admin("user.role", json!({ "workspace": workspace, "user": name, "role": "admin" }))
+                    .await;
+            }
             scene.variables.extend((name == "witness").then_some(("email", email)));
         }
         let mut manifest = manifest_named("bot");
@@ -143,6 +150,12 @@ impl<'a> Scene<'a> {
         }
         self.variables.extend([("unique", self.unique()), ("actor", self.user(actor).id.clone())]);
         for step in &row.steps {
+            if step.actor == "operator" {
+                let mut arguments = self.fill(&step.arguments);
+                arguments["workspace"] = self.variable("workspace").into();
+                self.fixture.admin(&step.method, arguments).await;
+                continue;
+            }
             let by = self.user(if step.actor == "actor" { actor } else { &step.actor });
             let answer =
                 body(&self.fixture.call(&step.method, Some(&by.token), self.fill(&step.arguments)).await);
@@ -156,7 +169,7 @@ impl<'a> Scene<'a> {
         let fixture = self.fixture;
         let target = self.fill(r#"{"workspace": "$workspace", "channel": "$channel", "user": "$actor"}"#);
         match actor {
-            "removed" => drop(fixture.ok(self.user("owner"), "conversations.kick", target).await),
+            "removed" => drop(fixture.ok(self.user("admin"), "conversations.kick", target).await),
             "deactivated" => drop(fixture.admin("user.deactivate", target).await),
             "reactivated" => {
                 fixture.admin("user.deactivate", target.clone()).await;
@@ -172,7 +185,7 @@ impl<'a> Scene<'a> {
         let (fixture, owner, name, secret) = (self.fixture, self.user("owner"), self.unique(), self.unique());
         let create = json!({ "name": name, "is_private": !self.is_public });
         let channel = text(&fixture.ok(owner, "conversations.create", create).await["channel"]["id"]);
-        let members = ["member", "guest", "bot", "witness"].into_iter().chain(former);
+        let members = ["admin", "member", "guest", "bot", "witness"].into_iter().chain(former);
         let members: Vec<&str> = members.map(|actor| self.user(actor).id.as_str()).collect();
         fixture
             .ok(owner, "conversations.invite", json!({ "channel": channel, "users": members.join(",") }))

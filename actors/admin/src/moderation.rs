@@ -1,0 +1,258 @@
+//! The commands that delete any user's messages and files, and list and revoke public links.
+
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::page::{self, Page};
+use crate::{AdminError, arguments, find};
+use actors_access::auth::Identity;
+use actors_api::files::removal;
+use actors_context::Context;
+use actors_files::access;
+use actors_model::access::InWorkspace;
+use actors_model::command::{Command as LogCommand, Operation};
+use actors_store::LogId;
+use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::{self, Micros};
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow, KeptFile, Reach};
+use serde::Serialize;
+
+/// Number of users whose files are read for one page of links.
+const LINK_USERS: usize = 50;
+/// Number of files in one read. A page of links ends once it has read as many.
+const LINK_FILES: usize = 200;
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<DeleteMessage>(), define::<DeleteFile>(), define::<Unpublish>(), define::<Links>()];
+
+/// The object of a change.
+#[derive(Serialize)]
+pub(crate) struct Changed {
+    pub(crate) id: String,
+}
+
+/// Parses the argument `ts`.
+pub(crate) fn message_time(text: &str) -> Result<Micros, AdminError> {
+    let usage = "ts must be a message's timestamp, such as 1700000000.000100";
+    ts::parse(text).ok_or_else(|| AdminError::Usage(usage.to_owned()))
+}
+
+/// Deletes a message in a moderator's name, or else as the system. The caller has recorded that in the audit log.
+pub(crate) async fn delete_message(
+    context: &Context,
+    log: LogId,
+    by: Option<&UserId>,
+    target_us: Micros,
+) -> Result<(), Refusal> {
+    let delete = LogCommand::system("", Operation::Delete { target_us });
+    context.execute(log, LogCommand { sender: by.cloned(), reach: Reach::Anywhere, ..delete }).await.map(drop)
+}
+
+arguments! {
+    /// Delete any user's message. Its replies and files stay.
+    struct DeleteMessage {
+        /// The message's timestamp.
+        ts: String,
+        /// Channel name or id.
+        #[arg(long)]
+        channel: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for DeleteMessage {
+    const VERB: &'static str = "message.delete";
+    const WORDS: &'static str = "message delete";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let log =
+            Context::conversation(&workspace, &find::channel(context, &workspace, &self.channel).await?);
+        delete_message(context, log, None, message_time(&self.ts)?).await?;
+        Ok(Changed { id: self.ts })
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        let log =
+            Context::conversation(&me.login.workspace, &find::channel_for(context, me, &self.channel).await?);
+        delete_message(context, log, Some(&me.login.user), message_time(&self.ts)?).await?;
+        Ok(Changed { id: self.ts })
+    }
+}
+
+fn no_file(name: &str) -> AdminError {
+    AdminError::NotFound { kind: "file", name: name.to_owned() }
+}
+
+fn file_id(name: &str) -> Result<FileId, AdminError> {
+    FileId::parse(name).map_err(|_| no_file(name))
+}
+
+arguments! {
+    /// Delete any user's file, wherever it is shared.
+    struct DeleteFile {
+        /// The file's id.
+        file: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for DeleteFile {
+    const VERB: &'static str = "file.delete";
+    const WORDS: &'static str = "file delete";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let id = file_id(&self.file)?;
+        let stored =
+            access::stored_metadata(context, &workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
+        let channels: Vec<_> =
+            stored.channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
+        match Box::pin(removal::delete(context, &workspace, &id, &channels)).await {
+            Ok(()) => Ok(Changed { id: self.file }),
+            Err(failure) if failure.code == "file_not_found" => Err(no_file(&self.file)),
+            Err(failure) if failure.code == Refusal::Unknown.code() => Err(Refusal::Unknown.into()),
+            Err(failure) => Err(Refusal::Unavailable(format!("cannot delete the file: {failure}")).into()),
+        }
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        access::find(context, &me.login, &file_id(&self.file)?).await?.ok_or_else(|| no_file(&self.file))?;
+        self.run(context).await
+    }
+}
+
+arguments! {
+    /// Revoke a file's public link.
+    struct Unpublish {
+        /// The file's id.
+        file: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+// Revoking a link shows nothing of the file, so an administrator may do it to one that they cannot read.
+impl Command for Unpublish {
+    const VERB: &'static str = "file.unpublish";
+    const WORDS: &'static str = "file unpublish";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        removal::unpublish(context, &workspace, &file_id(&self.file)?).await?;
+        Ok(Changed { id: self.file })
+    }
+}
+
+arguments! {
+    /// List the files that have a public link.
+    struct Links {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl Command for Links {
+    const VERB: &'static str = "file.links";
+    const WORDS: &'static str = "file links";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
+    type Target = Context;
+    type Output = Page<Link>;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let (links, next) = self.read(context, &workspace).await?;
+        Ok(Page::until("links", links, next))
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        let (mut links, next) = self.read(context, &me.login.workspace).await?;
+        for link in &mut links {
+            if access::find(context, &me.login, &file_id(&link.id)?).await?.is_none() {
+                link.name.clear();
+            }
+        }
+        Ok(Page::until("links", links, next))
+    }
+}
+
+impl Links {
+    /// Reads one page. The cursor is the last completed user, a colon, and the last file of the next user.
+    async fn read(
+        &self,
+        context: &Context,
+        workspace: &WorkspaceId,
+    ) -> Result<(Vec<Link>, Option<String>), AdminError> {
+        let cursor = self.after.as_deref().unwrap_or_default();
+        let (mut completed, last_file) = cursor.split_once(':').unwrap_or((cursor, ""));
+        let after = page::after((!completed.is_empty()).then(|| completed.to_owned()))?;
+        let users = context.store.users(workspace, after, LINK_USERS).await?;
+        let resumed = FileId::parse(last_file).ok().and_then(|file| file.owner());
+        let (mut links, mut files_read) = (Vec::new(), 0);
+        for (user, _) in &users.rows {
+            if files_read >= LINK_FILES {
+                return Ok((links, Some(format!("{completed}:"))));
+            }
+            let after = (resumed.as_ref() == Some(user)).then(|| last_file.to_owned());
+            let files = context
+                .store
+                .items(&Context::user(workspace, user), ItemKind::File, after, LINK_FILES)
+                .await?;
+            links.extend(files.rows.iter().filter_map(|(_, row)| Link::of(user, row)));
+            if let Some((last, _)) = files.rows.last().filter(|_| files.more) {
+                return Ok((links, Some(format!("{completed}:{last}"))));
+            }
+            (completed, files_read) = (user.as_str(), files_read + files.rows.len());
+        }
+        Ok((links, users.more.then(|| format!("{completed}:"))))
+    }
+}
+
+/// A file with a public link. The link itself is left out, because it would open the file.
+#[derive(Serialize)]
+struct Link {
+    id: String,
+    user: String,
+    name: String,
+    size: u64,
+    created: u64,
+}
+
+impl Link {
+    fn of(user: &UserId, row: &ItemRow) -> Option<Self> {
+        let Some(What::KeptFile(KeptFile { file: Some(file), public, .. })) = &row.what else { return None };
+        (!public.is_empty()).then(|| Self {
+            id: file.id.clone(),
+            user: user.to_string(),
+            name: file.name.clone(),
+            size: file.size,
+            created: row.created_us / 1_000_000,
+        })
+    }
+}

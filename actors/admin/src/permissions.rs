@@ -1,0 +1,160 @@
+//! The commands that show and change the settings of a workspace's access policy.
+
+use crate::command::{Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find, settings};
+use actors_access::auth::Identity;
+use actors_context::Context;
+use actors_model::access::settings::{Audience, EditWindow, ITEM_PREFIX, PERMISSIONS, Permission};
+use actors_model::access::{Actor, InWorkspace};
+use proto::id::WorkspaceId;
+use serde::Serialize;
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+
+arguments! {
+    /// List who may do what in a workspace, with the possible values.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Show {
+    const VERB: &'static str = "settings.show";
+    const WORDS: &'static str = "settings show";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Act);
+    type Target = Context;
+    type Output = Shown;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        show(context, &workspace, None).await
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        show(context, &me.login.workspace, Some(me.actor())).await
+    }
+}
+
+arguments! {
+    /// Change who may do something, or for how long messages may be edited.
+    struct Set {
+        /// A name from `settings show`, such as create_channels.
+        setting: String,
+        /// One of the setting's choices. For edit_window: forever, never, or a time such as 15m.
+        value: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Set {
+    const VERB: &'static str = "settings.set";
+    const WORDS: &'static str = "settings set";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Shown;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        self.set(context, &workspace, None).await
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        self.set(context, &me.login.workspace, Some(me.actor())).await
+    }
+}
+
+impl Set {
+    async fn set(
+        &self,
+        context: &Context,
+        workspace: &WorkspaceId,
+        caller: Option<Actor>,
+    ) -> Result<Shown, AdminError> {
+        let (id, value) = (format!("{ITEM_PREFIX}{}", self.setting), self.checked_value()?);
+        settings::put(context, workspace, &id, value.into()).await?;
+        show(context, workspace, caller).await
+    }
+
+    fn checked_value(&self) -> Result<String, AdminError> {
+        if self.setting == EditWindow::NAME {
+            let usage = "edit_window must be forever, never, or a time such as 30s, 15m, 12h or 7d";
+            let window = EditWindow::parse(&self.value).ok_or_else(|| AdminError::Usage(usage.to_owned()))?;
+            return Ok(window.to_string());
+        }
+        let Some(permission) = PERMISSIONS.iter().find(|permission| permission.name == self.setting) else {
+            let all: Vec<_> =
+                PERMISSIONS.iter().map(|permission| permission.name).chain([EditWindow::NAME]).collect();
+            return Err(AdminError::Usage(format!("setting must be one of: {}", all.join(", "))));
+        };
+        Ok(audience(permission.name, permission.choices, &self.value)?.name().to_owned())
+    }
+}
+
+/// Parses the value of a setting or an argument with this name.
+pub(crate) fn audience(name: &str, choices: &[Audience], value: &str) -> Result<Audience, AdminError> {
+    let invalid = || AdminError::Usage(format!("{name} must be one of: {}", names(choices).join(", ")));
+    Audience::choose(choices, value).ok_or_else(invalid)
+}
+
+fn names(choices: &[Audience]) -> Vec<&'static str> {
+    choices.iter().map(|choice| choice.name()).collect()
+}
+
+#[derive(Serialize)]
+struct Shown {
+    settings: Vec<Row>,
+    #[serde(flatten)]
+    caller: Option<ForCaller>,
+}
+
+/// What a client needs in order to offer only the allowed actions.
+#[derive(Serialize)]
+struct ForCaller {
+    role: &'static str,
+    edit_window_seconds: Option<u32>,
+}
+
+#[derive(Serialize)]
+struct Row {
+    setting: &'static str,
+    value: String,
+    default: &'static str,
+    choices: Vec<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allowed: Option<bool>,
+}
+
+async fn show(
+    context: &Context,
+    workspace: &WorkspaceId,
+    caller: Option<Actor>,
+) -> Result<Shown, AdminError> {
+    let stored = actors_access::settings::read(context, workspace).await?;
+    let row = |permission: &Permission| Row {
+        setting: permission.name,
+        value: stored.audience(permission.action).unwrap_or(permission.default).name().to_owned(),
+        default: permission.default.name(),
+        choices: names(permission.choices),
+        allowed: caller.map(|actor| actor.may_under(&stored, permission.action).is_ok()),
+    };
+    let edit_window_seconds = stored.edit_window().seconds();
+    let edit_window = Row {
+        setting: EditWindow::NAME,
+        value: stored.edit_window().to_string(),
+        default: "forever",
+        choices: Vec::new(),
+        allowed: caller.map(|_| edit_window_seconds != Some(0)),
+    };
+    Ok(Shown {
+        settings: PERMISSIONS.iter().map(row).chain([edit_window]).collect(),
+        caller: caller.map(|actor| ForCaller { role: actor.role().name(), edit_window_seconds }),
+    })
+}

@@ -1,0 +1,140 @@
+//! The commands that show and change who may post in a channel.
+
+use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
+use crate::{AdminError, arguments, find, permissions};
+use actors_access::auth::Identity;
+use actors_context::Context;
+use actors_model::access::{InWorkspace, posting};
+use actors_model::command::{Command as LogCommand, Operation};
+use actors_model::item_table::PutCondition;
+use proto::id::{ConversationId, WorkspaceId};
+use proto::v1::item_row::What;
+use proto::v1::{ConversationKind, ItemRow, Preference};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// Maximum number of users that a rule names. They are part of the conversation's row.
+const USERS_MAX: usize = 100;
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+
+arguments! {
+    /// Show who may post in a channel.
+    struct Show {
+        /// Channel name or id.
+        channel: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Show {
+    const VERB: &'static str = "channel.posting.show";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Act);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let channel = find::channel(context, &workspace, &self.channel).await?;
+        show(context, &workspace, &channel).await
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        let channel = find::channel_for(context, me, &self.channel).await?;
+        show(context, &me.login.workspace, &channel).await
+    }
+}
+
+async fn show(
+    context: &Context,
+    workspace: &WorkspaceId,
+    channel: &ConversationId,
+) -> Result<Value, AdminError> {
+    let row = context.store.conversation(workspace, channel).await?.unwrap_or_default();
+    Ok(posting::to_json(row.posting.as_ref()))
+}
+
+arguments! {
+    /// Show or limit who may post in a channel, to make it an announcement channel.
+    struct Set {
+        /// Channel name or id.
+        channel: String,
+        /// everyone, members (all but guests) or admins.
+        mode: Option<String>,
+        /// A further person or bot who may post. Repeat it for each one.
+        #[arg(long, requires = "mode")]
+        user: Vec<String>,
+        /// Let all of the channel's members reply in threads.
+        #[arg(long, requires = "mode")]
+        threads: bool,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Set {
+    const VERB: &'static str = "channel.posting";
+    const WORDS: &'static str = "channel posting";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let channel = find::channel(context, &workspace, &self.channel).await?;
+        self.set(context, &workspace, &channel).await
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        let channel = find::channel_for(context, me, &self.channel).await?;
+        self.set(context, &me.login.workspace, &channel).await
+    }
+
+    fn request(&self) -> (&'static str, Value) {
+        (if self.mode.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
+    }
+}
+
+impl Set {
+    async fn set(
+        &self,
+        context: &Context,
+        workspace: &WorkspaceId,
+        channel: &ConversationId,
+    ) -> Result<Value, AdminError> {
+        let mode = permissions::audience("mode", posting::MODES, &String::read("mode", &self.mode.write())?)?;
+        let kind = context.store.conversation(workspace, channel).await?.unwrap_or_default().kind();
+        if !matches!(kind, ConversationKind::Public | ConversationKind::Private) {
+            return Err(AdminError::Usage("posting cannot be limited in a direct conversation".to_owned()));
+        }
+        if self.user.len() > USERS_MAX {
+            return Err(AdminError::Usage(format!(
+                "at most {USERS_MAX} further users can be allowed to post"
+            )));
+        }
+        let mut users = BTreeSet::new();
+        for name in &self.user {
+            users.insert(find::user(context, workspace, name).await?.to_string());
+        }
+        let rule =
+            posting::from_json(&json!({ "mode": mode.name(), "users": users, "threads": self.threads }));
+        // RTM clients receive a conversation's preference as a frame.
+        let mut frame = posting::to_json(rule.as_ref());
+        frame["type"] = "channel_posting_change".into();
+        frame["channel"] = channel.as_str().into();
+        let item = ItemRow {
+            what: Some(What::Preference(Preference { value: frame.to_string() })),
+            ..ItemRow::default()
+        };
+        let keep = Operation::Keep { id: posting::ITEM_ID.to_owned(), item, when: PutCondition::Either };
+        context.execute(Context::conversation(workspace, channel), LogCommand::system("", keep)).await?;
+        Ok(posting::to_json(rule.as_ref()))
+    }
+}

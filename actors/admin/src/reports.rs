@@ -1,0 +1,326 @@
+//! The commands with which users report messages, and administrators handle the reports.
+//!
+//! A report holds only ids. Its message is read when it is listed, with the reader's own rights. The report is an item
+//! of the workspace's log, and its note is one of the reporter's log, so that erasing the reporter erases the note. Both
+//! are `Credential` items, which no subscriber and no export receives.
+
+use crate::command::{Command, Definition, Effect, Right, Secret, define};
+use crate::moderation::{Changed, delete_message, message_time};
+use crate::page::Page;
+use crate::{AdminError, arguments, find};
+use actors_access::auth::{self, Identity};
+use actors_access::visibility;
+use actors_context::Context;
+use actors_model::access::{InConversation, InWorkspace};
+use actors_model::command::{Command as LogCommand, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, StoreError};
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::{self, Micros};
+use proto::v1::item_row::What;
+use proto::v1::{Credential, ItemKind, ItemRow, MessageKind, MessageRow};
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// The start of an item's id. The report's id follows, which is the reporter's id and a hash of the message's address.
+const PREFIX: &str = "report:";
+const HASH_CHARS: usize = 12;
+const KINDS: [&str; 4] = ["spam", "abuse", "inappropriate", "other"];
+/// Number of one user's open reports at which further ones are refused.
+const OPEN_MAX: usize = 20;
+/// Number of reports in a page.
+const PAGE_ROWS: usize = 25;
+/// Maximum length of a message's text in a list, in characters.
+const TEXT_CHARS_MAX: usize = 1000;
+
+pub(crate) const COMMANDS: &[Definition<Context>] =
+    &[define::<Create>(), define::<List>(), define::<Resolve>()];
+
+/// A stored report.
+struct Report {
+    reporter: UserId,
+    author: String,
+    kind: String,
+    channel: ConversationId,
+    us: Micros,
+    created_us: Micros,
+}
+
+impl Report {
+    fn of(row: &ItemRow) -> Option<Self> {
+        let data = data(row)?;
+        Some(Self {
+            reporter: UserId::parse(data["reporter"].as_str()?).ok()?,
+            author: data["author"].as_str()?.to_owned(),
+            kind: data["kind"].as_str()?.to_owned(),
+            channel: ConversationId::parse(data["channel"].as_str()?).ok()?,
+            us: data["us"].as_u64()?,
+            created_us: row.created_us,
+        })
+    }
+
+    /// Returns whether an administrator may read the message. An operator may read any.
+    async fn is_readable(&self, context: &Context, reader: Option<&Identity>) -> Result<bool, StoreError> {
+        let Some(reader) = reader else { return Ok(true) };
+        Ok(visibility::allowing(context, &reader.login, self.channel.clone(), InConversation::Read)
+            .await?
+            .is_some())
+    }
+}
+
+fn data(row: &ItemRow) -> Option<Value> {
+    let Some(What::Credential(stored)) = &row.what else { return None };
+    serde_json::from_str(&stored.data).ok()
+}
+
+async fn put(
+    context: &Context,
+    log: LogId,
+    id: &str,
+    data: Value,
+    when: PutCondition,
+) -> Result<(), Refusal> {
+    let what = Some(What::Credential(Credential { data: data.to_string(), ..Credential::default() }));
+    let keep =
+        Operation::Keep { id: format!("{PREFIX}{id}"), item: ItemRow { what, ..ItemRow::default() }, when };
+    match context.execute(log, LogCommand::system("", keep)).await {
+        Err(Refusal::Named("item_exists")) => Err(Refusal::Named("already_reported")),
+        done => done.map(drop),
+    }
+}
+
+async fn get(context: &Context, log: &LogId, id: &str) -> Result<Option<ItemRow>, StoreError> {
+    context.store.item(log, ItemKind::Credential, &format!("{PREFIX}{id}")).await
+}
+
+async fn message(context: &Context, log: &LogId, us: Micros) -> Result<Option<MessageRow>, StoreError> {
+    Ok(context.store.message(log, us).await?.filter(|row| row.kind() != MessageKind::Tombstone))
+}
+
+arguments! {
+    /// Report a message to the workspace's administrators.
+    struct Create {
+        /// The conversation's id.
+        channel: String,
+        /// The message's timestamp.
+        ts: String,
+        /// spam, abuse, inappropriate or other.
+        kind: String,
+        /// An explanation for the administrators.
+        note: Option<Secret>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Create {
+    const VERB: &'static str = "message.report";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, _: &Context) -> Result<Self::Output, AdminError> {
+        Err(AdminError::Usage("only a signed-in user can report a message".to_owned()))
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        if !KINDS.contains(&self.kind.as_str()) {
+            return Err(AdminError::Usage(format!("kind must be one of: {}", KINDS.join(", "))));
+        }
+        let (workspace, reporter, us) = (&me.login.workspace, &me.login.user, message_time(&self.ts)?);
+        let channel = find::channel_for(context, me, &self.channel).await?;
+        let reported = message(context, &Context::conversation(workspace, &channel), us).await?;
+        let author = reported.ok_or(Refusal::Named("message_not_found"))?.sender;
+        let (log, own) = (Context::workspace(workspace), format!("{PREFIX}{reporter}"));
+        let open = context.store.items(&log, ItemKind::Credential, Some(own.clone()), OPEN_MAX).await?;
+        if open.rows.iter().filter(|(id, _)| id.starts_with(&own)).count() == OPEN_MAX {
+            return Err(Refusal::Named("too_many_reports").into());
+        }
+        let hash = auth::hash(&format!("{channel}:{us}"));
+        let id = format!("{reporter}{}", hash[..HASH_CHARS].to_uppercase());
+        let mut report = json!({
+            "reporter": reporter.as_str(), "author": author, "kind": self.kind, "channel": channel.as_str(), "us": us,
+        });
+        put(context, log, &id, report.clone(), PutCondition::Absent).await?;
+        if let Some(note) = &self.note {
+            // The ids let the deletion of the channel or the author find the note.
+            report["note"] = note.expose().into();
+            put(context, Context::user(workspace, reporter), &id, report, PutCondition::Either).await?;
+        }
+        Ok(Changed { id })
+    }
+}
+
+arguments! {
+    /// List the open reports of messages.
+    struct List {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+}
+
+impl Command for List {
+    const VERB: &'static str = "report.list";
+    const WORDS: &'static str = "report list";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
+    type Target = Context;
+    type Output = Page<Listed>;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        self.list(context, &workspace, None).await
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        self.list(context, &me.login.workspace, Some(me)).await
+    }
+}
+
+impl List {
+    async fn list(
+        &self,
+        context: &Context,
+        workspace: &WorkspaceId,
+        reader: Option<&Identity>,
+    ) -> Result<Page<Listed>, AdminError> {
+        let after = Some(format!("{PREFIX}{}", self.after.as_deref().unwrap_or_default()));
+        let page = context
+            .store
+            .items(&Context::workspace(workspace), ItemKind::Credential, after, PAGE_ROWS)
+            .await?;
+        let mut reports = Vec::new();
+        for (id, row) in &page.rows {
+            if let (Some(id), Some(report)) = (id.strip_prefix(PREFIX), Report::of(row)) {
+                reports.push(Box::pin(describe(context, workspace, reader, id, &report)).await?);
+            }
+        }
+        let next = page.rows.last().filter(|_| page.more).and_then(|(id, _)| id.strip_prefix(PREFIX));
+        Ok(Page::until("reports", reports, next))
+    }
+}
+
+#[derive(Default, Serialize)]
+struct Listed {
+    id: String,
+    reporter: String,
+    author: String,
+    kind: String,
+    note: String,
+    created: u64,
+    state: &'static str,
+    channel: String,
+    channel_name: String,
+    ts: String,
+    text: String,
+    files: Vec<String>,
+}
+
+async fn describe(
+    context: &Context,
+    workspace: &WorkspaceId,
+    reader: Option<&Identity>,
+    id: &str,
+    report: &Report,
+) -> Result<Listed, StoreError> {
+    let note = get(context, &Context::user(workspace, &report.reporter), id).await?.as_ref().and_then(data);
+    let mut listed = Listed {
+        id: id.to_owned(),
+        reporter: report.reporter.to_string(),
+        author: report.author.clone(),
+        kind: report.kind.clone(),
+        note: note.as_ref().and_then(|data| data["note"].as_str()).unwrap_or_default().to_owned(),
+        created: report.created_us / 1_000_000,
+        state: "deleted",
+        ..Listed::default()
+    };
+    let Some(conversation) = context.store.conversation(workspace, &report.channel).await? else {
+        return Ok(listed);
+    };
+    if !report.is_readable(context, reader).await? {
+        return Ok(Listed { state: "hidden", ..listed });
+    }
+    (listed.channel, listed.channel_name) = (report.channel.to_string(), conversation.name);
+    listed.ts = ts::format(report.us);
+    if let Some(row) = message(context, &Context::conversation(workspace, &report.channel), report.us).await?
+    {
+        let content = row.content.unwrap_or_default();
+        listed.state = "visible";
+        listed.text = content.text.chars().take(TEXT_CHARS_MAX).collect();
+        listed.files = content.files.into_iter().filter(|file| !file.deleted).map(|file| file.name).collect();
+    }
+    Ok(listed)
+}
+
+arguments! {
+    /// Close a report.
+    struct Resolve {
+        /// The report's id.
+        id: String,
+        /// Also delete the reported message.
+        #[arg(long)]
+        delete: bool,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Resolve {
+    const VERB: &'static str = "report.resolve";
+    const WORDS: &'static str = "report resolve";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
+    type Target = Context;
+    type Output = Changed;
+
+    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        self.resolve(context, &workspace, None).await
+    }
+
+    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+        self.resolve(context, &me.login.workspace, Some(me)).await
+    }
+}
+
+impl Resolve {
+    async fn resolve(
+        self,
+        context: &Context,
+        workspace: &WorkspaceId,
+        by: Option<&Identity>,
+    ) -> Result<Changed, AdminError> {
+        let report =
+            get(context, &Context::workspace(workspace), &self.id).await?.as_ref().and_then(Report::of);
+        let report = report.ok_or_else(|| AdminError::NotFound { kind: "report", name: self.id.clone() })?;
+        if self.delete {
+            if !report.is_readable(context, by).await? {
+                return Err(Refusal::Named("channel_not_found").into());
+            }
+            let log = Context::conversation(workspace, &report.channel);
+            match delete_message(context, log, by.map(|me| &me.login.user), report.us).await {
+                Err(Refusal::Named("message_not_found")) => {}
+                done => done?,
+            }
+        }
+        for log in [Context::user(workspace, &report.reporter), Context::workspace(workspace)] {
+            let remove = Operation::Drop { kind: ItemKind::Credential, id: format!("{PREFIX}{}", self.id) };
+            match context.execute(log, LogCommand::system("", remove)).await {
+                Err(Refusal::Named("item_not_found")) => {}
+                done => _ = done?,
+            }
+        }
+        Ok(Changed { id: self.id })
+    }
+}

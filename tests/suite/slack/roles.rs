@@ -1,0 +1,228 @@
+//! Roles: who assigns them, the last owner, and their effect on open connections. The submodules test the rights.
+
+mod moderation;
+mod settings;
+
+use super::fixture::{SlackFixture, SlackSocket, SlackUser, body};
+use actors_access::{auth, deactivation};
+use actors_admin::administrator;
+use proto::refusal::Refusal;
+use serde_json::{Value, json};
+
+/// One user of each role, who are all in the public channel `tea`.
+struct Team<'a> {
+    fixture: &'a SlackFixture,
+    owner: SlackUser,
+    admin: SlackUser,
+    member: SlackUser,
+    guest: SlackUser,
+    bot: SlackUser,
+    tea: String,
+}
+
+/// Returns a response's error code, or `ok`.
+fn code(response: &Value) -> String {
+    response["error"].as_str().unwrap_or("ok").to_owned()
+}
+
+/// Sends a native frame and returns its reply.
+async fn request(socket: &mut SlackSocket<'_>, frame: Value) -> Value {
+    let id = socket.request(frame).await.to_string();
+    loop {
+        let reply = socket.next_unchecked().await.expect("still open");
+        if reply["re"] == *id {
+            return reply;
+        }
+    }
+}
+
+/// Sends a native frame and returns the code of its refusal, or `ok`.
+async fn frame(socket: &mut SlackSocket<'_>, frame: Value) -> String {
+    request(socket, frame).await["refused"]["code"].as_str().unwrap_or("ok").to_owned()
+}
+
+/// Returns all frames up to the first that contains this text.
+async fn until(socket: &mut SlackSocket<'_>, text: &str) -> String {
+    let mut received = String::new();
+    while !received.contains(text) {
+        received += &socket.next_unchecked().await.expect("still open").to_string();
+    }
+    received
+}
+
+impl Team<'_> {
+    fn test(test: impl AsyncFnOnce(&Team<'_>)) {
+        let config = actors_channel::config::Config { api_rate_factor: 0, ..SlackFixture::config() };
+        SlackFixture::with(config, async |fixture| {
+            let owner = fixture.member("acme", "owner", json!({ "admin": true })).await;
+            let guest = fixture.member("acme", "guest", json!({ "guest": true })).await;
+            let (admin, member) = (fixture.person("admin").await, fixture.person("member").await);
+            fixture
+                .admin("user.role", json!({ "workspace": "acme", "user": "admin", "role": "admin" }))
+                .await;
+            let (bot, tea) = (fixture.bot("bot").await, fixture.channel(&owner, "tea").await);
+            let users = [&admin, &member, &guest, &bot].map(|user| user.id.as_str()).join(",");
+            fixture.ok(&owner, "conversations.invite", json!({ "channel": tea, "users": users })).await;
+            Box::pin(test(&Team { fixture, owner, admin, member, guest, bot, tea })).await;
+        });
+    }
+
+    /// Runs a command as the administration pages do.
+    async fn run(&self, user: &SlackUser, verb: &str, args: Value) -> Value {
+        let me = auth::identify(&self.fixture.context, &user.token).await.unwrap();
+        let result = Box::pin(administrator::run(&self.fixture.context, &me, verb, args)).await;
+        result.unwrap_or_else(|failure| json!({ "error": failure.code }))
+    }
+
+    async fn command(&self, user: &SlackUser, verb: &str, args: Value) -> String {
+        code(&self.run(user, verb, args).await)
+    }
+
+    async fn method(&self, user: &SlackUser, method: &str, args: Value) -> String {
+        code(&body(&Box::pin(self.fixture.call(method, Some(&user.token), args)).await))
+    }
+
+    async fn assign(&self, by: &SlackUser, user: &SlackUser, role: &str) -> String {
+        self.command(by, "user.role", json!({ "user": user.id, "role": role })).await
+    }
+
+    async fn role(&self, user: &SlackUser) -> Value {
+        self.run(user, "settings.show", json!({})).await["role"].take()
+    }
+
+    async fn set(&self, setting: &str, value: &str) {
+        assert_eq!(
+            self.command(&self.admin, "settings.set", json!({ "setting": setting, "value": value })).await,
+            "ok"
+        );
+    }
+
+    async fn socket(&self, user: &SlackUser) -> SlackSocket<'_> {
+        let mut socket = self.fixture.native();
+        assert_eq!(frame(&mut socket, json!({ "hello": { "token": user.token } })).await, "ok");
+        socket
+    }
+
+    /// Returns the audit log's entries for the completed actions with this verb.
+    async fn audited(&self, verb: &str) -> Vec<Value> {
+        let log = self.run(&self.owner, "workspace.audit", json!({})).await;
+        let all = log["entries"].as_array().unwrap().iter();
+        all.filter(|entry| entry["verb"] == verb && entry["outcome"] == "done").cloned().collect()
+    }
+}
+
+#[test]
+fn only_owners_make_and_change_owners_and_the_last_one_stays() {
+    Team::test(async |team| {
+        let Team { fixture, owner, admin, member, guest, bot, .. } = team;
+        for (by, user, role, expected) in [
+            (member, member, "admin", "not_admin"),
+            (admin, admin, "owner", "not_owner"),
+            (admin, owner, "member", "not_owner"),
+            (owner, owner, "admin", "last_owner"),
+            (owner, bot, "admin", "user_is_bot"),
+            (owner, member, "king", "invalid_arguments"),
+            (admin, guest, "member", "ok"),
+        ] {
+            assert_eq!(team.assign(by, user, role).await, expected);
+        }
+        assert_eq!(team.audited("user.role").await[0]["args"], json!({ "user": guest.id, "role": "member" }));
+        let title = json!({ "user": owner.id, "name": "title", "value": "x" });
+        assert_eq!(team.method(admin, "users.profile.set", title).await, "not_owner");
+        team.method(admin, "users.profile.set", json!({ "profile": { "role": "guest" } })).await;
+        assert_eq!(team.role(admin).await, "admin", "a role is no profile field");
+
+        fixture.admin("user.deactivate", json!({ "workspace": "acme", "user": "guest" })).await;
+        assert_eq!(
+            team.command(owner, "workspace.transfer", json!({ "to": "guest" })).await,
+            "user_disabled"
+        );
+        assert_eq!(team.command(admin, "workspace.transfer", json!({ "to": "member" })).await, "not_owner");
+        assert_eq!(team.command(owner, "workspace.transfer", json!({ "to": "member" })).await, "ok");
+        for (user, is_owner) in [(owner, false), (member, true)] {
+            let shown = fixture.ok(admin, "users.info", json!({ "user": user.id })).await["user"].take();
+            assert_eq!(json!([shown["is_admin"], shown["is_owner"]]), json!([true, is_owner]));
+        }
+        let args = json!({ "workspace": "acme", "user": "member" });
+        let refused = actors_admin::run(&fixture.context, "user.deactivate", &args).await;
+        assert_eq!(refused, Err(Refusal::Named("last_owner").into()));
+    });
+}
+
+#[test]
+fn only_an_operator_deactivates_a_last_owner_whose_role_was_never_assigned() {
+    Team::test(async |team| {
+        let (workspace, user) = (team.owner.workspace.parse().unwrap(), team.owner.id.parse().unwrap());
+        let refused = Box::pin(deactivation::deactivate(&team.fixture.context, &workspace, &user)).await;
+        assert_eq!(refused, Err(Refusal::Named("last_owner")));
+        team.fixture.admin("user.deactivate", json!({ "workspace": "acme", "user": "owner" })).await;
+    });
+}
+
+#[test]
+fn of_two_concurrent_demotions_of_owners_one_succeeds() {
+    Team::test(async |team| {
+        let (context, one, other) = (&team.fixture.context, &team.owner, &team.admin);
+        for (targets, refusal) in [([other, one], "not_admin"), ([one, other], "last_owner")] {
+            let mut demotions = Vec::new();
+            for (by, target) in [one, other].into_iter().zip(targets) {
+                team.fixture
+                    .admin("user.role", json!({ "workspace": "acme", "user": by.id, "role": "owner" }))
+                    .await;
+                // Both callers are owners when they are authenticated.
+                let me = auth::identify(context, &by.token).await.unwrap();
+                let args = json!({ "user": target.id, "role": "member" });
+                demotions
+                    .push(async move { Box::pin(administrator::run(context, &me, "user.role", args)).await });
+            }
+            let results = futures::future::join_all(demotions).await;
+            let refusals: Vec<_> =
+                results.into_iter().filter_map(|result| Some(result.err()?.code)).collect();
+            assert_eq!(refusals, [refusal]);
+        }
+    });
+}
+
+#[test]
+fn a_demotion_to_guest_reaches_open_sockets_cached_logins_and_tickets() {
+    Team::test(async |team| {
+        let Team { fixture, owner, member, .. } = team;
+        let (mut open, cached) = (team.socket(member).await, fixture.scoped(member, &[]).await);
+        assert!(!auth::login_by_token(&fixture.context, &cached.token).await.unwrap().is_guest);
+        let ticket = fixture.ok(member, "rtm.connect", json!({})).await;
+        assert_eq!(team.assign(owner, member, "guest").await, "ok");
+        let (mut resumed, mut rtm) =
+            (team.socket(&cached).await, fixture.rtm_at(ticket["url"].as_str().unwrap()).await);
+        let plans = fixture.channel(owner, "plans").await;
+        fixture.person("latecomer").await;
+        for socket in [&mut open, &mut resumed, &mut rtm] {
+            let received = until(socket, "latecomer").await;
+            assert!(!received.contains("plans") && !received.contains("latecomer@"), "{received}");
+        }
+        let (join, query) =
+            (json!({ "join": { "channel": plans } }), json!({ "query": { "names": ["#plans"] } }));
+        for socket in [&mut open, &mut resumed] {
+            assert_eq!(frame(socket, join.clone()).await, "user_is_restricted");
+            assert!(!request(socket, query.clone()).await.to_string().contains("plans"));
+        }
+        assert_eq!(team.assign(owner, member, "member").await, "ok");
+        until(&mut open, "WORKSPACE_ROLE_MEMBER").await;
+        assert_eq!(frame(&mut open, join).await, "ok");
+    });
+}
+
+#[test]
+fn an_import_keeps_the_roles_of_new_users_and_changes_no_administrator() {
+    Team::test(async |team| {
+        let fixture = team.fixture;
+        let users = fixture.ok(&team.owner, "users.list", json!({})).await["members"].take();
+        fixture.admin("workspace.create", json!({ "name": "copy" })).await;
+        fixture.admin("archive.users", json!({ "workspace": "copy", "users": users })).await;
+        let listed = fixture.admin("user.list", json!({ "workspace": "copy" })).await;
+        let same = listed["users"].as_array().unwrap().iter().filter(|user| user["role"] == user["name"]);
+        assert_eq!(same.count(), 5, "{listed}");
+        let users = json!([{ "id": team.owner.id, "name": "owner", "deleted": true, "is_restricted": true }]);
+        fixture.admin("archive.users", json!({ "workspace": "acme", "users": users })).await;
+        assert_eq!(team.role(&team.owner).await, "owner");
+    });
+}
