@@ -101,6 +101,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::console::run(world, settings)),
     },
     Scenario {
+        name: "administration",
+        about: "credentials, roles and deletions, while nodes crash and pause",
+        run: |world, settings| Box::pin(failover::administration::run(world, settings)),
+    },
+    Scenario {
         name: "consumers",
         about: "search indexing while nodes, the store, the index and the broker fail",
         run: |world, settings| Box::pin(failover::consumers::run(world, settings)),

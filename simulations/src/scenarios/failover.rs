@@ -10,6 +10,7 @@
 //! - no node takes a slot because it alone cannot reach the owner, or while it is partitioned from the majority.
 
 pub mod activity;
+pub(super) mod administration;
 mod bridge;
 pub mod cassandra;
 mod cassandra_reader;

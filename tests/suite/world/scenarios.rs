@@ -39,6 +39,14 @@ fn write_behind_loses_no_accepted_post() {
 }
 
 #[test]
+fn credentials_roles_and_deletions_hold_through_failovers() {
+    let runs = run_twice("administration", "0.01", "1..2");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert_eq!(total("administration.deletions"), 6);
+    assert!(total("administration.sessions") > 0 && total("administration.demotions") > 0, "{runs:?}");
+}
+
+#[test]
 fn a_link_opens_one_session_and_a_post_gets_one_trace() {
     for run in run_twice("console", "0.01", "1..2") {
         for name in ["sessions", "traces", "traces_during_faults"] {
