@@ -5,8 +5,11 @@ use crate::AdminError;
 use crate::audit::policy::Recording;
 use crate::audit::workspace::{self, WorkspaceEntry};
 use crate::audit::{Caller, Outcome};
+use crate::command::Description;
 use actors_access::auth::Identity;
+use actors_context::rate_limits::{RateLimited, Tier};
 use actors_context::{Context, changes};
+use actors_model::access::InWorkspace;
 use actors_slack::failure::Failure;
 use proto::refusal::Refusal;
 use serde_json::Value;
@@ -24,6 +27,9 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
     if description.recording(&args) == Recording::Never {
         return Ok((command.run_as)(context, me, &args).await?);
     }
+    if me.actor().may(InWorkspace::Administer).is_err() {
+        context.rates.call(description, &me.login, None)?;
+    }
     let caller = Caller { who: me.login.user.to_string(), via: actors_audit::VIA_USER, from: String::new() };
     let action = Box::pin(workspace::action(context, workspace, caller, description, &args)).await;
     let entry = Box::pin(WorkspaceEntry::begin(context, workspace, description.verb, action)).await;
@@ -39,6 +45,13 @@ pub async fn run(context: &Context, me: &Identity, verb: &str, args: Value) -> R
     };
     entry.finish(outcome, result.as_ref().unwrap_or(&Value::Null)).await;
     Ok(result?)
+}
+
+/// Every change is audited, even a refused one. The limit keeps ordinary users from filling the log.
+impl RateLimited for Description {
+    fn rate_limit(&self) -> (&'static str, Tier) {
+        (self.verb, Tier::T2)
+    }
 }
 
 impl From<AdminError> for Failure {
