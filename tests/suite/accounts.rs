@@ -9,5 +9,5 @@ mod invitations;
 mod links;
 mod origins;
 mod passwords;
-mod sessions;
+pub(crate) mod sessions;
 mod tls;

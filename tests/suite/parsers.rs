@@ -12,6 +12,7 @@ mod links;
 mod mrkdwn;
 mod queries;
 mod records;
+mod scim;
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -115,4 +116,4 @@ macro_rules! property_tests {
     )+};
 }
 
-property_tests!(archives cursors frames gossip links mrkdwn queries records);
+property_tests!(archives cursors frames gossip links mrkdwn queries records scim);

@@ -27,6 +27,7 @@ pub mod revocations;
 mod roles;
 mod settings;
 pub mod sign_in;
+mod sso;
 mod storage;
 mod tokens;
 mod usergroups;
@@ -68,6 +69,7 @@ const TABLES: &[&[Definition<Context>]] = &[
     sign_in::COMMANDS,
     accounts::COMMANDS,
     invitations::COMMANDS,
+    sso::COMMANDS,
     tokens::COMMANDS,
     channels::COMMANDS,
     channels::changes::COMMANDS,

@@ -1,1 +1,23 @@
 //! Single sign-on by OpenID Connect, and provisioning by SCIM.
+//!
+//! All state is in `Credential` items, so every node serves every step. Neither the provider nor the holder of the SCIM
+//! token can attach an identity to an account that has been used: only that account's own person can.
+
+mod flow;
+pub mod identities;
+mod people;
+mod provider;
+mod records;
+pub mod scim;
+pub mod settings;
+mod sign_in;
+pub mod tickets;
+
+pub use sign_in::call;
+
+use actors_slack::failure::Failure;
+
+/// Returns a failure with the sentence that the browser shows.
+fn failure(code: &'static str, message: impl Into<String>) -> Failure {
+    Failure::named(code).with("message", message.into())
+}

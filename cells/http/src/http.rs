@@ -167,11 +167,15 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incomi
     let id = format!("{:016x}", gateway.0.ids.next_u64());
     let uri = request.uri().clone();
     let route = Route::of(uri.path());
-    let span = tracing::info_span!("request", %id, method = %request.method(), route = route.label());
+    // `Route` is a released enum, so SCIM has no variant in it.
+    let is_scim = crate::scim::path(uri.path()).is_some();
+    let label = if is_scim { "scim" } else { route.label() };
+    let span = tracing::info_span!("request", %id, method = %request.method(), route = label);
     let since = gateway.0.host.monotonic();
     let is_cross_origin = cors::is_shared(route) && request.headers().contains_key(header::ORIGIN);
     let mut answer = match http_conn.promote_to_http() {
         Ok(()) if is_cross_origin && request.method() == Method::OPTIONS => cors::preflight(),
+        Ok(()) if is_scim => Box::pin(crate::scim::serve(gateway, request)).instrument(span).await,
         Ok(()) => serve_route(http_conn, route, request, &id).instrument(span).await,
         Err(full) => {
             count_refusal(full.limit());
@@ -189,10 +193,9 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incomi
     answer.headers_mut().insert(REQUEST_ID, id);
     let took = gateway.0.host.monotonic().saturating_sub(since);
     let status = answer.status().as_u16().to_string();
-    metrics::counter!("waggle_http_requests_total", "route" => route.label(), "status" => status)
-        .increment(1);
-    metrics::histogram!("waggle_http_request_seconds", "route" => route.label()).record(took.as_secs_f64());
-    metrics::histogram!("waggle_http_request_duration_seconds", "route" => route.label()).record(took);
+    metrics::counter!("waggle_http_requests_total", "route" => label, "status" => status).increment(1);
+    metrics::histogram!("waggle_http_request_seconds", "route" => label).record(took.as_secs_f64());
+    metrics::histogram!("waggle_http_request_duration_seconds", "route" => label).record(took);
     answer
 }
 

@@ -24,6 +24,7 @@ mod multipart;
 mod oauth;
 mod page;
 pub mod route;
+mod scim;
 pub mod timer;
 pub mod tls;
 mod unsubscribe;

@@ -52,6 +52,9 @@ pub(super) async fn call(
                 let listed = Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await;
                 listed.map(|listed| (listed, CookieChange::Keep))
             }
+            None if action.starts_with("sso/") => {
+                Box::pin(actors_sso::call(&gateway.0.accounts, context, &request)).await
+            }
             None => Box::pin(gateway.0.accounts.call(context, &request)).await,
         };
         let (mut body, change) = match answer {

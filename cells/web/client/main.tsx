@@ -2,6 +2,7 @@
 
 import { Card, display, proceed } from "./screens/entrance";
 import { AcceptInvitation, LinkSignIn, PasswordSignIn, VerifyEmail } from "./screens/SignIn";
+import { SsoReturn } from "./screens/SingleSignOn";
 import { Workspace } from "./screens/Workspace";
 import { signedInWorkspaces } from "./screens/WorkspaceMenu";
 import { conversation } from "./state/conversations";
@@ -82,4 +83,5 @@ const [, first, code, third = ""] = location.pathname.split("/");
 if (first === "invite") display(<AcceptInvitation code={code ?? ""} />);
 else if (first === "signin") display(code ? <LinkSignIn code={code} /> : <PasswordSignIn />);
 else if (code === "verify-email") verifyEmail(third);
+else if (code === "sso") display(<SsoReturn />);
 else void openWorkspace();

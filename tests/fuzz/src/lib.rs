@@ -19,6 +19,8 @@ pub mod mrkdwn;
 pub mod queries;
 #[path = "../../suite/parsers/records.rs"]
 pub mod records;
+#[path = "../../suite/parsers/scim.rs"]
+pub mod scim;
 
 use std::path::Path;
 use std::{env, fs};

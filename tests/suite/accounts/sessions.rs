@@ -10,7 +10,7 @@ use tests::client::{Client, ClientError, ClientOptions};
 use tests::harness::{Node, ServeOptions, http, step};
 
 /// Waits until the server closes a socket because its session was revoked.
-pub(super) async fn expect_revoked(socket: &Client) -> Result<()> {
+pub(crate) async fn expect_revoked(socket: &Client) -> Result<()> {
     let ended = step("the socket to close", socket.ended()).await?;
     assert!(matches!(&ended, ClientError::Closed(close) if close.code == CloseCode::Revoked), "{ended}");
     Ok(())

@@ -12,6 +12,8 @@ const GROUPS: &[(&str, &str)] = &[
     ("workspace", "Manage workspaces"),
     ("user", "Manage users and bots"),
     ("token", "Manage tokens. Each token is shown only once"),
+    ("sso", "Manage single sign-on by OpenID Connect"),
+    ("scim", "Manage the token with which a directory provisions users and groups"),
     ("channel", "Manage channels"),
     ("usergroup", "Manage user groups"),
     ("app", "Manage Slack apps and their bots"),

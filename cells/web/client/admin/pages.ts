@@ -14,6 +14,7 @@ import { People } from "./People";
 import { Permissions } from "./Permissions";
 import { Retention } from "./Retention";
 import { SecurityPage } from "./Security";
+import { SingleSignOnPage } from "./SingleSignOn";
 import { Storage } from "./Storage";
 import { Tokens } from "./Tokens";
 import { Transfer } from "./Transfer";
@@ -38,6 +39,7 @@ export const PAGES: Page[] = [
   { path: "security", title: "Security", group: "Access", icon: icons.ShieldCheck, View: SecurityPage },
   { path: "groups", title: "User groups", group: "Access", icon: icons.AtSign, View: Groups },
   { path: "permissions", title: "Permissions", group: "Access", icon: icons.SlidersHorizontal, View: Permissions },
+  { path: "sso", title: "Single sign-on", group: "Access", icon: icons.KeyRound, View: SingleSignOnPage },
   { path: "channels", title: "Channels", group: "Content", icon: icons.Hash, View: Channels },
   { path: "moderation", title: "Moderation", group: "Content", icon: icons.Flag, View: Moderation },
   { path: "emoji", title: "Emoji", group: "Content", icon: icons.Smile, View: EmojiPage, openTo: "edit_emoji" },

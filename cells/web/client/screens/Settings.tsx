@@ -19,6 +19,7 @@ import { CurrentPassword, NewPassword } from "./accountFields";
 import { PersonalExport } from "./archives";
 import { EmailSettings } from "./EmailSettings";
 import { NotificationSettings } from "./NotificationSettings";
+import { SsoSettings } from "./SingleSignOn";
 import { TwoFactorSettings } from "./TwoFactor";
 
 const PERMISSIONS: Record<string, string> = {
@@ -175,6 +176,7 @@ export function SettingsDialog({ initial = "Profile" }: { initial?: Name }) {
     <Dialog label="Settings" look="tall settings-dialog">
       <Tabs names={Object.keys(PAGES) as Name[]} current={name} onSelect={setName} />
       <Page />
+      {name === "Password" && <SsoSettings />}
     </Dialog>
   );
 }

@@ -6,6 +6,7 @@ import { Field, Form } from "../ui/controls";
 import { useLoaded } from "../ui/states";
 import { NewPassword } from "./accountFields";
 import { BackToSignIn, Card, display, proceed } from "./entrance";
+import { SsoButton } from "./SingleSignOn";
 import { signedInWorkspaces, WorkspaceList } from "./WorkspaceMenu";
 
 export { Card, proceed };
@@ -76,6 +77,7 @@ export function PasswordSignIn() {
   if (!value) return <Card>{placeholder}</Card>;
   return (
     <Card title={value.workspace ? `Sign in to ${value.workspace}` : "Sign in"}>
+      {value.workspace && <SsoButton workspace="" />}
       <Form submit="Sign in" onSubmit={(values) => web("signin", values).then(proceed)}>
         {!value.workspace && (
           <Field
@@ -89,6 +91,7 @@ export function PasswordSignIn() {
         <NameField />
         <Field label="Password" name="password" type="password" required autocomplete="current-password" />
       </Form>
+      {workspace && <SsoButton workspace={workspace} />}
       <button
         type="button"
         class="entrance-link"

@@ -1,0 +1,295 @@
+//! The commands for single sign-on and SCIM. They decide who gets into a workspace, so only its owners have them.
+
+use crate::command::{Command, Definition, Effect, Right, Secret, define};
+use crate::page::PAGE_ROWS;
+use crate::{AdminError, arguments, find};
+use actors_context::Context;
+use actors_model::access::{Actor, InWorkspace};
+use actors_sso::settings::{self, SaveError};
+use actors_sso::{identities, scim, tickets};
+use proto::id::WorkspaceId;
+use serde_json::{Value, json};
+
+pub(crate) const COMMANDS: &[Definition<Context>] = &[
+    define::<Show>(),
+    define::<Set>(),
+    define::<Remove>(),
+    define::<People>(),
+    define::<Link>(),
+    define::<Unlink>(),
+    define::<CreateToken>(),
+    define::<RevokeToken>(),
+];
+
+async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Value, AdminError> {
+    let provider = settings::read(context, workspace).await?.map(|settings| {
+        json!({
+            "issuer": settings.issuer, "client_id": settings.client_id, "label": settings.label,
+            "has_secret": !settings.client_secret.is_empty(), "required": settings.required,
+            "create_accounts": settings.create_accounts, "domains": settings.domains,
+        })
+    });
+    let token_created_us = scim::token::created_us(context, workspace).await?;
+    Ok(json!({
+        "provider": provider, "redirect_url": settings::redirect_url(context, workspace),
+        "scim_url": scim::base_url(context), "scim_token_created_us": token_created_us,
+    }))
+}
+
+arguments! {
+    /// Show the settings of single sign-on and SCIM, and the URLs that the provider needs.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Show {
+    const VERB: &'static str = "sso.show";
+    const WORDS: &'static str = "sso show";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        describe(context, &workspace).await
+    }
+}
+
+arguments! {
+    /// Set up single sign-on by OpenID Connect, or change it. Omitted settings keep their values.
+    struct Set {
+        /// The provider's issuer URL.
+        #[arg(long)]
+        issuer: Option<Secret>,
+        /// The client ID that the provider has given.
+        #[arg(long)]
+        client_id: Option<Secret>,
+        /// The client's secret, if it has one. A new issuer or client ID discards the stored secret.
+        #[arg(long, env = "SSO_CLIENT_SECRET", hide_env_values = true)]
+        client_secret: Option<Secret>,
+        /// The provider's name on the sign-in button.
+        #[arg(long)]
+        label: Option<Secret>,
+        /// Whether a person without an account gets one by signing in. It also replaces the list of domains.
+        #[arg(long)]
+        create_accounts: Option<bool>,
+        /// Create accounts only for verified addresses in this domain. May be repeated.
+        #[arg(long)]
+        domain: Vec<String>,
+        /// Whether everyone but owners must use single sign-on.
+        #[arg(long)]
+        required: Option<bool>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Set {
+    const VERB: &'static str = "sso.set";
+    const WORDS: &'static str = "sso set";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let before = settings::read(context, &workspace).await?.unwrap_or_default();
+        let text =
+            |given: Option<Secret>, old: &str| given.as_ref().map_or(old, Secret::expose).trim().to_owned();
+        let mut next = before.clone();
+        next.issuer = text(self.issuer, &before.issuer);
+        next.client_id = text(self.client_id, &before.client_id);
+        next.label = text(self.label, &before.label);
+        // Otherwise a change of issuer would send the stored secret to any server.
+        let is_same = next.issuer == before.issuer && next.client_id == before.client_id;
+        next.client_secret = text(self.client_secret, if is_same { &before.client_secret } else { "" });
+        next.required = self.required.unwrap_or(before.required);
+        next.create_accounts = self.create_accounts.unwrap_or(before.create_accounts);
+        if self.create_accounts.is_some() || !self.domain.is_empty() {
+            next.domains = self.domain;
+        }
+        Box::pin(settings::save(context, &workspace, next)).await.map_err(|error| match error {
+            SaveError::Refused(refusal) => AdminError::Refused(refusal),
+            invalid => AdminError::Usage(invalid.to_string()),
+        })?;
+        describe(context, &workspace).await
+    }
+}
+
+arguments! {
+    /// Turn single sign-on off. People then need a password or a sign-in link.
+    struct Remove {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Remove {
+    const VERB: &'static str = "sso.remove";
+    const WORDS: &'static str = "sso remove";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        settings::remove(context, &workspace).await?;
+        describe(context, &workspace).await
+    }
+}
+
+arguments! {
+    /// List the active people, and whether their accounts are linked to the provider.
+    struct People {
+        #[arg(skip)]
+        after: Option<String>,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for People {
+    const VERB: &'static str = "sso.people";
+    const WORDS: &'static str = "sso people";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Read;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let issuer = settings::read(context, &workspace).await?.unwrap_or_default().issuer;
+        let mut all = identities::list(context, &workspace, &issuer).await?;
+        all.retain(|(id, ..)| Some(id.as_str()) > self.after.as_deref());
+        let people = all.iter().take(PAGE_ROWS).map(|(id, row, linked)| {
+json!({ "id": id.as_str(), "name": row.name, "real_name": row.real_name, "linked": linked })
+});
+        let mut page = json!({ "people": people.collect::<Value>() });
+        if all.len() > PAGE_ROWS {
+            page["next"] = all[PAGE_ROWS - 1].0.as_str().into();
+        }
+        Ok(page)
+    }
+}
+
+arguments! {
+    /// Print a URL with which a person links their account to the provider. It works once, within an hour.
+    struct Link {
+        /// User name or id.
+        user: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Link {
+    const VERB: &'static str = "sso.link";
+    const WORDS: &'static str = "sso link";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    // The URL gives access to the account, so owners do not get it.
+    const ADMINISTRATORS: Option<InWorkspace> = None;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let user = find::user(context, &workspace, &self.user).await?;
+        let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
+        Actor::of(&row).may(InWorkspace::SignIn)?;
+        let url = tickets::create(context, &workspace, &user).await?;
+        Ok(json!({ "id": user.as_str(), "url": url }))
+    }
+}
+
+arguments! {
+    /// Remove the link between a person's account and the provider. Their sessions stay.
+    struct Unlink {
+        /// User name or id.
+        user: String,
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for Unlink {
+    const VERB: &'static str = "sso.unlink";
+    const WORDS: &'static str = "sso unlink";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let user = find::user(context, &workspace, &self.user).await?;
+        identities::unlink(context, &workspace, &user).await?;
+        Ok(json!({ "id": user.as_str() }))
+    }
+}
+
+arguments! {
+    /// Create the workspace's SCIM token and print it. The previous one stops working.
+    struct CreateToken {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for CreateToken {
+    const VERB: &'static str = "scim.token.create";
+    const WORDS: &'static str = "scim create-token";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        let token = scim::token::create(context, &workspace).await?;
+        Ok(json!({ "token": token, "scim_url": scim::base_url(context) }))
+    }
+}
+
+arguments! {
+    /// Revoke the workspace's SCIM token. Accounts and groups stay as they are.
+    struct RevokeToken {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+impl Command for RevokeToken {
+    const VERB: &'static str = "scim.token.revoke";
+    const WORDS: &'static str = "scim revoke-token";
+    const RIGHT: Right = Right::ManageWorkspace;
+    const EFFECT: Effect = Effect::Change;
+    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let workspace = find::workspace(context, &self.workspace).await?;
+        scim::token::revoke(context, &workspace).await?;
+        Ok(json!({ "id": workspace.as_str() }))
+    }
+}

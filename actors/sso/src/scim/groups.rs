@@ -1,0 +1,216 @@
+//! SCIM's groups are the workspace's enabled user groups. Deleting one empties and disables it.
+
+use super::error::Error;
+use super::query::Page;
+use super::schema::Kind;
+use super::{Change, Tenant, items, text};
+use crate::people;
+use crate::records::Records;
+use actors_api::items::ITEMS_MAX;
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_edge::edge_cache;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::{ITEM_ID_BYTES_MAX, PutCondition};
+use actors_model::names;
+use futures::future::BoxFuture;
+use proto::id::UserId;
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow, Usergroup};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// Number of groups in one read.
+const PAGE_ROWS: usize = 100;
+/// A lock whose holder has not released it is void after this time.
+const LOCK_TTL: Duration = Duration::from_secs(30);
+/// A request waits for a lock for this long, and then gets status 429.
+const LOCK_WAIT: Duration = Duration::from_secs(5);
+/// The pause between attempts to take a lock.
+const LOCK_RETRY: Duration = Duration::from_millis(25);
+
+#[derive(Default)]
+struct Group {
+    id: String,
+    group: Usergroup,
+    created_us: Micros,
+    updated_us: Micros,
+}
+
+impl Group {
+    fn of((id, row): (String, ItemRow)) -> Option<Self> {
+        let Some(What::Usergroup(group)) = row.what else { return None };
+        Some(Self { id, group, created_us: row.created_us, updated_us: row.updated_us })
+    }
+
+    fn is_enabled(&self) -> bool {
+        self.group.disabled_us == 0
+    }
+
+    fn is_named(&self, name: &str) -> bool {
+        names::fold(&self.group.name) == names::fold(name)
+    }
+
+    fn render(&self, tenant: Tenant<'_>, external_id: Option<&String>) -> Value {
+        let member = |user: &String| json!({ "value": user, "$ref": tenant.location(Kind::User, user) });
+        let mut attributes = json!({ "displayName": self.group.name });
+        attributes["members"] = self.group.users.iter().map(member).collect();
+        if let Some(external_id) = external_id {
+            attributes["externalId"] = external_id.as_str().into();
+        }
+        tenant.resource(Kind::Group, &self.id, attributes, self.created_us, self.updated_us)
+    }
+}
+
+fn external_ids(tenant: Tenant<'_>) -> Records<'_, String> {
+    Records::of_workspace(tenant.context, tenant.workspace, "scim-group:")
+}
+
+/// Returns all groups, disabled ones included.
+async fn all(tenant: Tenant<'_>) -> Result<Vec<Group>, Error> {
+    let log = Context::workspace(tenant.workspace);
+    let rows =
+        load::all_pages(|after| tenant.context.store.items(&log, ItemKind::Usergroup, after, PAGE_ROWS))
+            .await?;
+    Ok(rows.into_iter().filter_map(Group::of).collect())
+}
+
+async fn find(tenant: Tenant<'_>, id: &str) -> Result<Group, Error> {
+    if id.len() > ITEM_ID_BYTES_MAX {
+        return Err(Error::not_found());
+    }
+    let row =
+        tenant.context.store.item(&Context::workspace(tenant.workspace), ItemKind::Usergroup, id).await?;
+    row.and_then(|row| Group::of((id.to_owned(), row))).filter(Group::is_enabled).ok_or_else(Error::not_found)
+}
+
+pub(super) async fn get(tenant: Tenant<'_>, id: &str) -> Result<Value, Error> {
+    let group = find(tenant, id).await?;
+    Ok(group.render(tenant, external_ids(tenant).get(id).await?.as_ref()))
+}
+
+pub(super) async fn list(tenant: Tenant<'_>, page: &mut Page<'_>) -> Result<(), Error> {
+    let (groups, external_ids) = (all(tenant).await?, external_ids(tenant).all().await?);
+    let name = page.required("displayName");
+    for group in
+        groups.iter().filter(|group| group.is_enabled() && name.is_none_or(|name| group.is_named(name)))
+    {
+        page.offer(|| group.render(tenant, external_ids.get(&group.id)));
+    }
+    Ok(())
+}
+
+/// Creates a group, or enables the disabled one that has its name.
+pub(super) async fn create(tenant: Tenant<'_>, body: &Value) -> Result<Value, Error> {
+    let wanted = Kind::Group.validate(body)?;
+    let work = async {
+        let (name, mut all) = (text(&wanted["displayName"]), all(tenant).await?);
+        let group = match all.iter().position(|group| group.is_named(name)) {
+            Some(at) if all[at].is_enabled() => return Err(Error::taken("displayName")),
+            Some(at) => all.swap_remove(at),
+            None if all.len() >= ITEMS_MAX => {
+                return Err(Error::value(format!("A workspace may have at most {ITEMS_MAX} groups.")));
+            }
+            None => {
+                let handle =
+                    people::handle(name, |handle| all.iter().all(|other| other.group.handle != handle));
+                let group = Usergroup { handle, ..Usergroup::default() };
+                Group { id: tenant.context.mint('S'), group, ..Group::default() }
+            }
+        };
+        save(tenant, "scim.group.create", group, &wanted).await
+    };
+    locked(tenant, Box::pin(work)).await
+}
+
+pub(super) async fn change(tenant: Tenant<'_>, id: &str, change: Change<'_>) -> Result<Value, Error> {
+    let work = async {
+        let group = find(tenant, id).await?;
+        let before = group.render(tenant, external_ids(tenant).get(id).await?.as_ref());
+        let wanted = change.apply(Kind::Group, &before)?;
+        let name = text(&wanted["displayName"]);
+        if !group.is_named(name) && all(tenant).await?.iter().any(|other| other.is_named(name)) {
+            return Err(Error::taken("displayName"));
+        }
+        save(tenant, "scim.group.update", group, &wanted).await
+    };
+    locked(tenant, Box::pin(work)).await
+}
+
+pub(super) async fn delete(tenant: Tenant<'_>, id: &str) -> Result<(), Error> {
+    let work = async {
+        let Group { group, .. } = find(tenant, id).await?;
+        tenant.audit("scim.group.delete", json!({ "usergroup": id })).await?;
+        external_ids(tenant).remove(id).await?;
+        store(tenant, id, Usergroup { users: Vec::new(), disabled_us: tenant.context.host.now_us(), ..group })
+            .await
+    };
+    locked(tenant, Box::pin(work)).await
+}
+
+/// Removes a user from all groups.
+pub(super) async fn remove_member(tenant: Tenant<'_>, user: &UserId) -> Result<(), Error> {
+    let work = async {
+        for Group { id, mut group, .. } in all(tenant).await? {
+            if group.users.contains(&user.to_string()) {
+                group.users.retain(|member| member != user.as_str());
+                store(tenant, &id, group).await?;
+            }
+        }
+        Ok(())
+    };
+    locked(tenant, Box::pin(work)).await
+}
+
+async fn save(tenant: Tenant<'_>, verb: &str, before: Group, wanted: &Value) -> Result<Value, Error> {
+    let mut users: Vec<String> =
+        items(&wanted["members"]).iter().map(|item| text(&item["value"]).into()).collect();
+    let mut seen = BTreeSet::new();
+    users.retain(|user| seen.insert(user.clone()));
+    let snapshot = edge_cache::current(tenant.context, tenant.workspace).await?;
+    if let Some(unknown) = snapshot.read(|directory| users.iter().find(|user| directory.user(user).is_none()))
+    {
+        return Err(Error::value(format!("The member {unknown:?} is not a user of this workspace.")));
+    }
+    let (id, name) = (before.id, text(&wanted["displayName"]).to_owned());
+    tenant.audit(verb, json!({ "usergroup": id })).await?;
+    if let Value::String(external_id) = &wanted["externalId"] {
+        external_ids(tenant).put(&id, external_id).await?;
+    } else {
+        external_ids(tenant).remove(&id).await?;
+    }
+    store(tenant, &id, Usergroup { name, users, disabled_us: 0, disabled_by: String::new(), ..before.group })
+        .await?;
+    get(tenant, &id).await
+}
+
+async fn store(tenant: Tenant<'_>, id: &str, group: Usergroup) -> Result<(), Error> {
+    let item = ItemRow { what: Some(What::Usergroup(group)), ..ItemRow::default() };
+    let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when: PutCondition::Either });
+    Box::pin(tenant.context.execute(Context::workspace(tenant.workspace), keep)).await?;
+    Ok(())
+}
+
+/// Runs one change of the workspace's groups at a time, on all nodes. A group is stored as a whole, and directories
+/// add members in parallel requests, which would otherwise undo each other.
+async fn locked<T>(tenant: Tenant<'_>, work: BoxFuture<'_, Result<T, Error>>) -> Result<T, Error> {
+    let lock = Records::<Micros>::of_workspace(tenant.context, tenant.workspace, "scim-lock");
+    let host = &tenant.context.host;
+    let deadline = host.monotonic() + LOCK_WAIT;
+    loop {
+        match lock.get("").await? {
+            None if lock.add("", &(host.now_us() + LOCK_TTL.as_micros() as u64)).await? => break,
+            _ if host.monotonic() > deadline => return Err(Refusal::Busy { retry_after_ms: 0 }.into()),
+            Some(until_us) if until_us < host.now_us() => lock.remove("").await.map(drop)?,
+            _ => host.sleep(LOCK_RETRY).await,
+        }
+    }
+    let result = work.await;
+    if let Err(refusal) = lock.remove("").await {
+        tracing::warn!(%refusal, "cannot release the lock on SCIM groups; it will expire");
+    }
+    result
+}

@@ -1,0 +1,198 @@
+// The workspace's identity provider, the accounts that are linked to it, and the SCIM token.
+
+import { KeyRound, Unlink } from "lucide";
+import { LinkForm } from "../screens/SingleSignOn";
+import { myId, session } from "../state/http";
+import { isOwner } from "../state/rights";
+import { Button, Field, Form } from "../ui/controls";
+import { dateAndTime, plural } from "../ui/format";
+import { Dialog, show, toast } from "../ui/overlay";
+import { Empty } from "../ui/states";
+import { admin, useAdmin, useList } from "./commands";
+import { ask, Badge, CopyField, Named, Section, showSecrets, Toggle } from "./parts";
+import { Table } from "./Table";
+
+interface Provider {
+  issuer: string;
+  client_id: string;
+  label: string;
+  has_secret: boolean;
+  create_accounts: boolean;
+  domains: string[];
+  required: boolean;
+}
+
+interface Settings {
+  provider: Provider | null;
+  redirect_url: string;
+  scim_url: string;
+  scim_token_created_us: number | null;
+}
+
+type Props = Settings & { reload(): void };
+type Person = { id: string; name: string; real_name: string; linked: boolean };
+
+function ProviderForm({ provider, redirect_url, reload }: Props) {
+  const save = async ({ domains = "", create_accounts, ...rest }: Record<string, string>) => {
+    const domain = domains.split(/[\s,@]+/).filter(Boolean);
+    await admin("sso.set", { ...rest, domain, create_accounts: Boolean(create_accounts) });
+    toast("The provider is saved.");
+    reload();
+  };
+  const body = "People stay signed in. Next time they need a password or a sign-in link.";
+  const remove = () =>
+    ask({ title: "Turn off single sign-on?", body, submit: "Turn off", look: "danger" }, () =>
+      admin("sso.remove").then(reload),
+    );
+  return (
+    <Section
+      title="Identity provider"
+      hint="Register an OpenID Connect web application with this redirect URL at your provider, then enter its details."
+      actions={provider && <Button onClick={remove}>Turn off</Button>}
+    >
+      <Form key={provider?.issuer} submit="Save provider" onSubmit={save}>
+        <CopyField label="Redirect URL" value={redirect_url} />
+        <Field
+          label="Issuer URL"
+          name="issuer"
+          type="url"
+          required
+          defaultValue={provider?.issuer}
+          hint={provider ? "With another issuer, everyone has to link their account again." : undefined}
+        />
+        <Field label="Client ID" name="client_id" required autocomplete="off" defaultValue={provider?.client_id} />
+        <Field
+          label="Client secret"
+          name="client_secret"
+          type="password"
+          autocomplete="new-password"
+          hint={
+            provider?.has_secret ? "A secret is stored. Enter it again only for a new issuer or client." : undefined
+          }
+        />
+        <Field label="Name on the sign-in button" name="label" maxLength={40} defaultValue={provider?.label} />
+        <Toggle
+          label="Create accounts at the first sign-in"
+          name="create_accounts"
+          defaultChecked={provider?.create_accounts}
+        />
+        <Field
+          label="Email domains for new accounts"
+          name="domains"
+          placeholder="example.com, example.org"
+          defaultValue={provider?.domains.join(", ")}
+          hint="Without a domain, anyone whom the provider signs in can join. Name one if your provider is public."
+        />
+      </Form>
+    </Section>
+  );
+}
+
+function Requirement({ provider, people, reload }: { provider: Provider; people: Person[]; reload(): void }) {
+  const unlinked = people.filter((person) => !person.linked);
+  const set = () => admin("sso.set", { required: !provider.required }).then(reload);
+  const remedy = session.value?.has_mail ? "in Settings, or by email when they next sign in" : "before they sign out";
+  const body = (
+    <>
+      <p>Passwords and sign-in links will work only for owners, and invitations stop working. Nobody is signed out.</p>
+      {unlinked.length > 0 && (
+        <p class="callout">
+          {plural(unlinked.length, "person", "people")} must still link their account {remedy}.
+        </p>
+      )}
+      {!session.value?.has_password && <p class="callout">Set a password, in case the provider is ever down.</p>}
+    </>
+  );
+  if (provider.required) {
+    const body = "Passwords, sign-in links and invitations will work again.";
+    const lift = () => ask({ title: "Make single sign-on optional?", body, submit: "Make optional" }, set);
+    const hint = "Only owners can sign in with a password or a link.";
+    return <Section title="Required" hint={hint} actions={<Button onClick={lift}>Make optional</Button>} />;
+  }
+  const link = () =>
+    show(
+      <Dialog label="Link your account">
+        <LinkForm provider={provider} />
+      </Dialog>,
+    );
+  const enforce = () => ask({ title: "Require single sign-on?", body, submit: "Require" }, set);
+  const isUntried = unlinked.some(({ id }) => id === myId());
+  return (
+    <Section
+      title="Optional"
+      hint={isUntried ? "Link your own account to try the provider. Then you can require it." : "Passwords also work."}
+      actions={<Button onClick={isUntried ? link : enforce}>{isUntried ? "Link my account" : "Require"}</Button>}
+    />
+  );
+}
+
+function People({ provider, reload }: { provider: Provider; reload(): void }) {
+  const people = useList<Person>("sso.people", "people");
+  if (!people.value) return people.placeholder;
+  const rows = [...people.value.rows].sort((a, b) => +a.linked - +b.linked || a.name.localeCompare(b.name));
+  const body = "They stay signed in, but cannot use the provider until they link their account again.";
+  const unlink = ({ id, name }: Person) =>
+    ask({ title: `Unlink ${name}?`, body, submit: "Unlink", look: "danger" }, () =>
+      admin("sso.unlink", { user: id }).then(people.reload),
+    );
+  return (
+    <>
+      <Requirement provider={provider} people={rows} reload={reload} />
+      <Section title="Linked accounts" hint="People link their own accounts in Settings. Nobody can do it for them.">
+        <Table
+          label="Accounts"
+          rows={rows}
+          columns={{
+            Name: (row) => <Named name={row.real_name || row.name} detail={`@${row.name}`} />,
+            Status: (row) => (row.linked ? <Badge look="good">Linked</Badge> : <Badge>Not linked</Badge>),
+          }}
+          name={(row) => row.name}
+          words={(row) => `${row.name} ${row.real_name}`}
+          actions={(row) => [row.linked && { label: "Unlink", icon: Unlink, isDanger: true, act: () => unlink(row) }]}
+          empty="No accounts"
+        />
+      </Section>
+    </>
+  );
+}
+
+function Provisioning({ scim_url, scim_token_created_us: createdUs, reload }: Props) {
+  const submit = createdUs ? "Replace token" : "Create token";
+  const body = `Its holder can add, change and deactivate people.${createdUs ? " The current token stops working." : ""}`;
+  const create = () =>
+    ask({ title: "New SCIM token", body, submit }, async () => {
+      showSecrets("SCIM token", { Token: (await admin<{ token: string }>("scim.token.create")).token });
+      reload();
+    });
+  const revoke = () =>
+    ask({ title: "Revoke the SCIM token?", body: "Accounts and groups stay.", submit: "Revoke", look: "danger" }, () =>
+      admin("scim.token.revoke").then(reload),
+    );
+  return (
+    <Section title="Provisioning" hint="With SCIM, your directory keeps people and user groups up to date.">
+      <div class="form">
+        <CopyField label="SCIM URL" value={scim_url} />
+        <p class="muted">{createdUs ? `The token was created on ${dateAndTime(createdUs)}.` : "There is no token."}</p>
+        <div class="toolbar">
+          <Button onClick={create}>{submit}</Button>
+          {createdUs && <Button onClick={revoke}>Revoke token</Button>}
+        </div>
+      </div>
+    </Section>
+  );
+}
+
+function Sections() {
+  const { value, placeholder, reload } = useAdmin<Settings>("sso.show");
+  if (!value) return placeholder;
+  return (
+    <>
+      <ProviderForm {...value} reload={reload} />
+      {value.provider && <People key={value.provider.issuer} provider={value.provider} reload={reload} />}
+      <Provisioning {...value} reload={reload} />
+    </>
+  );
+}
+
+export const SingleSignOnPage = () =>
+  isOwner.value ? <Sections /> : <Empty icon={KeyRound} title="Only owners manage single sign-on" />;

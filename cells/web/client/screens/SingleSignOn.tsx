@@ -1,0 +1,149 @@
+// Signing in through the workspace's identity provider, and linking an account to it.
+
+import { useEffect, useState } from "preact/hooks";
+import { explain } from "../state/errors";
+import { RequestError, retrying, session, token, web } from "../state/http";
+import { navigate } from "../state/router";
+import { Field, Form } from "../ui/controls";
+import { reporting } from "../ui/overlay";
+import { useLoaded } from "../ui/states";
+import { Card, proceed } from "./entrance";
+
+/** Holds the secret that ties a sign-in to this browser. It is not per tab, because a provider may open another. */
+const STORAGE_KEY = "waggle:sso";
+const TYPING_PAUSE_MS = 400;
+
+interface Provider {
+  label: string;
+  required: boolean;
+}
+
+interface Started {
+  url: string;
+  flow: string;
+  /** The page to which the provider returns. */
+  page: string;
+  /** The name of the account to link. */
+  account?: string;
+}
+
+const nameOf = (provider: Provider) => provider.label || "single sign-on";
+
+function goToProvider({ url, flow, page }: Started): void {
+  const { origin } = new URL(page);
+  if (origin !== location.origin) throw new RequestError("bad_origin", `Single sign-on works only at ${origin}.`);
+  const back = /^\/(client\/sso|invite|signin)\//.test(location.pathname) ? "/client" : location.href;
+  localStorage.setItem(STORAGE_KEY, JSON.stringify({ flow, back }));
+  location.assign(url);
+}
+
+/** Shows nothing unless the workspace has a provider. */
+export function SsoButton({ workspace: typed }: { workspace: string }) {
+  const [workspace, setWorkspace] = useState(typed);
+  useEffect(() => {
+    const timer = setTimeout(() => setWorkspace(typed), TYPING_PAUSE_MS);
+    return () => clearTimeout(timer);
+  }, [typed]);
+  const info = () => retrying(() => web<{ provider: Provider | null }>("sso/info", { workspace }));
+  const provider = useLoaded(info, [workspace]).value?.provider;
+  if (!provider) return null;
+  const start = () => web<Started>("sso/start", { workspace }).then(goToProvider);
+  return (
+    <Form submit={`Continue with ${nameOf(provider)}`} look={provider.required ? "primary" : ""} onSubmit={start}>
+      {provider.required && <p class="muted">This workspace requires single sign-on. Only owners use a password.</p>}
+    </Form>
+  );
+}
+
+async function finish(workspace: string) {
+  const { code, state, iss, error } = Object.fromEntries(new URLSearchParams(location.search));
+  const { flow, back = "/client" } = JSON.parse(localStorage.getItem(STORAGE_KEY) ?? "{}");
+  localStorage.removeItem(STORAGE_KEY);
+  // The address no longer shows the code, and names the page at which to continue.
+  navigate(back, true);
+  if (error) {
+    const reason = /^\w{1,40}$/.test(error) ? error.replaceAll("_", " ") : "unknown reason";
+    throw new RequestError("sso_failed", `The provider did not sign you in: ${reason}.`);
+  }
+  const answer = await web<{ linked?: boolean }>("sso/finish", { flow, workspace, code, state, iss });
+  if (!answer.linked) return void proceed(answer);
+  return (
+    <Card title="Your account is linked">
+      <p class="muted">You can now sign in with single sign-on.</p>
+      <Form submit="Continue" onSubmit={async () => location.reload()} />
+    </Card>
+  );
+}
+
+async function offerLink(workspace: string, ticket: string) {
+  const start = () => web<Started>("sso/start", { workspace, ticket });
+  return (
+    <Card title="Link your account">
+      <p class="muted">
+        This links the account{" "}
+        <strong>
+          <bdi>@{(await start()).account}</bdi>
+        </strong>{" "}
+        to single sign-on. Continue only if it is yours.
+      </p>
+      <Form submit="Continue" onSubmit={() => start().then(goToProvider)} />
+    </Card>
+  );
+}
+
+/** /client/sso/WORKSPACE: the provider's answer, a ticket from an email, or else the start of a sign-in. */
+export function SsoReturn() {
+  const run = async () => {
+    const workspace = location.pathname.split("/")[3] ?? "";
+    try {
+      if (/[?&](code|error)=/.test(location.search)) return await finish(workspace);
+      if (location.hash) return await offerLink(workspace, location.hash.slice(1));
+      return void goToProvider(await web<Started>("sso/start", { workspace }));
+    } catch (error) {
+      return (
+        <Card title="Single sign-on did not finish">
+          <p class="muted" role="alert">
+            {explain(error)}
+          </p>
+          <a class="button primary" href={`/client?team=${workspace}`}>
+            Back
+          </a>
+        </Card>
+      );
+    }
+  };
+  const { value, placeholder } = useLoaded(run, []);
+  return value ?? <Card>{placeholder}</Card>;
+}
+
+export function LinkForm({ provider }: { provider: Provider }) {
+  // Whether the password is needed depends on the session's age.
+  useEffect(() => reporting(token(true)), []);
+  const link = (values: object) => web<Started>("sso/link", values).then(goToProvider);
+  return (
+    <Form submit={`Link to ${nameOf(provider)}`} onSubmit={link}>
+      <p class="muted">
+        {provider.required ? "You need this for your next sign-in." : "You can then sign in without a password."}{" "}
+        Whoever runs the provider can then sign in as you too.
+      </p>
+      {session.value?.needs_current_password && (
+        <Field label="Your Waggle password" name="current" type="password" autocomplete="current-password" required />
+      )}
+    </Form>
+  );
+}
+
+/** A part of the user's settings. It shows nothing unless the workspace has a provider. */
+export function SsoSettings() {
+  const { value, reload } = useLoaded(() => web<{ provider: Provider | null; linked: boolean }>("sso/status"), []);
+  if (!value?.provider) return null;
+  const { provider, linked } = value;
+  const unlink = () => web("sso/unlink").then(reload);
+  return (
+    <section class="form" aria-label="Single sign-on">
+      <h3>Single sign-on</h3>
+      {linked ? <p class="muted">Your account is linked to {nameOf(provider)}.</p> : <LinkForm provider={provider} />}
+      {linked && !provider.required && <Form submit="Unlink" look="" onSubmit={unlink} />}
+    </section>
+  );
+}

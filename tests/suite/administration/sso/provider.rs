@@ -1,0 +1,110 @@
+//! A provider on loopback that says whatever a test wants. A code is the PKCE challenge and the ID token itself, so the
+//! provider accepts it any number of times.
+
+use crate::accounts::browser::{Browser, text};
+use actors_access::auth;
+use anyhow::{Context, Result};
+use aws_lc_rs::hmac;
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full};
+use hyper::{Request, Response, body::Incoming, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
+use serde_json::{Value, json};
+use tokio::{net::TcpListener, task::JoinSet};
+
+pub(super) const SECRET: &str = "the-secret-of-the-client";
+/// The start of the year 2100.
+const EXPIRY: u64 = 4_102_444_800;
+
+pub(super) struct Provider {
+    pub(super) issuer: String,
+    /// The key with which it signs.
+    pub(super) key: &'static str,
+    _tasks: JoinSet<()>,
+}
+
+impl Provider {
+    pub(super) async fn start() -> Result<Self> {
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let (issuer, mut tasks) = (format!("http://{}", listener.local_addr()?), JoinSet::new());
+        tasks.spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((stream, _)) = listener.accept().await {
+                connections
+                    .spawn(http1::Builder::new().serve_connection(TokioIo::new(stream), service_fn(respond)));
+            }
+        });
+        Ok(Self { issuer, key: SECRET, _tasks: tasks })
+    }
+
+    /// Returns the arguments of `sso.set`.
+    pub(super) fn settings(&self) -> Value {
+        json!({ "issuer": self.issuer, "client_id": "waggle", "client_secret": SECRET })
+    }
+
+    /// Answers an attempt that has started. Returns the arguments of `sso/finish`.
+    pub(super) fn answer(&self, started: &Value, claims: &Value) -> Result<Value> {
+        let query = form(text(&started["url"]).split_once('?').context("a query")?.1.as_bytes());
+        let mut all =
+            json!({ "iss": self.issuer, "aud": "waggle", "iat": 1, "exp": EXPIRY, "nonce": query["nonce"] });
+        for (name, value) in claims.as_object().context("claims")? {
+            all[name] = value.clone();
+        }
+        let signed = format!("{}.{}", BASE64.encode(r#"{"alg":"HS256"}"#), BASE64.encode(all.to_string()));
+        let signature =
+            hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, self.key.as_bytes()), signed.as_bytes());
+        let code = format!("{} {signed}.{}", text(&query["code_challenge"]), BASE64.encode(signature));
+        let page = text(&query["redirect_uri"]);
+        let workspace = page.rsplit('/').next();
+        Ok(json!({ "flow": started["flow"], "state": query["state"], "code": code, "workspace": workspace }))
+    }
+
+    /// Signs in with these claims and, if there is one, a ticket. Returns the user's name or the error's code.
+    pub(super) async fn sign_in_with(
+        &self,
+        browser: &mut Browser,
+        ticket: &str,
+        claims: Value,
+    ) -> Result<String> {
+        let started = browser.ok("sso/start", json!({ "workspace": "demo", "ticket": ticket })).await?;
+        let answer = browser.post("sso/finish", self.answer(&started, &claims)?).await?.json()?;
+        Ok(text(answer.get("error").or(answer.get("two_factor")).unwrap_or(&answer["user"]["name"])))
+    }
+
+    pub(super) async fn sign_in(&self, base_url: &str, claims: Value) -> Result<String> {
+        Box::pin(self.sign_in_with(&mut Browser::at(base_url), "", claims)).await
+    }
+}
+
+fn form(bytes: &[u8]) -> Value {
+    form_urlencoded::parse(bytes).into_owned().collect()
+}
+
+async fn respond(request: Request<Incoming>) -> Result<Response<Full<Bytes>>> {
+    let (head, body) = request.into_parts();
+    let (base, sent) =
+        (format!("http://{}", head.headers["host"].to_str()?), form(&body.collect().await?.to_bytes()));
+    let answer = match head.uri.path() {
+        "/keys" => json!({ "keys": [] }),
+        "/user" => json!({ "sub": "thin", "email": "thin@example.org", "email_verified": true }),
+        "/token" => {
+            let challenge = BASE64.encode(hex::decode(auth::hash(&text(&sent["code_verifier"])))?);
+            let code = text(&sent["code"]);
+            json!({ "access_token": "a", "token_type": "Bearer", "id_token": code.strip_prefix(&format!("{challenge} ")) })
+        }
+        path => {
+            let (issuer, page) = match path.starts_with("/script/") {
+                true => (format!("{base}/script"), "javascript:void(0)".to_owned()),
+                false => (base.clone(), format!("{base}/authorize")),
+            };
+            json!({
+                "issuer": issuer, "authorization_endpoint": page, "jwks_uri": format!("{base}/keys"),
+                "token_endpoint": format!("{base}/token"), "userinfo_endpoint": format!("{base}/user"),
+                "response_types_supported": ["code"], "subject_types_supported": ["public"],
+                "id_token_signing_alg_values_supported": ["HS256"],
+            })
+        }
+    };
+    Ok(Response::new(answer.to_string().into()))
+}
