@@ -22,7 +22,8 @@ const CONCURRENT_READS: usize = 32;
 /// Maximum size of the open modals, in bytes.
 const MODALS_BYTES_MAX: usize = 1024 * 1024;
 /// The fields of Slack's conversation object that the web client shows.
-const CONVERSATION_FIELDS: &str = "id name user is_im is_mpim is_private is_member is_archived is_general num_members topic purpose posting";
+const CONVERSATION_FIELDS: &str = "id name user is_im is_mpim is_private is_member is_archived \
+    is_general num_members topic purpose posting";
 /// The fields of Slack's user object, and of its profile, that the web client shows.
 const USER_FIELDS: &str = "id name real_name deleted is_bot is_admin is_owner is_restricted profile";
 const PROFILE_FIELDS: &str =

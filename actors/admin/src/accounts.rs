@@ -117,7 +117,7 @@ impl Command for SendLink {
     }
 
     async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let user = user_for(context, admin, &self.user).await?.to_string();
+        let user = find::user_for(context, admin, &self.user).await?.to_string();
         Self { user, ..self }.run(context).await
     }
 }
@@ -139,7 +139,7 @@ impl Command for EndSessions {
     }
 
     async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let user = user_for(context, admin, &self.user).await?.to_string();
+        let user = find::user_for(context, admin, &self.user).await?.to_string();
         Self { user, ..self }.run(context).await
     }
 }
@@ -161,7 +161,7 @@ impl Command for ResetTwoFactor {
     }
 
     async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let user = user_for(context, admin, &self.user).await?.to_string();
+        let user = find::user_for(context, admin, &self.user).await?.to_string();
         // A stolen session must not be enough to remove the factor.
         if user == admin.login.user.as_str() {
             return Err(AdminError::Usage(
@@ -221,11 +221,3 @@ impl Command for SetPolicy {
     }
 }
 
-async fn user_for(context: &Context, admin: &Identity, name: &str) -> Result<proto::id::UserId, AdminError> {
-    let user = find::user(context, &admin.login.workspace, name).await?;
-    let target = actors_access::auth::actor(context, &admin.login.workspace, &user).await?;
-    if target.is_some_and(|target| target.may(InWorkspace::Own).is_ok()) {
-        admin.actor().may(InWorkspace::Own)?;
-    }
-    Ok(user)
-}

@@ -74,8 +74,8 @@ pub async fn announce_change(context: &Context, person: Person<'_>, before: &Use
     let change = if new.is_empty() { "removed".to_owned() } else { format!("changed to {}", one_line(new)) };
     let text = format!(
         "The email address in the profile of your account {} was {change} by an administrator.\n\n\
-         Sign-in links still come to this address, and no email goes to another one until you verify it under \
-         Settings, Email:\n\n{}/client?team={}",
+         Sign in with your user name. Sign-in links still come to this address, and no email goes to another one \
+         until you verify it under Settings, Email:\n\n{}/client?team={}",
         one_line(&before.name),
         context.config.public_url.trim_end_matches('/'),
         person.0,

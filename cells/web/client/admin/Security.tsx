@@ -32,7 +32,7 @@ export function SecurityPage() {
     <>
       <Section
         title="Two-factor sign-in"
-        hint="Every sign-in then needs a code from an authenticator app. An owner who uses it can require it of everyone. If someone loses their device, reset it under People."
+        hint="With it, every sign-in needs a code from an authenticator app. An owner who uses it can require it of everyone. If someone loses their device, reset it under People."
         actions={<Badge look={required ? "good" : ""}>{required ? "Required" : "Optional"}</Badge>}
       >
         <div class="button-row">
