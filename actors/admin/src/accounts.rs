@@ -220,4 +220,3 @@ impl Command for SetPolicy {
         self.run(context).await
     }
 }
-

@@ -2,11 +2,12 @@
 
 use super::{PASSWORD, link_in, operate, signed_in, text};
 use crate::accounts::browser::Browser;
+use crate::stored_data::eventually;
 use anyhow::{Context, Result};
 use futures::future::join_all;
 use serde_json::{Value, json};
 use std::time::UNIX_EPOCH;
-use tests::harness::{LaunchMode, Node, ServeOptions};
+use tests::harness::{LaunchMode, Node, ServeOptions, send_signal};
 
 /// Returns the code that an app shows, this many steps from now.
 fn totp(offer: &Value, steps: u64) -> Result<String> {
@@ -69,6 +70,15 @@ async fn codes_work_once_and_guesses_are_limited_across_nodes() -> Result<()> {
     operate(&node, "user reset-two-factor admin").await?;
     assert_eq!(own.error("token", json!({})).await?, "401 not_signed_in");
     assert!(at(1).ok("signin", by_password).await?["token"].is_string());
+
+    let (_, codes) = enrol(&mut signed_in(&node, "admin").await?).await?;
+    at(1).ok("challenge/answer", challenge(&node, "admin", &text(&codes[0])).await?).await?;
+    let mut waiting = challenge(&node, "admin", &text(&codes[0])).await?;
+    send_signal(node.ready["nodes"][1]["pid"].as_u64().context("a pid")? as u32, libc::SIGKILL)?;
+    let is_refused = async || Ok(at(0).error("challenge/answer", waiting.clone()).await? == "400 wrong_code");
+    Box::pin(eventually("the surviving node to refuse the used code", is_refused)).await?;
+    waiting["code"] = codes[1].clone();
+    at(0).ok("challenge/answer", waiting).await?;
     assert_eq!(node.stop().await?, 0);
     Ok(())
 }
