@@ -149,7 +149,7 @@ impl Plan {
         if confirm != name && confirm.trim().trim_start_matches(['#', '@']) != name {
             let kind = subject.kind();
             return usage(format!(
-                "nothing was deleted: this cannot be undone, so confirm must be the {kind}'s name"
+                "nothing was deleted: this cannot be undone, so `confirm` must repeat the {kind}'s name"
             ));
         }
         if let Subject::User { user, .. } = &subject {
@@ -200,9 +200,7 @@ impl Command for DeleteChannel {
     }
 
     async fn run_as(self, context: &Context, admin: &Identity) -> Result<Planned, AdminError> {
-        let id = find::channel(context, &admin.login.workspace, self.channel.expose()).await?;
-        let visible = actors_access::visibility::visible(context, &admin.login, id).await?;
-        let id = visible.ok_or(Refusal::Named("channel_not_found"))?.id;
+        let id = find::channel_for(context, admin, self.channel.expose()).await?;
         self.delete(context, admin.login.workspace.clone(), id).await
     }
 }

@@ -10,7 +10,9 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, TryStreamExt};
 use proto::refusal::Refusal;
+use proto::v1::event::Body;
 use proto::v1::{Erased, Event, ItemKind, ItemRow};
+use std::collections::BTreeSet;
 
 /// Maximum number of commands in flight. They share appends, and leave room for the log's own traffic.
 const IN_FLIGHT_MAX: usize = 32;
@@ -81,22 +83,27 @@ pub(crate) async fn drop_items(
     Ok(())
 }
 
-/// Redacts the selected events up to the log's present tail.
+/// Redacts the selected events up to the log's present tail, and the removals of the items that they store.
 pub(crate) async fn redact(context: &Context, log: &LogId, filter: EventFilter<'_>) -> StepResult {
-    let (mut after, mut end) = (0, u64::MAX);
+    let (mut after, mut end, mut seqs, mut items) = (0, u64::MAX, Vec::new(), BTreeSet::new());
     while after < end {
         let page = context.store.log(log, after, READ_ROWS_MAX).await?;
         let Some(last) = page.events.last() else { break };
         (after, end) = (last.seq, end.min(page.tail));
-        let seqs: Vec<u64> = page
-            .events
-            .iter()
-            .filter(|event| filter(event) && has_content(event))
-            .map(|event| event.seq)
-            .collect();
-        for seqs in seqs.chunks(REDACTIONS_MAX) {
-            execute(context, log, erase(Erased { seqs: seqs.to_vec(), ..Erased::default() })).await?;
+        for event in &page.events {
+            let mut is_selected = filter(event);
+            match &event.body {
+                Some(Body::ItemKept(kept)) if is_selected => _ = items.insert(kept.id.clone()),
+                Some(Body::ItemKept(kept)) => _ = items.remove(&kept.id),
+                Some(Body::ItemDropped(dropped)) => is_selected |= items.remove(&dropped.id),
+                _ => {}
+            }
+            seqs.extend((is_selected && has_content(event)).then_some(event.seq));
         }
+    }
+    // The newest go first, because only the event that stores an item leads to its removal.
+    for seqs in seqs.rchunks(REDACTIONS_MAX) {
+        execute(context, log, erase(Erased { seqs: seqs.to_vec(), ..Erased::default() })).await?;
     }
     Ok(())
 }

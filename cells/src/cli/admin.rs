@@ -125,8 +125,8 @@ fn format_result(result: &Value, json: bool) -> String {
     }
 }
 
-/// Returns the result's array, if that is its only field.
+/// Returns the result's array, if that is its only field, or the counts of a deletion's dry run.
 fn as_list(result: &Value) -> Option<&Vec<Value>> {
     let mut all = result.as_object()?.values();
-    all.next()?.as_array().filter(|_| all.next().is_none())
+    all.next()?.as_array().filter(|_| all.next().is_none()).or(result["counts"].as_array())
 }

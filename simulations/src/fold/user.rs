@@ -92,6 +92,14 @@ impl UserFold {
                 let new = self.mentions.entry(channel.clone()).or_default().insert(us);
                 unless(new, event, || format!("duplicates the mention at {us} of {channel}"))?;
             }
+            other => self.apply_to_account(event, other)?,
+        }
+        Ok(())
+    }
+
+    /// Applies an event that concerns no conversation.
+    fn apply_to_account(&mut self, event: &Event, body: &Body) -> Result<(), String> {
+        match body {
             Body::TokenIssued(issued) => {
                 let row = TokenRow {
                     kind: issued.kind,

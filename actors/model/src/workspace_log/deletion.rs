@@ -46,6 +46,10 @@ impl WorkspaceLog {
             }
             (_, Operation::Drop { .. }) => return None,
             _ if is_closed => Decision::refuse("team_not_found"),
+            // A late notice to an erased user must not open their conversation with themselves.
+            (_, Operation::AddConversation { members, .. }) if matches!(&members[..], [only] if self.is_erased(only.as_str())) => {
+                Decision::refuse("user_erased")
+            }
             (_, Operation::RenameConversation { channel, .. }) if self.is_deleted(channel.as_str()) => {
                 Decision::refuse("channel_not_found")
             }

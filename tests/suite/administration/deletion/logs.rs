@@ -3,18 +3,23 @@
 use crate::core::rig::{Rig, post_op, text_of, user_id};
 use actors_deletion::Subject;
 use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
 use actors_store::{BUCKET_ROWS, LogId, READ_ROWS_MAX};
 use futures::future::join_all;
 use proto::id::ConversationId;
-use proto::v1::{Event, TokenKind};
+use proto::v1::item_row::What;
+use proto::v1::{Asked, Credential, Event, ItemKind, ItemRow, TokenKind};
 use serde_json::json;
 use simulations::fold::compare::{self, Effort};
 use simulations::fold::{ConversationFold, UserFold, WorkspaceFold};
 
+const ADDRESS: &str = "bob@example.org";
+
 async fn delete(rig: &Rig, subject: Subject) {
     actors_deletion::attach_file_storage(&rig.context);
     assert_eq!(
-        Box::pin(actors_deletion::start(&rig.context, &rig.workspace, &subject, Vec::new())).await,
+        Box::pin(actors_deletion::start(&rig.context, &rig.workspace, &subject, vec![ADDRESS.to_owned()]))
+            .await,
         Ok(true)
     );
     let is_done = async || actors_deletion::list(&rig.context, None).await.unwrap()[0].finished_us != 0;
@@ -112,5 +117,31 @@ fn a_long_log_and_many_users_take_several_parts() {
         assert!(left.iter().filter_map(text_of).all(|text| text.is_empty()));
         let record = &actors_deletion::list(&rig.context, None).await.unwrap()[0];
         assert_eq!((record.visited, record.visits), (85, 85));
+    });
+}
+
+#[test]
+fn a_person_leaves_the_records_of_invitations_provisioning_and_apps() {
+    Rig::run(async |rig| {
+        let (own, app) =
+            (LogId::of_workspace(&rig.workspace), LogId::of_user(&rig.workspace, &user_id("ann")));
+        for (id, note, email) in [
+            ("invitation:1", String::new(), ADDRESS),
+            ("invitation:2", String::new(), "eve@example.org"),
+            ("scim-name:1", user_id("bob").to_string(), ADDRESS),
+        ] {
+            let credential =
+                Credential { note, data: json!({ "email": email }).to_string(), ..Credential::default() };
+            let item = ItemRow { what: Some(What::Credential(credential)), ..ItemRow::default() };
+            let keep = Operation::Keep { id: id.into(), item, when: PutCondition::Absent };
+            rig.context.execute(own.clone(), Command::system("", keep)).await.unwrap();
+        }
+        let asked = Asked { user: user_id("bob").to_string(), payload: ADDRESS.into(), ..Asked::default() };
+        rig.context.execute(app.clone(), Command::system("", Operation::Ask(asked))).await.unwrap();
+        delete(rig, Subject::User { user: user_id("bob"), messages: false, files: false }).await;
+        let items = rig.store.items(&own, ItemKind::Credential, None, READ_ROWS_MAX).await.unwrap();
+        let left = format!("{items:?} {:?} {:?}", events(rig, &own).await, events(rig, &app).await);
+        assert!(!left.contains(ADDRESS) && items.rows.len() == 1, "{left}");
+        Box::pin(assert_folds(rig, &[])).await;
     });
 }

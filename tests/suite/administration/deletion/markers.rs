@@ -55,6 +55,7 @@ async fn assert_dry_runs(node: &Node) -> Result<()> {
         let refused = admin(node, &format!("{line}x")).await.expect_err("a wrong confirmation");
         assert!(refused.to_string().contains("nothing was deleted"), "{refused}");
     }
+    assert!(admin(node, &format!("{DELETE_CHANNEL} --dry-run")).await?.contains("messages"));
     assert_eq!(admin_json(node, "workspace deletions").await?["deletions"], json!([]));
     Ok(())
 }
@@ -89,8 +90,8 @@ async fn nothing_deleted_remains_anywhere_and_its_names_are_free() -> Result<()>
     }
     site::until_deleted(&node).await?;
     assert_eq!(markers_in_backup(&node).await?, [KEPT]);
-    let blobs = files_below(&node.data.path().join("files/kept"));
-    assert_eq!(blobs.iter().map(fs::read_to_string).collect::<Result<Vec<_>, _>>()?, [KEPT]);
+    let blobs = files_below(&node.data.path().join("files"));
+    assert_eq!(blobs.iter().flat_map(fs::read).collect::<Vec<_>>(), [KEPT.as_bytes()], "{blobs:?}");
 
     let data = Some(node.kill().await?);
     let node =

@@ -1,17 +1,10 @@
 //! Who may delete and rename what, and what an erasure leaves by choice.
 
-use super::site::{self, Author, admin, admin_json, text};
-use crate::accounts::browser::{Browser, code};
+use super::site::{self, Author, admin, admin_json, signed_in, text};
+use crate::accounts::browser::Browser;
 use anyhow::Result;
 use serde_json::{Value, json};
 use tests::harness::{Node, ServeOptions};
-
-async fn signed_in(node: &Node, name: &str) -> Result<Browser> {
-    let (mut browser, link) =
-        (Browser::at(&node.base_url), admin(node, &format!("user link --workspace demo {name}")).await?);
-    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
-    Ok(browser)
-}
 
 async fn assert_refused(browser: &mut Browser, verb: &str, args: Value, code: &str) -> Result<()> {
     let error = browser.error(&format!("admin/{verb}"), args.clone()).await?;

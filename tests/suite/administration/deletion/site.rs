@@ -1,5 +1,6 @@
 //! An installation in which a channel, a person and a workspace each have a marker in all that they store.
 
+use crate::accounts::browser::{Browser, code};
 use crate::stored_data::eventually;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
@@ -51,6 +52,13 @@ pub(super) async fn until_deleted(node: &Node) -> Result<()> {
 pub(super) async fn person(node: &Node, workspace: &str, name: &str) -> Result<String> {
     admin(node, &format!("user create {name} --workspace {workspace} --email {name}@example.org")).await?;
     admin(node, &format!("token create --workspace {workspace} --user {name}")).await
+}
+
+pub(super) async fn signed_in(node: &Node, name: &str) -> Result<Browser> {
+    let (mut browser, link) =
+        (Browser::at(&node.base_url), admin(node, &format!("user link --workspace demo {name}")).await?);
+    browser.ok("link/confirm", json!({ "code": code(&link) })).await?;
+    Ok(browser)
 }
 
 /// A person who acts in one channel.
@@ -116,7 +124,7 @@ impl Author {
     /// Writes a marker into what belongs to the channel.
     async fn decorate(&self, node: &Node, marker: &str, ts: &str) -> Result<()> {
         self.call(node, "reactions.add", json!({ "timestamp": ts, "name": marker })).await?;
-        let bookmark = json!({ "title": marker, "type": "link", "link": "https://example.org/" });
+        let bookmark = json!({ "channel_id": self.channel, "title": marker, "type": "link", "link": "https://a.example" });
         self.call(node, "bookmarks.add", bookmark).await?;
         self.call(node, "conversations.rename", json!({ "name": marker })).await?;
         let is_renamed =
@@ -161,13 +169,15 @@ impl Site {
     pub(super) async fn new(node: &Node) -> Result<Self> {
         let ann = person(node, "demo", "ann").await?;
         let channel = Author::in_new_channel(node, &ann, "zqchannel-old").await?;
-        channel.decorate(node, CHANNEL, &channel.write(node, CHANNEL).await?).await?;
+        let reported = channel.write(node, CHANNEL).await?;
+        channel.decorate(node, CHANNEL, &reported).await?;
         admin(node, "channel join --workspace demo --channel zqchannel --user admin").await?;
 
         admin(node, "workspace create zqspace-old").await?;
         let token = person(node, "zqspace-old", WORKSPACE).await?;
         admin(node, "workspace rename zqspace --workspace zqspace-old").await?;
         admin(node, "emoji add zqspace --workspace zqspace --alias-for wave").await?;
+        admin(node, "invitation create --workspace zqspace --note zqspace").await?;
         node.ok("usergroups.create", &token, json!({ "name": WORKSPACE })).await?;
         let workspace = Author::in_new_channel(node, &token, "zqspace-old").await?;
         workspace.decorate(node, WORKSPACE, &workspace.write(node, WORKSPACE).await?).await?;
@@ -181,6 +191,12 @@ impl Site {
         person.call(node, "chat.postMessage", json!({ "text": PERSON, "thread_ts": ts })).await?;
         person.write(node, PERSON).await?;
         person.personalise(node, PERSON).await?;
+        let mut browser = signed_in(node, PERSON).await?;
+        let report = json!({ "channel": kept.channel, "ts": ts, "kind": "spam", "note": PERSON });
+        browser.ok("admin/message.report", report).await?;
+        browser.ok("admin/export.personal", json!({})).await?;
+        let report = json!({ "channel": channel.channel, "ts": reported, "kind": "spam", "note": CHANNEL });
+        signed_in(node, "admin").await?.ok("admin/message.report", report).await?;
         Ok(Self { channel, person, workspace, kept })
     }
 }
