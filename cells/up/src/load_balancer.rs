@@ -194,8 +194,10 @@ impl LoadBalancer {
 
     /// Connects to the operator socket of a node that responds right now. A paused node's socket still accepts
     /// connections, and an operator's request cannot be retried. If no node responds in time, any node is used.
-    async fn connect_operator(&self) -> Option<(&Backend, UnixStream)> {
-        let mut candidates = self.candidates(BalancePolicy::RoundRobin);
+    async fn connect_operator(&self, operator: &UnixStream) -> Option<(&Backend, UnixStream)> {
+        // All requests of one process go to the same node, because an import sends a file in several.
+        let pid = operator.peer_cred().ok().and_then(|peer| peer.pid()).unwrap_or_default();
+        let mut candidates = BalancePolicy::RoundRobin.order(&self.backends, pid.unsigned_abs() as usize);
         // Only nodes of the home region can store orders.
         candidates.retain(|backend| backend.tier == 0);
         for at in 0..candidates.len() {
@@ -239,7 +241,7 @@ impl LoadBalancer {
         let Some(place) = self.acquire_permit() else { return };
         let host = self.host.clone();
         host.spawn("front operator", async move {
-            match self.connect_operator().await {
+            match self.connect_operator(&operator).await {
                 Some((backend, mut node)) => tokio::select! {
                     _ = copy_bidirectional(&mut operator, &mut node) => {}
                     () = self.wait_until_abandoned(backend) => {}
