@@ -196,8 +196,8 @@ impl Reader<'_> {
         }
     }
 
-    /// Applies the log's new events. Returns false if they are too many or incomplete, or if one deletes a file, whose
-    /// size is then erased.
+    /// Applies the log's new events. Returns false if they are too many or incomplete, or if one deletes a file or
+    /// erases earlier events, which then lack the sizes.
     async fn follow(&mut self, context: &Context, log: &LogId, tail: u64) -> Result<bool, StoreError> {
         if !(self.count.tail..=self.count.tail + READ_ROWS_MAX as u64).contains(&tail) {
             return Ok(false);
@@ -206,7 +206,8 @@ impl Reader<'_> {
         let events = context.store.log(log, self.count.tail, wanted).await?.events;
         let mut is_exact = events.len() == wanted && events.last().is_some_and(|last| last.seq == tail);
         for event in events.iter().filter(|event| event.seq <= tail) {
-            is_exact &= erasure::deleted_file(event).is_none();
+            is_exact &=
+                erasure::deleted_file(event).is_none() && !matches!(event.body, Some(Body::Erased(_)));
             // Only the event that creates an item lacks the time of the creation.
             if let Some(Body::ItemKept(kept)) = &event.body
                 && let Some(row) = kept.item.as_ref().filter(|row| row.created_us == 0)

@@ -48,7 +48,7 @@ test("an administrator moves a workspace with its files to another server", asyn
 
   const to = await visit("/client/admin/transfer", { as: OWNER, on: target });
   await to.locator("input[type=file]").setInputFiles(fileOf("notes.zip", "not an archive"));
-  await expect(to.getByRole("alert")).toContainText("invalid ZIP archive", SOON);
+  await expect(to.getByRole("alert")).toContainText("not a ZIP archive", SOON);
   await to.locator("input[type=file]").setInputFiles(archive);
   await expect(to.getByText("Would add 1 attached file")).toBeVisible(SOON);
   await inspectWidths(to, "transfer");

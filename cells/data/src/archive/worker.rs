@@ -73,10 +73,17 @@ pub fn run() -> anyhow::Result<ExitCode> {
         Task::Export { file, options } => export::run(&file, &Parent, options, progress),
         Task::Import { file, dry_run, files } => import::run(&file, &Parent, dry_run, files, progress),
     };
-    send(&Report::Finished(
-        result.map(|summary| describe(&summary)).map_err(|error| short(&error.to_string())),
-    ))?;
+    send(&Report::Finished(result.map(|summary| describe(&summary)).map_err(|error| explain(&error))))?;
     Ok(ExitCode::SUCCESS)
+}
+
+fn explain(error: &ArchiveError) -> String {
+    match error {
+        ArchiveError::Zip(zip::result::ZipError::InvalidArchive(_)) => {
+            "the file is not a ZIP archive, or it is incomplete; download the export again".to_owned()
+        }
+        error => short(&error.to_string()),
+    }
 }
 
 fn short(text: &str) -> String {

@@ -11,6 +11,8 @@ import { reporting } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
 const POLL_MS = 1000;
+/** The counts that add nothing to the description of a personal export. */
+const IMPLIED = ["users", "conversations", "files"];
 
 interface Summary {
   counts: { what: string; new: number; known: number }[];
@@ -55,8 +57,9 @@ export function useJobs() {
 const counted = (count: number, what: string) => plural(count, what.replace(/(?<=ss)es$|s$/, ""), what);
 
 function Result({ job, summary }: { job: Job; summary: Summary }) {
+  const counts = summary.counts.filter(({ what }) => job.kind !== "personal" || !IMPLIED.includes(what));
   const listed = (field: "new" | "known") =>
-    summary.counts.flatMap((count) => (count[field] ? counted(count[field], count.what) : [])).join(", ");
+    counts.flatMap((count) => (count[field] ? counted(count[field], count.what) : [])).join(", ");
   const verb = job.kind !== "import" ? "Contains" : job.dry_run ? "Would add" : "Added";
   return (
     <>

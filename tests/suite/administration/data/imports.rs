@@ -39,7 +39,13 @@ async fn an_import_opens_no_private_conversation_and_changes_no_user() -> Result
             { "id": "WFILETEXTS0", "name": "texts" },
         ],
         "channels.json": [group("C0NEW", "new")],
-        "groups.json": [group(&union, "a"), group("G0OLD", "b"), group("G0NAMESAKE", "old"), group("G0EMPTY", "union"), group(&direct, "c")],
+        "groups.json": [
+            group(&union, "a"),
+            group("G0OLD", "b"),
+            group("G0NAMESAKE", "old"),
+            group("G0EMPTY", "union"),
+            group(&direct, "c"),
+        ],
         "dms.json": [{ "id": "D0OLD", "members": [ann.id] }],
         "new/2017-07-14.json": day(&admin.id, json!({ "id": "F0PRIVATE" })),
     });

@@ -83,3 +83,32 @@ async fn every_upload_obeys_the_quotas_and_usage_follows_every_change() -> Resul
     };
     step("waiting for retention to delete the imported file", Box::pin(expiry)).await?
 }
+
+#[tokio::test]
+async fn a_deletion_corrects_the_usage_and_removes_the_archives() -> Result<()> {
+    let node = Node::start().await?;
+    let (admin, ann) = (Person::sign_in(&node, "admin").await?, Person::create(&node, "ann").await?);
+    ann.share(&ann.channel("kept", false).await?, "a.txt", "123").await?;
+    admin.share(&admin.channel("gone", false).await?, "b.txt", "12345").await?;
+    for (verb, args, left) in [
+        ("user.erase", json!({ "user": "ann", "confirm": "ann" }), [8, 2]),
+        ("channel.delete", json!({ "channel": "gone", "confirm": "gone" }), [3, 1]),
+    ] {
+        let export = admin.job("export.start", json!({ "files": true })).await?;
+        admin.run(verb, args).await?;
+        let deletion = async {
+            while admin.run("deletion.list", json!({})).await?.to_string().contains("running") {
+                pause().await;
+            }
+            anyhow::Ok(())
+        };
+        step("waiting for the deletion", Box::pin(deletion)).await??;
+        assert_eq!(
+            (used(&admin).await?, admin.download(&export).await?.status),
+            (json!(left), 404),
+            "{verb}"
+        );
+        assert_eq!(std::fs::read_dir(node.data.path().join("files/archives"))?.count(), 0);
+    }
+    Ok(())
+}
