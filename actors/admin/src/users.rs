@@ -278,8 +278,14 @@ pub(crate) struct Listed {
     role: &'static str,
     deactivated: bool,
     /// Only for administrators, because scripts read the columns of an operator's list.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    display_name: Option<String>,
+    #[serde(flatten)]
+    details: Option<Details>,
+}
+
+#[derive(Serialize)]
+struct Details {
+    display_name: String,
+    erased: bool,
 }
 
 fn role(row: &UserRow) -> &'static str {
@@ -290,11 +296,13 @@ impl Listed {
     fn of(id: &UserId, row: UserRow) -> Self {
         let role = role(&row);
         let UserRow { name, real_name, email, deactivated, .. } = row;
-        Self { id: id.to_string(), name, real_name, email, role, deactivated, display_name: None }
+        Self { id: id.to_string(), name, real_name, email, role, deactivated, details: None }
     }
 
     pub(crate) fn for_manager(manager: &Manager<'_>, id: &UserId, row: UserRow) -> Self {
-        Self { display_name: manager.admin.map(|_| row.display_name.clone()), ..Self::of(id, row) }
+        let details =
+            manager.admin.map(|_| Details { display_name: row.display_name.clone(), erased: row.erased });
+        Self { details, ..Self::of(id, row) }
     }
 }
 

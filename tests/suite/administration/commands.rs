@@ -2,10 +2,11 @@
 //! `slack::admin_commands`.
 
 use crate::accounts::browser::{Browser, code};
+use crate::notifications::servers::MailServer;
 use anyhow::{Context, Result};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
-use tests::harness::Node;
+use tests::harness::{Node, ServeOptions, until};
 
 /// Images of one pixel.
 const GIF: &str = "R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAICRAEAOw==";
@@ -60,8 +61,11 @@ async fn an_emojis_image_is_served_saved_and_removed() -> Result<()> {
 }
 
 #[tokio::test]
-async fn an_administrators_own_token_lists_and_ends_sessions() -> Result<()> {
-    let node = Node::start().await?;
+async fn an_administrators_own_token_ends_sessions_and_invites() -> Result<()> {
+    let mail = MailServer::start().await?;
+    let settings = [("SMTP_URL", mail.url()), ("FROM", "waggle@example.org".into())];
+    let env = settings.map(|(name, value)| (format!("WAGGLE_NOTIFICATIONS__{name}"), value)).into();
+    let node = Node::serve(ServeOptions { env, ..ServeOptions::default() }).await?;
     let id = node.admin(&["user", "create", "--workspace", "demo", "ann"]).await?;
     let (mut admin, mut ann) = (signed_in(&node, "admin").await?, signed_in(&node, "ann").await?);
     assert_eq!(admin.ok("admin/token.list", json!({ "user": "ann" })).await?["tokens"], json!([]));
@@ -77,6 +81,8 @@ async fn an_administrators_own_token_lists_and_ends_sessions() -> Result<()> {
     assert_eq!(ann.error("token", json!({})).await?, "401 not_signed_in");
     let listed = node.ok("admin.users.session.list", token, json!({})).await?;
     assert_eq!(listed["active_sessions"].as_array().map(Vec::len), Some(1));
+    node.ok("admin.users.invite", token, json!({ "email": "cy@example.org" })).await?;
+    until("the invitation", || Ok(mail.mails("cy").len() == 1)).await?;
     let audit = admin.ok("admin/workspace.audit", json!({})).await?.to_string();
     assert!(audit.contains("session.end") && !audit.contains(token), "{audit}");
     Ok(())

@@ -17,18 +17,18 @@ use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::v1::{ConversationKind, TokenKind};
 
-const NEEDS_TOKEN: &str = "this bot is in a private conversation or a workspace that you are not in; \
+const NEEDS_TOKEN: &str = "this bot is or was in a private conversation or a workspace that you are not in; \
     enter its current bot token, or ask an operator";
 
-/// Returns whether a bot is in a conversation or a workspace that is hidden from the caller.
+/// Returns whether a bot is in a conversation or a workspace that is hidden from the caller. A past membership
+/// counts, because a socket can replay its events, and an administrator can end it by removing the app.
 pub(super) async fn sees_more(manager: &Manager<'_>, bot: &UserId) -> Result<bool, AdminError> {
     let (context, workspace) = (manager.context, &manager.workspace);
     let Some(admin) = manager.admin else { return Ok(false) };
     let joined = load::all_pages(|after| context.store.joined(workspace, bot, after, READ_ROWS_MAX)).await?;
     for (id, row) in joined {
-        let log = Context::conversation(workspace, &id);
         if row.kind() != ConversationKind::Public
-            && context.store.member(&log, bot).await?.is_some()
+            && context.store.conversation(workspace, &id).await?.is_some()
             && visibility::visible(context, &admin.login, id).await?.is_none()
         {
             return Ok(true);

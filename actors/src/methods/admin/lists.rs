@@ -5,14 +5,15 @@ use actors_api::account::base_url;
 use actors_api::conversations::conversation_json;
 use actors_api::{ApiResult, Call, access, page};
 use actors_slack::json::{Object, object};
+use proto::v1::WorkspaceRow;
 use serde_json::{Value, json};
 
 /// `admin.teams.settings.info`.
 pub(crate) async fn team(call: &Call) -> ApiResult {
-    let (own, url) = (run(call, "workspace.show", json!({})).await?, base_url(&call.context));
-    Ok(object(
-        json!({ "team": { "id": own["id"], "name": own["name"], "domain": own["domain"], "url": url } }),
-    ))
+    let own = run(call, "workspace.show", json!({})).await?;
+    let [name, domain] = ["name", "domain"].map(|field| own[field].as_str().unwrap_or_default().to_owned());
+    let row = WorkspaceRow { name, domain, ..WorkspaceRow::default() };
+    Ok(object(json!({ "team": actors_slack::json::team(call.workspace(), &row, &base_url(&call.context)) })))
 }
 
 /// `admin.teams.list`: only the caller's workspace.

@@ -50,6 +50,9 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
     if text(call, "guest_expiration_ts").is_some() {
         return Err(Failure::argument("guest_expiration_ts", "Waggle's guest accounts do not expire"));
     }
+    if !actors_notifications::account::has_mail(&call.context) {
+        return Err(Failure::named("mail_disabled"));
+    }
     warn_of_ignored(call, &["channel_ids", "custom_message", "real_name"]);
     change(call, "invitation.create", json!({ "email": text(call, "email"), "guest": is_guest(call)? })).await
 }

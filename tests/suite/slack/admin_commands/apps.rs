@@ -96,7 +96,11 @@ fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() 
                 ("app.rotate", "signing-secret"),
             ] {
                 let manifest = manifest_named(place);
-                let with = |token: &str| json!({ "user": id, "kind": kind, "manifest": manifest, "current_token": token });
+                let with = |token: &str| {
+                    json!({
+                        "user": id, "kind": kind, "manifest": manifest, "current_token": token,
+                    })
+                };
                 admin.refused(verb, with(""), "current bot token").await;
                 admin.refused(verb, with(&stranger.token), "current bot token").await;
                 result = admin.ok(verb, with(&bot.token)).await;
@@ -109,6 +113,7 @@ fn a_bot_that_sees_more_gets_new_credentials_only_for_the_holder_of_its_token() 
             let stored = app_settings(&fixture.context, &log).await.unwrap().unwrap();
             assert_eq!(result["environment"]["SLACK_SIGNING_SECRET"], stored.signing_secret);
             admin.ok("app.remove", json!({ "user": made["app_id"] })).await;
+            admin.refused("token.create", json!({ "user": id }), "current bot token").await;
         }
     });
 }

@@ -8,7 +8,14 @@ use proto::id::WorkspaceId;
 use serde_json::{Value, json};
 
 /// The commands that need no administrator under the default settings.
-const FOR_EVERYONE: &[&str] = &["channel.posting.show", "message.report", "settings.show"];
+const FOR_EVERYONE: &[&str] = &[
+    "archives.delete",
+    "archives.list",
+    "channel.posting.show",
+    "export.personal",
+    "message.report",
+    "settings.show",
+];
 /// A word in the names and texts of the workspace.
 const MARKER: &str = "marker";
 
