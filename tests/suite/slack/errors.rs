@@ -14,7 +14,7 @@ const NEVER_RETURNED: [(&str, &str); 5] = [
         "policies of organisations and their administrators",
         "cannot_update_admin_user compliance_exports_prevent_deletion \
          file_uploads_except_images_disabled not_app_admin permission_denied posting_to_general_channel_denied \
-         restricted_action restricted_action_non_threadable_channel restricted_action_read_only_channel \
+         restricted_action_non_threadable_channel \
          restricted_action_thread_only_channel ura_max_channels user_does_not_own_channel user_is_ultra_restricted",
     ),
     (

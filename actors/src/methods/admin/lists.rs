@@ -53,7 +53,10 @@ pub(crate) async fn group_channels(call: &Call) -> ApiResult {
         if let Ok(id) = access::id(id.as_str().unwrap_or_default())
             && let Some(channel) = call.visible(id).await?
         {
-            channels.push(conversation_json(call, &channel).await?);
+            let mut shown = conversation_json(call, &channel).await?;
+            // Slack has no such field. These methods give the rule in `getConversationPrefs`.
+            shown.remove("posting");
+            channels.push(shown);
         }
     }
     Ok(object(json!({ "channels": channels })))
