@@ -26,7 +26,7 @@ const EVENTS_BY_SCOPE: &[(&str, &str)] = &[
     ("mpim:history", "message.mpim"),
     (
         "channels:read",
-        "channel_archive channel_created channel_left channel_rename channel_unarchive \
+        "channel_archive channel_created channel_deleted channel_left channel_rename channel_unarchive \
          member_joined_channel.channels member_left_channel.channels",
     ),
     (
@@ -180,6 +180,10 @@ async fn cause_workspace_events(fixture: &SlackFixture, ann: &SlackUser, bot: &S
     act(fixture, ann, "users.profile.set", json!({ "profile": { "status_text": "away" } })).await;
     let emoji = json!({ "workspace": "acme", "name": "tea", "url": "https://tea.example/tea.png" });
     fixture.admin("emoji.add", emoji).await;
+    act(fixture, ann, "conversations.create", json!({ "name": "brief" })).await;
+    fixture
+        .admin("channel.delete", json!({ "workspace": "acme", "channel": "brief", "confirm": "brief" }))
+        .await;
     let group =
         act(fixture, ann, "usergroups.create", json!({ "name": "Robots" })).await["usergroup"]["id"].clone();
     for user in [bot, ann] {
