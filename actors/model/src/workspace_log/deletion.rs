@@ -47,7 +47,9 @@ impl WorkspaceLog {
             (_, Operation::Drop { .. }) => return None,
             _ if is_closed => Decision::refuse("team_not_found"),
             // A late notice to an erased user must not open their conversation with themselves.
-            (_, Operation::AddConversation { members, .. }) if matches!(&members[..], [only] if self.is_erased(only.as_str())) => {
+            (_, Operation::AddConversation { members, .. })
+                if members.len() == 1 && self.is_erased(members[0].as_str()) =>
+            {
                 Decision::refuse("user_erased")
             }
             (_, Operation::RenameConversation { channel, .. }) if self.is_deleted(channel.as_str()) => {

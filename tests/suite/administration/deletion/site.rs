@@ -124,7 +124,9 @@ impl Author {
     /// Writes a marker into what belongs to the channel.
     async fn decorate(&self, node: &Node, marker: &str, ts: &str) -> Result<()> {
         self.call(node, "reactions.add", json!({ "timestamp": ts, "name": marker })).await?;
-        let bookmark = json!({ "channel_id": self.channel, "title": marker, "type": "link", "link": "https://a.example" });
+        let bookmark = json!({
+            "channel_id": self.channel, "title": marker, "type": "link", "link": "https://example.org/",
+        });
         self.call(node, "bookmarks.add", bookmark).await?;
         self.call(node, "conversations.rename", json!({ "name": marker })).await?;
         let is_renamed =
