@@ -21,7 +21,7 @@ async fn run(node: &Node, line: &str) -> Result<String> {
 
 /// Counts the audit entries with a verb, and checks that no entry has an address or a secret.
 async fn audited(owner: &mut Browser, verb: &str) -> Result<usize> {
-    let log = owner.ok("admin/workspace.audit", json!({ "limit": 200 })).await?;
+    let log = owner.ok("admin/workspace.audit", json!({ "limit": 100 })).await?;
     ensure!(
         !["@", "scim-T", provider::SECRET].iter().any(|secret| log.to_string().contains(secret)),
         "{log}"

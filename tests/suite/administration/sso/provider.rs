@@ -91,7 +91,8 @@ async fn respond(request: Request<Incoming>) -> Result<Response<Full<Bytes>>> {
         "/token" => {
             let challenge = BASE64.encode(hex::decode(auth::hash(&text(&sent["code_verifier"])))?);
             let code = text(&sent["code"]);
-            json!({ "access_token": "a", "token_type": "Bearer", "id_token": code.strip_prefix(&format!("{challenge} ")) })
+            let id_token = code.strip_prefix(&format!("{challenge} "));
+            json!({ "access_token": "a", "token_type": "Bearer", "id_token": id_token })
         }
         path => {
             let (issuer, page) = match path.starts_with("/script/") {

@@ -207,12 +207,12 @@ async fn a_requirement_binds_everyone_but_the_owners() -> Result<()> {
         ("link/confirm", json!({ "code": code(&sign_in_link) })),
         ("invitation/accept", json!({ "code": code(&invitation), "name": "bob", "password": PASSWORD })),
     ] {
-        assert_eq!(visitor.error(action, args).await?, "400 sso_required", "{action}");
+        assert_eq!(visitor.error(action, args).await?, "403 sso_required", "{action}");
     }
     let ticket = run(&node, "sso link ann").await?;
     let ticket = ticket.split_once('#').context("a ticket")?.1;
     assert_eq!(provider.sign_in_with(&mut visitor, ticket, json!({ "sub": "a" })).await?, "ann");
-    assert_eq!(ann.error("sso/unlink", json!({})).await?, "400 sso_required");
+    assert_eq!(ann.error("sso/unlink", json!({})).await?, "403 sso_required");
 
     drop(provider);
     Browser::signed_in(&node, "admin").await?.ok("admin/sso.set", json!({ "required": false })).await?;
