@@ -50,11 +50,16 @@ test("people: role, name, sign-in, deactivation, erasure and transfer", async ({
   await choose(a, bob.name, "Sign-in details");
   await expect(dialog(a)).toContainText("1 browser");
   await finish(a, "Close");
-  await choose(a, bob.name, "Send a sign-in link");
-  await submit(a, "Send a sign-in link");
-  await expect(a.getByRole("alert")).toContainText(/mail/);
-  await finish(a, "Close");
-  for (const action of ["End sessions", "Reset two-factor", "Deactivate"]) {
+  for (const [action, reason] of Object.entries({
+    "Send a sign-in link": /mail/,
+    "Reset two-factor": /does not use/,
+  })) {
+    await choose(a, bob.name, action);
+    await submit(a, action);
+    await expect(a.getByRole("alert")).toContainText(reason);
+    await finish(a, "Close");
+  }
+  for (const action of ["End sessions", "Deactivate"]) {
     await choose(a, bob.name, action);
     await finish(a, action);
     await expect(b.getByLabel("User name")).toBeVisible();
@@ -161,8 +166,7 @@ test("moderation: reports, others’ messages and files, and public links", asyn
   await review(b, "report");
   await finish(b, "Report");
 
-  await openPage(m, "Administration");
-  await openPage(m, "Moderation");
+  await openPage(m, "Reports 2");
   await expect(m.getByRole("article")).toHaveText([/watches.*Third time today/, /you cannot read it/]);
   await review(m, "moderation");
   await button(m, "Delete message").click();
@@ -216,18 +220,22 @@ test("user groups, apps, webhooks and tokens", async ({ visit }) => {
   await expect(dialog(a)).toContainText("shown only once");
   await review(a, "secrets");
   const first = await secret("SLACK_BOT_TOKEN");
-  await choose(a, "My app", "Edit manifest");
-  const manifest = await a.getByLabel("Manifest").inputValue();
+  await choose(a, "my-app", "Edit manifest");
+  const manifest = JSON.parse(await a.getByLabel("Manifest").inputValue());
+  manifest.features.slash_commands = [{ command: "/deploy", description: "Start a deployment" }];
   await submit(a, "Save", { Manifest: "{" });
   await expect(a.getByRole("alert")).toContainText("manifest");
-  await finish(a, "Save", { Manifest: manifest.replace("My app", "Deploy") });
-  await choose(a, "Deploy", "Rotate a secret");
+  await finish(a, "Save", { Manifest: JSON.stringify(manifest) });
+  await choose(a, "my-app", "Edit manifest");
+  await expect(a.getByLabel("Manifest")).toHaveValue(/Start a deployment/);
+  await finish(a, "Close");
+  await choose(a, "my-app", "Rotate a secret");
   await a.getByRole("radio", { name: /^Tokens/ }).check();
   await submit(a, "Rotate");
   const second = await secret("SLACK_BOT_TOKEN");
   expect([await works(first), await works(second)]).toEqual([false, true]);
   await review(a, "apps");
-  await choose(a, "Deploy", "Remove");
+  await choose(a, "my-app", "Remove");
   await finish(a, "Remove");
   expect(await works(second)).toBe(false);
 
@@ -287,7 +295,7 @@ test("permissions reach an open client, and let a member edit emoji", async ({ v
 });
 
 test("a long list of people has pages, and its search covers all of them", async ({ visit }) => {
-  const count = Number(process.env.WAGGLE_TEST_PEOPLE ?? 260);
+  const count = 260;
   const archive = join(on.directory, "archive");
   const person = (_: unknown, n: number) => ({
     id: `U0P${10_000_000 + n}`,
@@ -302,7 +310,7 @@ test("a long list of people has pages, and its search covers all of them", async
   const a = await visit("/client/admin/people", { as: (await ledBy("admin")).ada, on });
   await a.getByLabel("Search people").fill("given");
   await button(a, "Next page").click();
-  await expect(a.getByText(`51–100 of ${count.toLocaleString("en-US")}`)).toBeVisible();
+  await expect(a.getByText(`51–100 of ${count}`)).toBeVisible();
   await expect(row(a, "Given")).toHaveCount(50);
   await a.getByLabel("Search people").fill(`family${count - 1}@`);
   await expect(row(a, "Given")).toHaveCount(1);
@@ -325,8 +333,9 @@ test("retention, and renaming and deleting the workspace", async ({ visit }) => 
   await review(a, "retention");
   await openPage(a, "Audit log");
   await expect(row(a, "Ada set the retention of messages and files to 90 days")).toBeVisible();
+  // The earlier tests have run most commands.
   await a.getByLabel(/^Search the/).fill("ran ");
-  await expect(row(a, " ran "), "entries without a sentence").toHaveText([]);
+  await expect(row(a, / ran /), "entries without a sentence").toHaveText([]);
 
   await openPage(a, "Name and deletion");
   await a.getByLabel("Workspace name").fill("Acme");
@@ -335,6 +344,6 @@ test("retention, and renaming and deleting the workspace", async ({ visit }) => 
   await review(a, "workspace");
   await button(a, "Delete workspace").click();
   await submit(a, "Delete workspace", { "to confirm": "Acme" });
-  await expect(a.getByRole("heading")).toHaveText("The workspace is deleted");
+  await expect(a.getByRole("heading", { level: 1 })).toHaveText("The workspace is deleted");
   await expect(b.getByLabel("User name")).toBeVisible();
 });

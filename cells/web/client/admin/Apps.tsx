@@ -59,7 +59,7 @@ const manifestField = (text: string) => (
 
 /** Asks for proof that the administrator can already read what a bot reads. */
 export function CurrentToken({ required }: { required?: boolean }) {
-  const hint = "Needed if the bot is in a private conversation without you, or in another workspace.";
+  const hint = "Needed if the bot is or was in a private conversation without you, or is in another workspace.";
   return (
     <Field label="One of the bot’s current tokens" name="current_token" autocomplete="off" {...{ required, hint }} />
   );

@@ -12,7 +12,7 @@ import { Badge, Facts, Section } from "./parts";
 import { actionOf, actorOf, type Entry, type Names } from "./sentences";
 import { Table } from "./Table";
 
-const PAGE_ENTRIES = 200;
+const PAGE_ENTRIES = 100;
 
 interface Page {
   entries: Entry[];
@@ -91,6 +91,7 @@ function Entries({ first, names }: { first: Page; names: Names }) {
       <Table
         label="Audit log"
         rows={rows}
+        filter={query}
         columns={COLUMNS}
         name={sentence}
         tools={tools}

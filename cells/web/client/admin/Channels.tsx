@@ -158,6 +158,7 @@ export function Channels() {
       <Table
         label="Channels"
         rows={value.rows.filter((row) => !state || row.archived === (state === "archived"))}
+        filter={state}
         isCut={value.isCut}
         columns={COLUMNS}
         name={(row) => row.name}

@@ -1,9 +1,10 @@
 // The workspace's people: roles, names, sign-in and deactivation.
 
 import { Crown, Info, LogOut, Mail, Pencil, Shield, ShieldOff, Trash, UserCheck, UserPlus, UserX } from "lucide";
-import { useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { Invitations } from "../screens/Invitations";
+import { client } from "../state/connection";
 import { myId } from "../state/http";
 import { isOwner } from "../state/rights";
 import { withoutBidiControls } from "../state/users";
@@ -15,6 +16,7 @@ import { DeletionDialog } from "./deletion";
 import { ask, Badge, Facts, Named, Section, SelectField, Toggle } from "./parts";
 import { type Actions, sortedBy, Table } from "./Table";
 
+const ARRIVALS_PAUSE_MS = 500;
 const ROLES = {
   owner: { label: "Owner", hint: "Also manages other owners, sign-in rules, retention and erasure." },
   admin: { label: "Administrator", hint: "Manages people, channels, apps and permissions, and moderates." },
@@ -183,12 +185,29 @@ const COLUMNS = {
     ),
 };
 
+/** Loads the list again after people have joined, once for a burst such as an import. */
+function useArrivals(reload: () => void): void {
+  useEffect(() => {
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const stop = client().on("event", (_, { userAdded }) => {
+      if (!userAdded) return;
+      clearTimeout(timer);
+      timer = setTimeout(reload, ARRIVALS_PAUSE_MS);
+    });
+    return () => {
+      stop();
+      clearTimeout(timer);
+    };
+  }, []);
+}
+
 export function People() {
   const { value, placeholder, reload } = useList<Person>("user.list", "users", { role: "person", limit: 250 });
   const [role, setRole] = useState("");
   const [state, setState] = useState("");
   const [, setUpdates] = useState(0);
   const all = useMemo(() => sortedBy(value?.rows ?? [], nameOf), [value]);
+  useArrivals(reload);
   if (!value) return placeholder;
   const updater =
     (person: Person): Update =>
@@ -211,6 +230,7 @@ export function People() {
       <Table
         label="People"
         rows={all.filter(isShown)}
+        filter={role + state}
         isCut={value.isCut}
         columns={COLUMNS}
         name={nameOf}

@@ -2,7 +2,7 @@
 
 import { ChevronLeft, ChevronRight, Ellipsis } from "lucide";
 import type { ComponentChildren } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ranked } from "../ui/choices";
 import { IconButton, SearchField } from "../ui/controls";
 import { type MenuItem, moveFocus, showMenu } from "../ui/overlay";
@@ -25,6 +25,8 @@ interface TableProps<Row> extends Listing<Row> {
   actions?(row: Row): Actions;
   /** Filters and buttons beside the search field. */
   tools?: ComponentChildren;
+  /** Identifies the filters that the caller has applied to the rows. */
+  filter?: string;
   /** The sentence for a table without rows. */
   empty: string;
 }
@@ -80,6 +82,8 @@ export function Table<Row>(props: TableProps<Row>) {
   const top = useRef<HTMLDivElement>(null);
   const [{ query, page }, setView] = useState({ query: "", page: 0 });
   const found = words && query ? ranked(rows, query, words, rows.length) : rows;
+  // A changed filter starts again at the first page.
+  useLayoutEffect(() => setView((view) => ({ ...view, page: 0 })), [props.filter]);
   const last = Math.max(0, Math.ceil(found.length / PAGE_ROWS) - 1);
   const current = Math.min(page, last);
   const first = current * PAGE_ROWS;

@@ -33,6 +33,7 @@ import { ConversationIcon } from "./ConversationIcon";
 import { CreateChannel } from "./channels";
 import { Invitations } from "./Invitations";
 import { NewMessage } from "./people";
+import { ReportsLink } from "./ReportsLink";
 import { SettingsDialog, signOut } from "./Settings";
 import { Switcher } from "./Switcher";
 import { WorkspaceMenu } from "./WorkspaceMenu";
@@ -185,6 +186,7 @@ export function Sidebar() {
               {isAdmin.value ? "Administration" : "Customise"}
             </PageLink>
           )}
+          {isAdmin.value && <ReportsLink />}
         </ul>
         <Section
           name="Channels"

@@ -38,6 +38,7 @@ const SENTENCES: Record<string, string> = {
   user_is_bot: "This is possible only for a person, not for a bot.",
   user_is_restricted: "Guests cannot do this. Ask a member.",
   user_disabled: "This person is deactivated. Reactivate them first.",
+  user_erased: "This person was erased, which cannot be undone.",
   user_not_found: "This person is not in the workspace.",
   restricted_action: "The workspace’s permissions do not allow this. Ask an administrator.",
   restricted_action_read_only_channel: "Only certain people can post in this channel.",
