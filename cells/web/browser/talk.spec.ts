@@ -178,6 +178,8 @@ test("creating, browsing, joining, adding people, switching and searching", asyn
   await a.getByLabel("Find people").fill(bob.name);
   await a.keyboard.press("Enter");
   await button(a, "Add").click();
+  // The message box takes no input while the dialog is open.
+  await expect(a.getByRole("dialog")).toHaveCount(0);
   await say(a, "Welcome back");
   await expect(message(b, "Welcome back")).toBeVisible();
 
