@@ -4,7 +4,9 @@ import { useEffect } from "preact/hooks";
 import { retrying, web } from "../state/http";
 import { useLoaded } from "../ui/states";
 
-const LIST_PAGES_MAX = 80;
+const LIST_ROWS_MAX = 20_000;
+/** A listing that filters, such as that of public links, has many empty pages. */
+const LIST_PAGES_MAX = 1000;
 const POLL_MS = 1000;
 
 /** Runs a command once. A change is not repeated, because it may have taken effect. */
@@ -27,7 +29,7 @@ export interface Listing<Row> {
 export async function readList<Row>(verb: string, field: string, args: object = {}): Promise<Listing<Row>> {
   const rows: Row[] = [];
   let after: unknown;
-  for (let page = 0; page < LIST_PAGES_MAX; page++) {
+  for (let page = 0; page < LIST_PAGES_MAX && rows.length < LIST_ROWS_MAX; page++) {
     const output = await read<Record<string, Row[]>>(verb, { ...args, after });
     rows.push(...(output[field] ?? []));
     after = output.next;
