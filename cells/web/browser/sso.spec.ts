@@ -49,6 +49,12 @@ test("an owner sets up single sign-on, and people join, link their accounts and 
     await provider.signIn(ann, "ann");
     await expect(ann.getByRole("main").getByText("ann Example")).toBeVisible();
     await expect(ann).toHaveURL(/\/client\/people$/);
+    await ann.setViewportSize({ width: 1280, height: 800 });
+    await button(ann, /^Account/).click();
+    await ann.getByRole("menuitem", { name: "Profile and settings" }).click();
+    await button(ann, "Password").click();
+    await expect(ann.getByText("Your account is linked to Acme ID.")).toBeVisible();
+    await inspect(ann, "sso-settings");
     const other = await visit((await returned).url(), { on });
     await expect(other.getByRole("alert")).toContainText("another browser");
 

@@ -107,7 +107,9 @@ function Requirement({ provider, people, reload }: { provider: Provider; people:
     const body = "Passwords, sign-in links and invitations will work again.";
     const lift = () => ask({ title: "Make single sign-on optional?", body, submit: "Make optional" }, set);
     const hint = "Only owners can sign in with a password or a link.";
-    return <Section title="Required" hint={hint} actions={<Button onClick={lift}>Make optional</Button>} />;
+    return (
+      <Section title="Single sign-on is required" hint={hint} actions={<Button onClick={lift}>Make optional</Button>} />
+    );
   }
   const link = () =>
     show(
@@ -119,7 +121,7 @@ function Requirement({ provider, people, reload }: { provider: Provider; people:
   const isUntried = unlinked.some(({ id }) => id === myId());
   return (
     <Section
-      title="Optional"
+      title="Single sign-on is optional"
       hint={isUntried ? "Link your own account to try the provider. Then you can require it." : "Passwords also work."}
       actions={<Button onClick={isUntried ? link : enforce}>{isUntried ? "Link my account" : "Require"}</Button>}
     />
@@ -138,7 +140,7 @@ function People({ provider, reload }: { provider: Provider; reload(): void }) {
   return (
     <>
       <Requirement provider={provider} people={rows} reload={reload} />
-      <Section title="Linked accounts" hint="People link their own accounts in Settings. Nobody can do it for them.">
+      <Section title="Linked accounts" hint="People link their own accounts in Settings. You cannot do it for them.">
         <Table
           label="Accounts"
           rows={rows}
@@ -172,7 +174,9 @@ function Provisioning({ scim_url, scim_token_created_us: createdUs, reload }: Pr
     <Section title="Provisioning" hint="With SCIM, your directory keeps people and user groups up to date.">
       <div class="form">
         <CopyField label="SCIM URL" value={scim_url} />
-        <p class="muted">{createdUs ? `The token was created on ${dateAndTime(createdUs)}.` : "There is no token."}</p>
+        <small class="muted">
+          {createdUs ? `The token was created on ${dateAndTime(createdUs)}.` : "There is no token."}
+        </small>
         <div class="toolbar">
           <Button onClick={create}>{submit}</Button>
           {createdUs && <Button onClick={revoke}>Revoke token</Button>}

@@ -143,6 +143,7 @@ export function SsoSettings() {
     <section class="form" aria-label="Single sign-on">
       <h3>Single sign-on</h3>
       {linked ? <p class="muted">Your account is linked to {nameOf(provider)}.</p> : <LinkForm provider={provider} />}
+      {provider.required && <p class="muted">This workspace requires it. Only owners can sign in with a password.</p>}
       {linked && !provider.required && <Form submit="Unlink" look="" onSubmit={unlink} />}
     </section>
   );
