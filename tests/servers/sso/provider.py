@@ -5,6 +5,7 @@ import os
 import re
 
 import oidc_provider_mock
+from flask import Response
 from werkzeug.serving import make_server
 
 os.environ["AUTHLIB_INSECURE_TRANSPORT"] = "1"
@@ -13,7 +14,7 @@ app = oidc_provider_mock.app(require_client_registration=True, require_nonce=Tru
 
 
 @app.after_request
-def remove_style_sheet(response):
+def remove_style_sheet(response: Response) -> Response:
     """Its pages load a style sheet from the internet, and tests stay on loopback."""
     if response.mimetype == "text/html":
         response.set_data(re.sub(rb"<link\b[^>]*>", b"", response.get_data()))
