@@ -48,15 +48,6 @@ pub async fn deactivate_for_operator(
     set_inactive(context, workspace, None, user, "unassigned").await
 }
 
-/// Like [`deactivate`], for a workspace that is being deleted and needs no owner.
-pub async fn deactivate_with_workspace(
-    context: &Context,
-    workspace: &WorkspaceId,
-    user: &UserId,
-) -> Result<(), Refusal> {
-    set_inactive(context, workspace, None, user, "any").await
-}
-
 async fn set_inactive(
     context: &Context,
     workspace: &WorkspaceId,
