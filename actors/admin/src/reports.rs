@@ -1,7 +1,7 @@
 //! The commands with which users report messages, and administrators handle the reports.
 //!
 //! A report holds only ids. Its message is read when it is listed, with the reader's own rights. The report is an item
-//! of the workspace's log, and its note is one of the reporter's log, so that erasing the reporter erases the note. Both
+//! of the workspace's log, and its note is one of the reporter's log, so erasing the reporter erases the note. Both
 //! are `Credential` items, which no subscriber and no export receives.
 
 use crate::command::{Command, Definition, Effect, Right, Secret, define};

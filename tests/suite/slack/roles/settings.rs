@@ -40,7 +40,8 @@ fn the_edit_window_closes_but_not_for_a_retry_or_a_deletion() {
         let Team { fixture, member, tea, .. } = team;
         let (us, mut socket) =
             (fixture.post(member, tea, "a").await.replace('.', ""), team.socket(member).await);
-        let edit = |text| json!({ "edit": { "channel": tea, "target_us": us, "key": text, "content": { "text": text } } });
+        let edit =
+            |to| json!({ "edit": { "channel": tea, "target_us": us, "key": to, "content": { "text": to } } });
         team.set("edit_window", "1h").await;
         assert_eq!(frame(&mut socket, edit("b")).await, "ok");
         team.set("edit_window", "1s").await;
