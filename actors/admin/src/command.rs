@@ -69,7 +69,7 @@ pub trait Command: Arguments {
     /// Runs the command.
     fn run(self, target: &Self::Target) -> impl Future<Output = Result<Self::Output, AdminError>> + Send;
 
-    /// Runs the command for a workspace's user. Override it to check the command's object, or to act in the user's name.
+    /// Runs the command for a workspace's user. Override it to check its object, or to act in the user's name.
     fn run_as(
         self,
         target: &Self::Target,

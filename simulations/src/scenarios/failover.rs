@@ -11,6 +11,8 @@
 
 pub mod activity;
 pub(super) mod administration;
+mod administration_credentials;
+mod administration_deletions;
 mod bridge;
 pub mod cassandra;
 mod cassandra_reader;

@@ -8,8 +8,7 @@
 //! - two owners who demote each other leave one owner, and an acknowledged change holds on all nodes and is audited;
 //! - an accepted deletion finishes by itself, although posts race with it, and no row then holds what it deleted.
 
-mod credentials;
-mod deletions;
+use super::{administration_credentials as credentials, administration_deletions as deletions};
 
 use super::fixture::{FailoverCluster, NODES_MIN};
 use super::{CLIENT_TIMEOUT, POLL_INTERVAL};
@@ -30,7 +29,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-const CHECK: &str = "administration";
+pub(super) const CHECK: &str = "administration";
 /// Default duration, in virtual hours. A run has at least one round.
 const HOURS: f64 = 0.01;
 /// The duration of a pause, which is long enough for a takeover.
@@ -38,20 +37,20 @@ const PAUSE: Duration = Duration::from_secs(6);
 /// Time after a fault's end within which all nodes serve again.
 const CALM_AFTER: Duration = Duration::from_secs(8);
 /// A fault strikes within this time after the start of a request.
-const REQUEST_SPAN: Duration = Duration::from_millis(80);
+pub(super) const REQUEST_SPAN: Duration = Duration::from_millis(80);
 
 /// A request's result, or its error code. A node that died or did not answer gives `lost`.
-type Answer = Result<Value, String>;
+pub(super) type Answer = Result<Value, String>;
 /// A request that can be sent to any node.
-type Request<'a> = dyn Fn(Context) -> BoxFuture<'a, Answer> + Send + Sync + 'a;
+pub(super) type Request<'a> = dyn Fn(Context) -> BoxFuture<'a, Answer> + Send + Sync + 'a;
 
 /// The cluster, and the workspace of the current round.
-struct Round {
-    fixture: Arc<FailoverCluster>,
-    database: SimDatabase,
-    clients: Host,
+pub(super) struct Round {
+    pub(super) fixture: Arc<FailoverCluster>,
+    pub(super) database: SimDatabase,
+    pub(super) clients: Host,
     rng: Entropy,
-    workspace: WorkspaceId,
+    pub(super) workspace: WorkspaceId,
 }
 
 /// Runs the scenario for the configured time.
@@ -77,12 +76,12 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Ok(())
 }
 
-fn text(value: &Value) -> String {
+pub(super) fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
 /// Returns the result of a request that no fault has disturbed.
-fn undisturbed(what: &str, answer: Answer) -> Result<Value, Violation> {
+pub(super) fn undisturbed(what: &str, answer: Answer) -> Result<Value, Violation> {
     Violation::unless(answer.is_ok(), CHECK, || {
         format!("{what} failed while no fault was active: {answer:?}")
     })?;
@@ -90,7 +89,7 @@ fn undisturbed(what: &str, answer: Answer) -> Result<Value, Violation> {
 }
 
 /// Returns the request of a user who runs a command with this token.
-fn command<'a>(token: &'a str, verb: &'a str, args: Value) -> Box<Request<'a>> {
+pub(super) fn command<'a>(token: &'a str, verb: &'a str, args: Value) -> Box<Request<'a>> {
     Box::new(move |context| {
         let args = args.clone();
         Box::pin(async move {
@@ -103,31 +102,31 @@ fn command<'a>(token: &'a str, verb: &'a str, args: Value) -> Box<Request<'a>> {
 }
 
 impl Round {
-    async fn at(&self, number: usize, request: &Request<'_>) -> Answer {
+    pub(super) async fn at(&self, number: usize, request: &Request<'_>) -> Answer {
         let (incarnation, node) = self.fixture.node(number).ok_or("lost")?;
         self.fixture.with_timeout(incarnation, CLIENT_TIMEOUT, request(node.context)).await.ok_or("lost")?
     }
 
-    async fn at_any(&self, request: &Request<'_>) -> Answer {
+    pub(super) async fn at_any(&self, request: &Request<'_>) -> Answer {
         let number = self.fixture.any_node(&self.rng).await.0;
         self.at(number, request).await
     }
 
-    async fn at_all(&self, request: &Request<'_>) -> Vec<Answer> {
+    pub(super) async fn at_all(&self, request: &Request<'_>) -> Vec<Answer> {
         let requests: Vec<_> =
             (0..self.fixture.node_count()).map(|number| self.at(number, request)).collect();
         join_all(requests).await
     }
 
     /// Runs an operator's command on the round's workspace, while no fault is active.
-    async fn operate(&self, verb: &str, mut args: Value) -> Result<Value, Violation> {
+    pub(super) async fn operate(&self, verb: &str, mut args: Value) -> Result<Value, Violation> {
         args["workspace"] = self.workspace.as_str().into();
         let context = self.fixture.any_node(&self.rng).await.2;
         undisturbed(verb, actors_admin::run(&context, verb, &args).await.map_err(|error| error.to_string()))
     }
 
     /// Creates a user, and returns the id and a token.
-    async fn person(&self, name: &str, role: &str) -> Result<(String, String), Violation> {
+    pub(super) async fn person(&self, name: &str, role: &str) -> Result<(String, String), Violation> {
         let id = text(&self.operate("user.create", json!({ "name": name })).await?["id"]);
         self.operate("user.role", json!({ "user": id, "role": role })).await?;
         let token = text(&self.operate("token.create", json!({ "user": id })).await?["token"]);
@@ -135,7 +134,7 @@ impl Round {
     }
 
     /// Crashes or pauses a node within `span`: mostly the owner of this log.
-    fn disturb(&self, log: &LogId, span: Duration) {
+    pub(super) fn disturb(&self, log: &LogId, span: Duration) {
         let fixture = &self.fixture;
         let owns = |number: &usize| {
             fixture.node(*number).is_some_and(|(_, node)| node.context.router.is_local(Router::slot(log)))
@@ -151,7 +150,7 @@ impl Round {
     }
 
     /// Waits until the last fault is over.
-    async fn calm(&self) {
+    pub(super) async fn calm(&self) {
         self.fixture.world.sleep(PAUSE).await;
         while !self.fixture.all_run() {
             self.fixture.world.sleep(POLL_INTERVAL).await;

@@ -1,6 +1,6 @@
 //! A person signs in by link and with a recovery code, and an owner then ends the sessions.
 
-use super::{Answer, CHECK, REQUEST_SPAN, Request, Round, command, text, undisturbed};
+use super::administration::{Answer, CHECK, REQUEST_SPAN, Request, Round, command, text, undisturbed};
 use crate::world::report::Violation;
 use actors_access::session_key::SessionKey;
 use actors_accounts::{Accounts, CookieChange};

@@ -1,6 +1,6 @@
 //! An owner deletes a channel, erases a person and deletes the workspace, while that person or the owner posts.
 
-use super::{CHECK, Request, Round, command, text, undisturbed};
+use super::administration::{CHECK, Request, Round, command, text, undisturbed};
 use crate::invariants::{deletion, durability};
 use crate::world::report::Violation;
 use actors_access::auth;
