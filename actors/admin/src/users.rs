@@ -294,7 +294,8 @@ fn role(row: &UserRow) -> &'static str {
 
 impl Listed {
     fn of(id: &UserId, row: UserRow) -> Self {
-        let role = role(&row);
+        // Operators' scripts know owners as `admin`.
+        let role = Some(role(&row)).filter(|role| *role != "owner").unwrap_or("admin");
         let UserRow { name, real_name, email, deactivated, .. } = row;
         Self { id: id.to_string(), name, real_name, email, role, deactivated, details: None }
     }
@@ -302,7 +303,10 @@ impl Listed {
     pub(crate) fn for_manager(manager: &Manager<'_>, id: &UserId, row: UserRow) -> Self {
         let details =
             manager.admin.map(|_| Details { display_name: row.display_name.clone(), erased: row.erased });
-        Self { details, ..Self::of(id, row) }
+        match details {
+            Some(_) => Self { details, role: role(&row), ..Self::of(id, row) },
+            None => Self::of(id, row),
+        }
     }
 }
 

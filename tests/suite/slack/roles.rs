@@ -218,9 +218,11 @@ fn an_import_keeps_the_roles_of_new_users_and_changes_no_administrator() {
         let users = fixture.ok(&team.owner, "users.list", json!({})).await["members"].take();
         fixture.admin("workspace.create", json!({ "name": "copy" })).await;
         fixture.admin("archive.users", json!({ "workspace": "copy", "users": users })).await;
-        let listed = fixture.admin("user.list", json!({ "workspace": "copy" })).await;
-        let same = listed["users"].as_array().unwrap().iter().filter(|user| user["role"] == user["name"]);
-        assert_eq!(same.count(), 5, "{listed}");
+        for role in ["owner", "admin", "member", "guest", "bot"] {
+            let listed = fixture.admin("user.list", json!({ "workspace": "copy", "role": role })).await;
+            let found = listed["users"].as_array().unwrap().iter().find(|user| user["name"] == role);
+            assert_eq!(found.unwrap()["role"], role.replace("owner", "admin"), "{listed}");
+        }
         let users = json!([{ "id": team.owner.id, "name": "owner", "deleted": true, "is_restricted": true }]);
         fixture.admin("archive.users", json!({ "workspace": "acme", "users": users })).await;
         assert_eq!(team.role(&team.owner).await, "owner");
