@@ -238,6 +238,7 @@ impl v1::ServerFrame {
                 Body::ConversationJoined(e) => e.kind = e.kind() as i32,
                 Body::ConversationRenamed(e) => e.kind = e.kind() as i32,
                 Body::TokenIssued(e) => e.kind = e.kind() as i32,
+                Body::UserChanged(e) => e.role = e.role() as i32,
                 Body::Posted(e) => {
                     e.kind = e.kind() as i32;
                     forget_in_content(&mut e.content);
@@ -276,6 +277,7 @@ fn forget_in_file(file: &mut v1::File) {
 
 fn forget_in_channel(channel: &mut v1::DirectoryChannel) {
     channel.kind = channel.kind() as i32;
+    channel.posting.iter_mut().for_each(|rule| rule.role = rule.role() as i32);
 }
 
 /// Returns the JSON text of any schema message, for logs, tools and golden samples.
