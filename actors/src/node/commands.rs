@@ -367,7 +367,10 @@ mod tests {
             is_recorded(command, json!({ "dry_run": false }))
                 && !is_recorded(command, json!({ "dry_run": true }))
         };
-        assert_eq!(verbs(is_hidden), "cluster.drain cluster.rebalance cluster.undrain");
+        assert_eq!(
+            verbs(is_hidden),
+            "channel.delete cluster.drain cluster.rebalance cluster.undrain user.erase workspace.delete"
+        );
     }
 
     #[test]
@@ -375,8 +378,8 @@ mod tests {
         assert_eq!(
             verbs(|command| matches!(command.right, Right::Observe | Right::Inspect | Right::Drain)),
             "audit.list channel.list channel.show cluster.drain cluster.health cluster.latency cluster.moves \
-             cluster.placement cluster.slots cluster.status cluster.trace cluster.undrain user.list user.show \
-             workspace.list workspace.show"
+             cluster.placement cluster.slots cluster.status cluster.trace cluster.undrain deletion.list user.list \
+             user.show workspace.list workspace.show"
         );
     }
 }
