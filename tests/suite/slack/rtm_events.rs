@@ -177,10 +177,10 @@ fn new_bot_also_sends_bot_added() {
         fixture.ok(&bot, "users.profile.set", json!({ "name": "real_name", "value": "Helper" })).await;
         assert_eq!(rtm.until("bot_changed").await["bot"]["name"], "Helper");
         fixture.person("bob").await;
-        fixture.channel(&ann, "tea").await;
+        fixture.person("cat").await;
         assert_eq!(
             next(&mut rtm).await,
-            ["team_join", "channel_created"],
+            ["team_join", "team_join"],
             "a human user causes no bot_added event"
         );
     });
