@@ -3,6 +3,7 @@ one node that is left alone: what happens to the owners of their channels must n
 
 import json
 import os
+import select
 import signal
 import socket
 import socketserver
@@ -57,7 +58,12 @@ class Cluster(Node):
             if name in self.again:
                 end(self.again.pop(name))
             else:
+                process = os.pidfd_open(self.pids[name])
                 os.kill(self.pids[name], signal.SIGKILL)
+                # The process holds its data directory's lock until it has exited.
+                exited, _, _ = select.select([process], [], [], STEP_MAX_S)
+                os.close(process)
+                assert exited, f"{name} did not exit"
             self.kills += 1
             begun.set()
             self.calm.wait(DOWN_S)
