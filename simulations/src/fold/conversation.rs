@@ -32,6 +32,8 @@ pub struct ConversationFold {
     pub items: Items,
     /// The messages that the log edits. Their posts have the current content.
     edited: BTreeSet<Micros>,
+    /// The administrator, who may delete any message that they see.
+    moderator: Option<String>,
     /// The timestamp of each event, in order.
     times: Vec<Micros>,
     messages: BTreeMap<Micros, MessageRow>,
@@ -57,6 +59,11 @@ fn drop_versions(row: &mut MessageRow, is_newest_by_author: bool) -> Vec<u64> {
 impl ConversationFold {
     /// Folds a whole log. An error gives the seq of the first invalid event.
     pub fn of(events: &[Event]) -> Result<Self, String> {
+        Self::moderated_by(None, events)
+    }
+
+    /// Like [`Self::of`], in a workspace that has this administrator.
+    pub(crate) fn moderated_by(moderator: Option<String>, events: &[Event]) -> Result<Self, String> {
         check_order(events)?;
         if let Some(fold) = Self::of_deleted(events)? {
             return Ok(fold);
@@ -65,7 +72,7 @@ impl ConversationFold {
             Some(Body::Edited(edited)) => Some(edited.target_us),
             _ => None,
         });
-        let mut fold = Self { edited: edited.collect(), ..Self::default() };
+        let mut fold = Self { edited: edited.collect(), moderator, ..Self::default() };
         for event in events {
             fold.check_sender(event)?;
             fold.times.push(event.us);
@@ -76,6 +83,10 @@ impl ConversationFold {
             unless(has == expected, event, || format!("has broadcast count {has}, expected {expected}"))?;
         }
         Ok(fold)
+    }
+
+    fn is_by_moderator(&self, event: &Event) -> bool {
+        self.moderator.as_ref() == Some(&event.sender)
     }
 
     /// Checks that the sender may write this event to the conversation.
@@ -90,12 +101,13 @@ impl ConversationFold {
         }
         let public = self.row.kind() == ConversationKind::Public;
         let enters = matches!(&event.body, Some(Body::Joined(joined)) if public && joined.user == *sender);
-        let known = enters || self.members.contains_key(&user(event, sender)?);
+        let moderates = matches!(event.body, Some(Body::Deleted(_))) && self.is_by_moderator(event);
+        let known = enters || (moderates && public) || self.members.contains_key(&user(event, sender)?);
         unless(known, event, || format!("is from non-member {sender}"))?;
         let always = match &event.body {
             Some(Body::Unarchived(_)) => true,
             Some(Body::Left(left)) => left.user == *sender,
-            _ => false,
+            _ => moderates,
         };
         unless(always || !self.row.archived, event, || {
             format!("is from {sender} in an archived conversation")
@@ -316,7 +328,7 @@ impl ConversationFold {
     fn delete(&mut self, event: &Event, us: Micros) -> Result<(), String> {
         let row = self.messages.remove(&us).filter(|row| row.kind() != MessageKind::Tombstone);
         let mut row = row.ok_or_else(|| invalid_event(event, "deletes a missing message"))?;
-        let may = event.sender.is_empty() || event.sender == row.sender;
+        let may = event.sender.is_empty() || event.sender == row.sender || self.is_by_moderator(event);
         unless(may, event, || format!("is a deletion by {} of a message by {}", event.sender, row.sender))?;
         self.items.unshare(&row);
         self.redacted.extend(&row.body_seqs);

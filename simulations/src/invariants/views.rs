@@ -37,7 +37,8 @@ pub async fn check(store: &dyn Store, tenant: &Tenant, logs: &Logs, rng: &Entrop
         let log = LogId::new(tenant.workspace.clone(), channel);
         match &log.channel {
             ChannelId::Conversation(_) => {
-                let fold = to_violation(name, ConversationFold::of(events))?;
+                let administrator = tenant.people.first().map(|person| person.0.to_string());
+                let fold = to_violation(name, ConversationFold::moderated_by(administrator, events))?;
                 to_violation(name, fold.check_redactions(events))?;
                 to_violation(name, compare::conversation(store, &log, &fold, rng, Effort::Pass).await)?;
                 if fold.members.len() <= NOTIFIED_MEMBERS_MAX {
