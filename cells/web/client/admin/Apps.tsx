@@ -3,7 +3,7 @@
 import { Blocks, Pencil, Plus, RefreshCw, Trash } from "lucide";
 import { isAdmin } from "../state/rights";
 import { Button, Field } from "../ui/controls";
-import { plural } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { admin, read, useList } from "./commands";
 import { ask, Emblem, Named, Section, showSecrets, TextArea, Toggle } from "./parts";
@@ -34,18 +34,18 @@ settings:
   socket_mode_enabled: true
 `;
 const DELIVERIES: Record<string, string> = {
-  "by its connections": "Socket Mode",
-  "what is wanted of it alone": "HTTP, interactions only",
+  "by its connections": t("Socket Mode"),
+  "what is wanted of it alone": t("HTTP, interactions only"),
 };
 const ROTATIONS = {
-  tokens: { label: "Tokens", hint: "All of the bot’s tokens and webhooks stop working." },
-  "signing-secret": { label: "Signing secret", hint: "The app checks this server’s requests with it." },
-  "client-secret": { label: "Client secret", hint: "The app needs it to be installed through OAuth." },
+  tokens: { label: t("Tokens"), hint: t("All of the bot’s tokens and webhooks stop working.") },
+  "signing-secret": { label: t("Signing secret"), hint: t("The app checks this server’s requests with it.") },
+  "client-secret": { label: t("Client secret"), hint: t("The app needs it to be installed through OAuth.") },
 };
 
 const manifestField = (text: string) => (
   <TextArea
-    label="Manifest"
+    label={t("Manifest")}
     name="manifest"
     class="input mono"
     rows={14}
@@ -53,15 +53,20 @@ const manifestField = (text: string) => (
     autofocus
     spellcheck={false}
     defaultValue={text}
-    hint="A Slack app manifest, in YAML or JSON."
+    hint={t("A Slack app manifest, in YAML or JSON.")}
   />
 );
 
 /** Asks for proof that the administrator can already read what a bot reads. */
 export function CurrentToken({ required }: { required?: boolean }) {
-  const hint = "Needed if the bot is or was in a private conversation without you, or is in another workspace.";
+  const hint = t("Needed if the bot is or was in a private conversation without you, or is in another workspace.");
   return (
-    <Field label="One of the bot’s current tokens" name="current_token" autocomplete="off" {...{ required, hint }} />
+    <Field
+      label={t("One of the bot’s current tokens")}
+      name="current_token"
+      autocomplete="off"
+      {...{ required, hint }}
+    />
   );
 }
 
@@ -79,10 +84,13 @@ async function edit(app: App, reload: () => void): Promise<void> {
       {needs_token && <CurrentToken required />}
     </>
   );
-  ask({ title: `Edit ${app.name}`, body, submit: "Save", done: "App saved" }, async (values) => {
-    showResult("App saved", await admin<Secrets>("app.change", { user: app.user, ...values }));
-    reload();
-  });
+  ask(
+    { title: t("Edit {name}", { name: app.name }), body, submit: t("Save"), done: t("App saved") },
+    async (values) => {
+      showResult(t("App saved"), await admin<Secrets>("app.change", { user: app.user, ...values }));
+      reload();
+    },
+  );
 }
 
 async function rotate(app: App): Promise<void> {
@@ -90,7 +98,7 @@ async function rotate(app: App): Promise<void> {
   const body = (
     <>
       <fieldset>
-        <legend>Replace at once</legend>
+        <legend>{t("Replace at once")}</legend>
         {Object.entries(ROTATIONS).map(([kind, texts]) => (
           <Toggle key={kind} type="radio" name="kind" value={kind} required {...texts} />
         ))}
@@ -98,40 +106,41 @@ async function rotate(app: App): Promise<void> {
       {needs_token && <CurrentToken required />}
     </>
   );
-  ask({ title: `Rotate a secret of ${app.name}`, body, submit: "Rotate", look: "danger" }, async (values) =>
-    showResult("New secret", await admin<Secrets>("app.rotate", { user: app.user, ...values })),
+  ask(
+    { title: t("Rotate a secret of {name}", { name: app.name }), body, submit: t("Rotate"), look: "danger" },
+    async (values) => showResult(t("New secret"), await admin<Secrets>("app.rotate", { user: app.user, ...values })),
   );
 }
 
 function actionsFor(app: App, reload: () => void): Actions {
-  const body = "Its tokens, webhooks and commands stop working. Its messages stay.";
+  const body = t("Its tokens, webhooks and commands stop working. Its messages stay.");
   const remove = () =>
-    ask({ title: `Remove ${app.name}?`, body, submit: "Remove", look: "danger" }, () =>
+    ask({ title: t("Remove {name}?", { name: app.name }), body, submit: t("Remove"), look: "danger" }, () =>
       admin("app.remove", { user: app.user }).then(reload),
     );
   return [
-    { label: "Edit manifest", icon: Pencil, act: () => reporting(edit(app, reload)) },
-    { label: "Rotate a secret", icon: RefreshCw, act: () => reporting(rotate(app)) },
-    { label: "Remove", icon: Trash, isDanger: true, act: remove },
+    { label: t("Edit manifest"), icon: Pencil, act: () => reporting(edit(app, reload)) },
+    { label: t("Rotate a secret"), icon: RefreshCw, act: () => reporting(rotate(app)) },
+    { label: t("Remove"), icon: Trash, isDanger: true, act: remove },
   ];
 }
 
 function CreateButton({ onCreated }: { onCreated?(): void }) {
   const create = () =>
-    ask({ title: "Create an app", body: manifestField(EXAMPLE), submit: "Create" }, async (values) => {
-      showResult("App created", await admin<Secrets>("app.create", values));
+    ask({ title: t("Create an app"), body: manifestField(EXAMPLE), submit: t("Create") }, async (values) => {
+      showResult(t("App created"), await admin<Secrets>("app.create", values));
       onCreated?.();
     });
   return (
     <Button look="primary" icon={Plus} onClick={create}>
-      Create app
+      {t("Create app")}
     </Button>
   );
 }
 
 const COLUMNS = {
-  Name: (app: App) => <Named name={app.name} detail={app.id} picture={<Emblem of={Blocks} />} />,
-  Delivery: (app: App) => DELIVERIES[app.told] ?? app.told,
+  [t("Name")]: (app: App) => <Named name={app.name} detail={app.id} picture={<Emblem of={Blocks} />} />,
+  [t("Delivery")]: (app: App) => DELIVERIES[app.told] ?? app.told,
 };
 
 function AllApps() {
@@ -140,18 +149,18 @@ function AllApps() {
   const rows = sortedBy(value.rows, (app) => app.name).filter((app) => app.installed);
   return (
     <Section
-      title={plural(rows.length, "app")}
-      hint="Create an app from its Slack manifest, then give it the secrets that you get."
+      title={tn("{count} app", "{count} apps", rows.length)}
+      hint={t("Create an app from its Slack manifest, then give it the secrets that you get.")}
       actions={<CreateButton onCreated={reload} />}
     >
       <Table
-        label="Apps"
+        label={t("Apps")}
         rows={rows}
         columns={COLUMNS}
         name={(app) => app.name}
         words={(app) => `${app.name} ${app.id}`}
         actions={(app) => actionsFor(app, reload)}
-        empty="There are no apps yet."
+        empty={t("There are no apps yet.")}
       />
     </Section>
   );
@@ -161,8 +170,8 @@ export function Apps() {
   if (isAdmin.value) return <AllApps />;
   return (
     <Section
-      title="Add an app"
-      hint="Only an administrator can change or remove it later."
+      title={t("Add an app")}
+      hint={t("Only an administrator can change or remove it later.")}
       actions={<CreateButton />}
     />
   );

@@ -3,7 +3,8 @@
 import { Info } from "lucide";
 import { useState } from "preact/hooks";
 import { Button, SearchField } from "../ui/controls";
-import { dateAndTime, plural } from "../ui/format";
+import { dateAndTime } from "../ui/format";
+import { t, tn, tx } from "../ui/i18n";
 import { Dialog, reporting, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { readChannels } from "./Channels";
@@ -31,15 +32,15 @@ async function readNames(): Promise<Names> {
 
 function showDetails({ at_us, who, via, verb, args, id, outcome, error }: Entry): void {
   const facts = {
-    Time: new Date(at_us / 1000).toISOString(),
-    By: `${who} (${via})`,
-    Command: verb,
-    Arguments: JSON.stringify(args),
-    ...(id && { Object: id }),
-    Outcome: error ?? outcome,
+    [t("Time")]: new Date(at_us / 1000).toISOString(),
+    [t("By")]: `${who} (${via})`,
+    [t("Command")]: verb,
+    [t("Arguments")]: JSON.stringify(args),
+    ...(id && { [t("Object")]: id }),
+    [t("Outcome")]: error ?? outcome,
   };
   show(
-    <Dialog label="Audit entry">
+    <Dialog label={t("Audit entry")}>
       <Facts of={facts} />
     </Dialog>,
   );
@@ -54,16 +55,16 @@ interface Row {
 
 const sentence = ({ actor, action }: Row) => `${actor} ${action}`;
 const COLUMNS = {
-  Event: ({ entry: { outcome }, actor, action }: Row) => (
+  [t("Event")]: ({ entry: { outcome }, actor, action }: Row) => (
     <>
       <strong>
         <bdi>{actor}</bdi>
       </strong>{" "}
-      {action} {outcome === "refused" && <Badge look="bad">Refused</Badge>}
-      {outcome === "unknown" && <Badge look="warn">Outcome unknown</Badge>}
+      {action} {outcome === "refused" && <Badge look="bad">{t("Refused")}</Badge>}
+      {outcome === "unknown" && <Badge look="warn">{t("Outcome unknown")}</Badge>}
     </>
   ),
-  Time: ({ entry }: Row) => dateAndTime(entry.at_us),
+  [t("Time")]: ({ entry }: Row) => dateAndTime(entry.at_us),
 };
 
 function Entries({ first, names }: { first: Page; names: Names }) {
@@ -80,23 +81,27 @@ function Entries({ first, names }: { first: Page; names: Names }) {
   const tools = (
     <>
       <SearchField
-        label={next ? `Search the latest ${plural(entries.length, "entry", "entries")}` : "Search the log"}
+        label={
+          next
+            ? tn("Search the latest {count} entry", "Search the latest {count} entries", entries.length)
+            : t("Search the log")
+        }
         onText={setQuery}
       />
-      {next && <Button onClick={() => reporting(loadOlder())}>Load older entries</Button>}
+      {next && <Button onClick={() => reporting(loadOlder())}>{t("Load older entries")}</Button>}
     </>
   );
   return (
     <div class="admin-audit">
       <Table
-        label="Audit log"
+        label={t("Audit log")}
         rows={rows}
         filter={query}
         columns={COLUMNS}
         name={sentence}
         tools={tools}
-        actions={({ entry }) => [{ label: "Details", icon: Info, act: () => showDetails(entry) }]}
-        empty={query ? "Nothing matches your search." : "The log is empty."}
+        actions={({ entry }) => [{ label: t("Details"), icon: Info, act: () => showDetails(entry) }]}
+        empty={query ? t("Nothing matches your search.") : t("The log is empty.")}
       />
     </div>
   );
@@ -106,12 +111,13 @@ export function Audit() {
   const { value, placeholder } = useLoaded(() => Promise.all([readPage(), readNames()]), []);
   const hint = (
     <>
-      People and channels appear under their current names. <a href="/client/admin/retention">Retention</a> says how
-      long entries are kept.
+      {tx("People and channels appear under their current names. {link} says how long entries are kept.", {
+        link: <a href="/client/admin/retention">{t("Retention")}</a>,
+      })}
     </>
   );
   return (
-    <Section title="Sign-ins and administrative actions" hint={hint}>
+    <Section title={t("Sign-ins and administrative actions")} hint={hint}>
       {value ? <Entries first={value[0]} names={value[1]} /> : placeholder}
     </Section>
   );

@@ -8,7 +8,7 @@ import type { Posting } from "../state/conversations";
 import { conversationPath, navigate } from "../state/router";
 import { plainText } from "../text/markup";
 import { Button, Field } from "../ui/controls";
-import { plural } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { reporting, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { admin, read, readList } from "./commands";
@@ -28,8 +28,12 @@ export interface Channel {
   purpose: string;
 }
 
-const MODES = { everyone: "Everyone in the channel", members: "Everyone except guests", admins: "Administrators only" };
-const FILTERS = { "": "Any status", active: "Active", archived: "Archived" };
+const MODES = {
+  everyone: t("Everyone in the channel"),
+  members: t("Everyone except guests"),
+  admins: t("Administrators only"),
+};
+const FILTERS = { "": t("Any status"), active: t("Active"), archived: t("Archived") };
 
 /** Reads the channels, sorted by name. */
 export async function readChannels(args: object = {}) {
@@ -38,7 +42,7 @@ export async function readChannels(args: object = {}) {
 }
 
 function create(reload: () => void): void {
-  ask({ title: "Create a channel", body: <ChannelFields />, submit: "Create" }, ({ name, purpose, secret }) =>
+  ask({ title: t("Create a channel"), body: <ChannelFields />, submit: t("Create") }, ({ name, purpose, secret }) =>
     admin("channel.create", { name: channelName(name), purpose: purpose || undefined, private: Boolean(secret) }).then(
       reload,
     ),
@@ -46,8 +50,8 @@ function create(reload: () => void): void {
 }
 
 function rename({ id, name }: Channel, reload: () => void): void {
-  const body = <Field label="Name" name="name" defaultValue={name} required autofocus maxLength={80} />;
-  ask({ title: `Rename #${name}`, body, submit: "Save" }, (values) =>
+  const body = <Field label={t("Name")} name="name" defaultValue={name} required autofocus maxLength={80} />;
+  ask({ title: t("Rename #{name}", { name }), body, submit: t("Save") }, (values) =>
     admin("channel.rename", { channel: id, name: channelName(values.name) }).then(reload),
   );
 }
@@ -68,17 +72,17 @@ function PostingFields({ posting }: { posting: Posting }) {
   return (
     <>
       <SelectField
-        label="Who may post"
+        label={t("Who may post")}
         name="mode"
         options={MODES}
         initial={mode}
         onPick={setMode}
-        hint="Restrict this to make an announcement channel. Everyone can still read and react."
+        hint={t("Restrict this to make an announcement channel. Everyone can still read and react.")}
       />
       {mode !== "everyone" && (
         <>
-          <Toggle label="Everyone may reply in threads" name="threads" defaultChecked={posting.threads} />
-          <h3>These people and apps may post too</h3>
+          <Toggle label={t("Everyone may reply in threads")} name="threads" defaultChecked={posting.threads} />
+          <h3>{t("These people and apps may post too")}</h3>
           <PeopleField initial={posting.users} isOptional />
         </>
       )}
@@ -88,10 +92,12 @@ function PostingFields({ posting }: { posting: Posting }) {
 
 async function restrictPosting({ id: channel, name }: Channel, reload: () => void): Promise<void> {
   const body = <PostingFields posting={await read<Posting>("channel.posting.show", { channel })} />;
-  ask({ title: `Posting in #${name}`, body, submit: "Save", done: "Saved" }, ({ mode, threads, users }) =>
-    admin("channel.posting", { channel, mode, threads: Boolean(threads), user: users ? users.split(",") : [] }).then(
-      reload,
-    ),
+  ask(
+    { title: t("Posting in #{name}", { name }), body, submit: t("Save"), done: t("Saved") },
+    ({ mode, threads, users }) =>
+      admin("channel.posting", { channel, mode, threads: Boolean(threads), user: users ? users.split(",") : [] }).then(
+        reload,
+      ),
   );
 }
 
@@ -99,44 +105,48 @@ function actionsFor(row: Channel, reload: () => void): Actions {
   const { id: channel, name, archived, general } = row;
   const archive = () =>
     ask(
-      { title: `Archive #${name}?`, body: "Its messages stay readable, but nobody can post.", submit: "Archive" },
+      {
+        title: t("Archive #{name}?", { name }),
+        body: t("Its messages stay readable, but nobody can post."),
+        submit: t("Archive"),
+      },
       () => admin("channel.archive", { channel }).then(reload),
     );
   const unarchive = () => reporting(admin("channel.unarchive", { channel }).then(reload));
   const remove = () =>
     show(
       <DeletionDialog
-        title={`Delete #${name}`}
-        effect="Its messages, and the files that are shared only there, are deleted for everyone."
+        title={t("Delete #{name}", { name })}
+        effect={t("Its messages, and the files that are shared only there, are deleted for everyone.")}
         verb="channel.delete"
         args={{ channel }}
-        submit="Delete channel"
+        submit={t("Delete channel")}
         onChange={reload}
       />,
     );
   const changes: Actions = [
-    { label: "Members", icon: Users, act: () => showMembers(row, reload) },
-    { label: "Who may post", icon: Megaphone, act: () => reporting(restrictPosting(row, reload)) },
-    !general && { label: "Rename", icon: Pencil, act: () => rename(row, reload) },
-    !general && { label: "Archive", icon: Archive, act: archive },
+    { label: t("Members"), icon: Users, act: () => showMembers(row, reload) },
+    { label: t("Who may post"), icon: Megaphone, act: () => reporting(restrictPosting(row, reload)) },
+    !general && { label: t("Rename"), icon: Pencil, act: () => rename(row, reload) },
+    !general && { label: t("Archive"), icon: Archive, act: archive },
   ];
   return [
-    { label: "Open", icon: MessageSquare, act: () => navigate(conversationPath(channel)) },
-    ...(archived ? [{ label: "Unarchive", icon: ArchiveRestore, act: unarchive }] : changes),
-    !general && { label: "Delete", icon: Trash, isDanger: true, act: remove },
+    { label: t("Open"), icon: MessageSquare, act: () => navigate(conversationPath(channel)) },
+    ...(archived ? [{ label: t("Unarchive"), icon: ArchiveRestore, act: unarchive }] : changes),
+    !general && { label: t("Delete"), icon: Trash, isDanger: true, act: remove },
   ];
 }
 
 const COLUMNS = {
-  Name: (row: Channel) => (
+  [t("Name")]: (row: Channel) => (
     <Named name={row.name} detail={plainText(row.purpose)} picture={<Emblem of={row.private ? Lock : Hash} />} />
   ),
-  Members: (row: Channel) => plural(row.members, "member"),
-  Kind: (row: Channel) => (
+  [t("Members")]: (row: Channel) => tn("{count} member", "{count} members", row.members),
+  [t("Kind")]: (row: Channel) => (
     <>
-      <Badge>{row.private ? "Private" : "Public"}</Badge>
-      {row.announcement && <Badge look="warn">Announcements</Badge>}
-      {row.archived && <Badge look="bad">Archived</Badge>}
+      <Badge>{row.private ? t("Private") : t("Public")}</Badge>
+      {row.announcement && <Badge look="warn">{t("Announcements")}</Badge>}
+      {row.archived && <Badge look="bad">{t("Archived")}</Badge>}
     </>
   ),
 };
@@ -147,16 +157,16 @@ export function Channels() {
   if (!value) return placeholder;
   return (
     <Section
-      title={plural(value.rows.length, "channel")}
-      hint="All public channels, and the private ones that you are in."
+      title={tn("{count} channel", "{count} channels", value.rows.length)}
+      hint={t("All public channels, and the private ones that you are in.")}
       actions={
         <Button look="primary" icon={Plus} onClick={() => create(reload)}>
-          Create channel
+          {t("Create channel")}
         </Button>
       }
     >
       <Table
-        label="Channels"
+        label={t("Channels")}
         rows={value.rows.filter((row) => !state || row.archived === (state === "archived"))}
         filter={state}
         isCut={value.isCut}
@@ -164,8 +174,8 @@ export function Channels() {
         name={(row) => row.name}
         words={(row) => `${row.name} ${row.purpose}`}
         actions={(row) => actionsFor(row, reload)}
-        tools={<SelectField label="Filter by status" isBare options={FILTERS} onPick={setState} />}
-        empty="No channel matches this filter."
+        tools={<SelectField label={t("Filter by status")} isBare options={FILTERS} onPick={setState} />}
+        empty={t("No channel matches this filter.")}
       />
     </Section>
   );

@@ -2,7 +2,7 @@
 
 import { AtSign, Ban, Check, Pencil, Plus, Users } from "lucide";
 import { Button, Field } from "../ui/controls";
-import { plural } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { reporting, show } from "../ui/overlay";
 import { admin, readList, useList } from "./commands";
 import { Members } from "./Members";
@@ -22,18 +22,25 @@ interface Group {
 function edit(group: Group | undefined, reload: () => void): void {
   const body = (
     <>
-      <Field label="Name" name="name" defaultValue={group?.name} required autofocus autocomplete="off" />
+      <Field label={t("Name")} name="name" defaultValue={group?.name} required autofocus autocomplete="off" />
       <Field
-        label="Handle (optional)"
+        label={t("Handle (optional)")}
         name="handle"
         defaultValue={group?.handle}
         autocomplete="off"
         placeholder="design-team"
       />
-      <Field label="Description (optional)" name="description" defaultValue={group?.description} autocomplete="off" />
+      <Field
+        label={t("Description (optional)")}
+        name="description"
+        defaultValue={group?.description}
+        autocomplete="off"
+      />
     </>
   );
-  const [title, submit] = group ? [`Edit ${group.name}`, "Save"] : ["Create a user group", "Create"];
+  const [title, submit] = group
+    ? [t("Edit {name}", { name: group.name }), t("Save")]
+    : [t("Create a user group"), t("Create")];
   ask({ title, body, submit }, (values) => {
     const args = { ...values, handle: values.handle?.replace(/^@/, ""), usergroup: group?.id };
     return admin(group ? "usergroup.change" : "usergroup.create", args).then(reload);
@@ -51,19 +58,25 @@ function actionsFor(group: Group, reload: () => void): Actions {
     />
   );
   const toggle = () => reporting(admin("usergroup.change", { usergroup, disabled: !group.disabled }).then(reload));
-  if (group.disabled) return [{ label: "Enable", icon: Check, act: toggle }];
+  if (group.disabled) return [{ label: t("Enable"), icon: Check, act: toggle }];
   return [
-    { label: "Members", icon: Users, act: () => show(members) },
-    { label: "Edit", icon: Pencil, act: () => edit(group, reload) },
-    { label: "Disable", icon: Ban, isDanger: true, act: toggle },
+    { label: t("Members"), icon: Users, act: () => show(members) },
+    { label: t("Edit"), icon: Pencil, act: () => edit(group, reload) },
+    { label: t("Disable"), icon: Ban, isDanger: true, act: toggle },
   ];
 }
 
 const COLUMNS = {
-  Name: (group: Group) => <Named name={group.name} detail={group.description} picture={<Emblem of={AtSign} />} />,
-  Handle: (group: Group) => group.handle && `@${group.handle}`,
-  Members: (group: Group) =>
-    group.disabled ? <Badge look="bad">Disabled</Badge> : plural(group.users.length, "member"),
+  [t("Name")]: (group: Group) => (
+    <Named name={group.name} detail={group.description} picture={<Emblem of={AtSign} />} />
+  ),
+  [t("Handle")]: (group: Group) => group.handle && `@${group.handle}`,
+  [t("Members")]: (group: Group) =>
+    group.disabled ? (
+      <Badge look="bad">{t("Disabled")}</Badge>
+    ) : (
+      tn("{count} member", "{count} members", group.users.length)
+    ),
 };
 
 export function Groups() {
@@ -71,23 +84,23 @@ export function Groups() {
   if (!value) return placeholder;
   return (
     <Section
-      title={plural(value.rows.length, "user group")}
-      hint="A group gives one name to several people, such as a team."
+      title={tn("{count} user group", "{count} user groups", value.rows.length)}
+      hint={t("A group gives one name to several people, such as a team.")}
       actions={
         <Button look="primary" icon={Plus} onClick={() => edit(undefined, reload)}>
-          Create group
+          {t("Create group")}
         </Button>
       }
     >
       <Table
-        label="User groups"
+        label={t("User groups")}
         rows={sortedBy(value.rows, (group) => group.name)}
         isCut={value.isCut}
         columns={COLUMNS}
         name={(group) => group.name}
         words={(group) => `${group.name} ${group.handle} ${group.description}`}
         actions={(group) => actionsFor(group, reload)}
-        empty="There are no user groups yet."
+        empty={t("There are no user groups yet.")}
       />
     </Section>
   );

@@ -7,6 +7,7 @@ import { RequestError, session } from "../state/http";
 import { displayName } from "../state/users";
 import { Button, Field } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
+import { t } from "../ui/i18n";
 import { admin, useAdmin } from "./commands";
 import { ask, Badge, Named, Section, SelectField, showSecrets, TextArea, Toggle } from "./parts";
 import { Table } from "./Table";
@@ -24,21 +25,21 @@ interface Invitation {
 
 const words = (text = "") => [...new Set(text.split(/[\s,;]+/).filter(Boolean))];
 const terms = ({ days, role }: Record<string, string>) => ({ days: Number(days), guest: role === "guest" });
-const nameOf = ({ email, note }: Invitation) => email || note || "Invitation link";
+const nameOf = ({ email, note }: Invitation) => email || note || t("Invitation link");
 
 function reach({ email, reusable, domains }: Invitation): string {
-  if (domains[0]) return `Anyone at ${domains.join(", ")}`;
-  return reusable ? "Anyone with the link" : email ? "Sent by email" : "One person";
+  if (domains[0]) return t("Anyone at {domains}", { domains: domains.join(", ") });
+  return reusable ? t("Anyone with the link") : email ? t("Sent by email") : t("One person");
 }
 
 const Terms = () => (
   <>
-    <SelectField label="Role" name="role" options={{ member: "Member", guest: "Guest" }} />
+    <SelectField label={t("Role")} name="role" options={{ member: t("Member"), guest: t("Guest") }} />
     <SelectField
-      label="Expires after"
+      label={t("Expires after")}
       name="days"
       initial="7"
-      options={{ 1: "1 day", 7: "7 days", 30: "30 days", 90: "90 days" }}
+      options={{ 1: t("1 day"), 7: t("7 days"), 30: t("30 days"), 90: t("90 days") }}
     />
   </>
 );
@@ -48,23 +49,25 @@ function LinkFields() {
   const hasMail = session.value?.has_mail;
   return (
     <>
-      <Field label="Note (optional)" name="note" autocomplete="off" maxLength={200} autofocus />
+      <Field label={t("Note (optional)")} name="note" autocomplete="off" maxLength={200} autofocus />
       <Terms />
       <Toggle
-        label="Reusable"
+        label={t("Reusable")}
         name="reusable"
-        hint="Any number of people can join until the link expires."
+        hint={t("Any number of people can join until the link expires.")}
         onChange={(event) => setReusable(event.currentTarget.checked)}
       />
       {isReusable && (
         <Field
-          label="Allowed domains (optional)"
+          label={t("Allowed domains (optional)")}
           name="domains"
           placeholder="example.org, example.com"
           autocapitalize="none"
           disabled={!hasMail}
           hint={
-            hasMail ? "Each person must verify an address in one of them." : "This needs a server that sends email."
+            hasMail
+              ? t("Each person must verify an address in one of them.")
+              : t("This needs a server that sends email.")
           }
         />
       )}
@@ -77,7 +80,7 @@ async function sendAll(values: Record<string, string>, form: HTMLFormElement): P
   const addresses = words(values.emails);
   for (const [index, email] of addresses.entries()) {
     await admin("invitation.create", { ...terms(values), email }).catch((error) => {
-      const sent = index > 0 ? " The addresses before it were invited." : "";
+      const sent = index > 0 ? ` ${t("The addresses before it were invited.")}` : "";
       throw new RequestError("not_sent", `${email}: ${explain(error)}${sent}`);
     });
     (form.elements.namedItem("emails") as HTMLTextAreaElement).value = addresses.slice(index + 1).join("\n");
@@ -87,21 +90,28 @@ async function sendAll(values: Record<string, string>, form: HTMLFormElement): P
 function inviteByEmail(reload: () => void): void {
   const body = (
     <>
-      <TextArea label="Email addresses" name="emails" required autofocus hint="Separate them with commas or lines." />
+      <TextArea
+        label={t("Email addresses")}
+        name="emails"
+        required
+        autofocus
+        hint={t("Separate them with commas or lines.")}
+      />
       <Terms />
     </>
   );
-  ask({ title: "Invite by email", body, submit: "Send invitations", done: "Invitations sent" }, (values, form) =>
-    sendAll(values, form).finally(reload),
+  ask(
+    { title: t("Invite by email"), body, submit: t("Send invitations"), done: t("Invitations sent") },
+    (values, form) => sendAll(values, form).finally(reload),
   );
 }
 
 function createLink(reload: () => void): void {
-  ask({ title: "Create an invitation link", body: <LinkFields />, submit: "Create link" }, async (values) => {
+  ask({ title: t("Create an invitation link"), body: <LinkFields />, submit: t("Create link") }, async (values) => {
     const domain = words(values.domains).map((word) => word.replace(/^@/, ""));
     const args = { ...terms(values), note: values.note, reusable: Boolean(values.reusable), domain };
-    showSecrets("Your link is ready", {
-      "Invitation link": (await admin<{ url: string }>("invitation.create", args)).url,
+    showSecrets(t("Your link is ready"), {
+      [t("Invitation link")]: (await admin<{ url: string }>("invitation.create", args)).url,
     });
     reload();
   });
@@ -113,29 +123,29 @@ export function InvitationsPage() {
   const revoke = ({ id }: Invitation) =>
     ask(
       {
-        title: "Revoke this invitation?",
-        body: "Its link stops working. People who have joined stay.",
-        submit: "Revoke",
+        title: t("Revoke this invitation?"),
+        body: t("Its link stops working. People who have joined stay."),
+        submit: t("Revoke"),
         look: "danger",
       },
       () => admin("invitation.revoke", { id }).then(reload),
     );
   return (
     <Section
-      title="Open invitations"
+      title={t("Open invitations")}
       hint={
         hasMail
-          ? "New members join #general. Guests see only the channels that they are added to."
-          : "This server sends no email, so pass the links on yourself."
+          ? t("New members join #general. Guests see only the channels that they are added to.")
+          : t("This server sends no email, so pass the links on yourself.")
       }
       actions={
         <div class="button-row">
           <Button look={hasMail ? "" : "primary"} icon={Link} onClick={() => createLink(reload)}>
-            Create a link
+            {t("Create a link")}
           </Button>
           {hasMail && (
             <Button look="primary" icon={Mail} onClick={() => inviteByEmail(reload)}>
-              Invite by email
+              {t("Invite by email")}
             </Button>
           )}
         </div>
@@ -143,18 +153,20 @@ export function InvitationsPage() {
     >
       {value ? (
         <Table
-          label="Invitations"
+          label={t("Invitations")}
           rows={value.invitations}
           name={nameOf}
           words={(row) => `${nameOf(row)} ${reach(row)}`}
           columns={{
-            Invitation: (row) => <Named name={nameOf(row)} detail={reach(row)} />,
-            Role: ({ guest }) => <Badge>{guest ? "Guest" : "Member"}</Badge>,
-            Inviter: ({ inviter }) => <bdi>By {inviter ? displayName(inviter) : "an operator"}</bdi>,
-            Expiry: ({ expires_us }) => `Expires ${dateAndTime(expires_us)}`,
+            [t("Invitation")]: (row) => <Named name={nameOf(row)} detail={reach(row)} />,
+            [t("Role")]: ({ guest }) => <Badge>{guest ? t("Guest") : t("Member")}</Badge>,
+            [t("Inviter")]: ({ inviter }) => (
+              <bdi>{inviter ? t("By {name}", { name: displayName(inviter) }) : t("By an operator")}</bdi>
+            ),
+            [t("Expiry")]: ({ expires_us }) => t("Expires {time}", { time: dateAndTime(expires_us) }),
           }}
-          actions={(row) => [{ label: "Revoke", icon: Trash2, isDanger: true, act: () => revoke(row) }]}
-          empty="No invitations are open."
+          actions={(row) => [{ label: t("Revoke"), icon: Trash2, isDanger: true, act: () => revoke(row) }]}
+          empty={t("No invitations are open.")}
         />
       ) : (
         placeholder

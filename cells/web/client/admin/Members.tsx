@@ -6,6 +6,7 @@ import { Avatar } from "../messages/Avatar";
 import { PeoplePicker } from "../screens/people";
 import { displayName, user } from "../state/users";
 import { Button } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { Dialog, reporting, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { Named } from "./parts";
@@ -26,36 +27,43 @@ export function Members(props: MembersProps) {
   const members = value?.filter((id) => !removed.includes(id));
   const addAndReturn = (users: string[]) => add(users).then(() => show(<Members {...props} />));
   const pick = () =>
-    show(<PeoplePicker title={`Add people to ${name}`} submit="Add" excluded={members} onSubmit={addAndReturn} />);
+    show(
+      <PeoplePicker
+        title={t("Add people to {name}", { name })}
+        submit={t("Add")}
+        excluded={members}
+        onSubmit={addAndReturn}
+      />,
+    );
   const row = (id: string) => (
     <div class="toolbar">
       <Named name={displayName(id)} detail={`@${user(id)?.name ?? ""}`} picture={<Avatar id={id} size={32} />} />
       {remove && (
         <Button
           look="small"
-          aria-label={`Remove ${displayName(id)}`}
+          aria-label={t("Remove {name}", { name: displayName(id) })}
           onClick={() => reporting(remove(id).then(() => setRemoved((before) => [...before, id])))}
         >
-          Remove
+          {t("Remove")}
         </Button>
       )}
     </div>
   );
   return (
-    <Dialog label={`Members of ${name}`} look="tall">
+    <Dialog label={t("Members of {name}", { name })} look="tall">
       {members ? (
         <Table
-          label="Members"
+          label={t("Members")}
           rows={members}
-          columns={{ Name: row }}
+          columns={{ [t("Name")]: row }}
           name={(id) => id}
           words={(id) => `${user(id)?.name ?? ""} ${displayName(id)}`}
           tools={
             <Button icon={UserPlus} onClick={pick}>
-              Add people
+              {t("Add people")}
             </Button>
           }
-          empty="There are no members yet."
+          empty={t("There are no members yet.")}
         />
       ) : (
         placeholder

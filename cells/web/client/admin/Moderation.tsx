@@ -8,7 +8,8 @@ import { permalink } from "../state/router";
 import { displayName, withoutBidiControls } from "../state/users";
 import { plainText } from "../text/markup";
 import { Button } from "../ui/controls";
-import { dateAndTime, fileSize, plural } from "../ui/format";
+import { dateAndTime, fileSize } from "../ui/format";
+import { t, tn, tx } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { admin, useList } from "./commands";
 import { ask, Badge, Emblem, Named, Section } from "./parts";
@@ -17,8 +18,8 @@ import { type Actions, Table } from "./Table";
 const REPORTS_SHOWN_MAX = 50;
 const QUOTE_CHARS_MAX = 600;
 const UNAVAILABLE = {
-  hidden: "The message is in a private conversation that you are not in, so you cannot read it.",
-  deleted: "The message has been deleted.",
+  hidden: t("The message is in a private conversation that you are not in, so you cannot read it."),
+  deleted: t("The message has been deleted."),
 };
 
 interface Report {
@@ -51,31 +52,34 @@ function Quote({ report: { state, text, files } }: { report: Report }) {
   return (
     <blockquote dir="auto">
       {plain.length > QUOTE_CHARS_MAX ? `${plain.slice(0, QUOTE_CHARS_MAX)}…` : plain}
-      {files.length > 0 && <p class="muted">Files: {withoutBidiControls(files.join(", "))}</p>}
+      {files.length > 0 && <p class="muted">{t("Files: {files}", { files: withoutBidiControls(files.join(", ")) })}</p>}
     </blockquote>
   );
 }
 
 function ReportCard({ report, reload }: { report: Report; reload(): void }) {
   const { id, author, reporter, note, channel_name } = report;
-  const body = "It is removed for everyone, and the report is closed. This cannot be undone.";
+  const body = t("It is removed for everyone, and the report is closed. This cannot be undone.");
   const remove = () =>
-    ask({ title: "Delete the message?", body, submit: "Delete", look: "danger" }, () =>
+    ask({ title: t("Delete the message?"), body, submit: t("Delete"), look: "danger" }, () =>
       admin("report.resolve", { id, delete: true }).then(reload),
     );
   return (
-    <article class="admin-card admin-report" aria-label={`Report about ${displayName(author)}`}>
+    <article class="admin-card admin-report" aria-label={t("Report about {name}", { name: displayName(author) })}>
       <div class="toolbar">
         <Named
           name={displayName(author)}
-          detail={channel_name && `in #${channel_name}`}
+          detail={channel_name && t("in #{channelName}", { channelName: channel_name })}
           picture={<Avatar id={author} size={32} />}
         />
         <Badge look="bad">{REPORT_KINDS[report.kind]}</Badge>
       </div>
       <Quote report={report} />
       <small class="muted">
-        Reported by <bdi>{displayName(reporter)}</bdi> on {dateAndTime(report.created * 1e6)}
+        {tx("Reported by {name} on {time}", {
+          name: <bdi>{displayName(reporter)}</bdi>,
+          time: dateAndTime(report.created * 1e6),
+        })}
         {note && (
           <>
             : “<bdi>{note}</bdi>”
@@ -84,15 +88,15 @@ function ReportCard({ report, reload }: { report: Report; reload(): void }) {
       </small>
       <div class="toolbar">
         <Button look="small" onClick={() => reporting(admin("report.resolve", { id }).then(reload))}>
-          Dismiss
+          {t("Dismiss")}
         </Button>
         {report.state === "visible" && (
           <>
             <a class="button small" href={permalink(report.channel, toUs(report.ts))}>
-              Open
+              {t("Open")}
             </a>
             <Button look="small danger" onClick={remove}>
-              Delete message
+              {t("Delete message")}
             </Button>
           </>
         )}
@@ -106,18 +110,29 @@ function Reports() {
   const reports = [...(value?.rows ?? [])].sort((a, b) => a.created - b.created);
   const more = reports.length - REPORTS_SHOWN_MAX;
   return (
-    <Section title="Reported messages" hint="Anyone can report a message from its menu. The oldest report is first.">
+    <Section
+      title={t("Reported messages")}
+      hint={t("Anyone can report a message from its menu. The oldest report is first.")}
+    >
       {!value && placeholder}
-      {value && reports.length === 0 && <p class="admin-empty">There are no open reports.</p>}
+      {value && reports.length === 0 && <p class="admin-empty">{t("There are no open reports.")}</p>}
       {reports.slice(0, REPORTS_SHOWN_MAX).map((report) => (
         <ReportCard key={report.id} report={report} reload={reload} />
       ))}
-      {more > 0 && <p class="note">{plural(more, "more report")} will appear as you close these.</p>}
+      {more > 0 && (
+        <p class="note">
+          {tn(
+            "{count} more report will appear as you close these.",
+            "{count} more reports will appear as you close these.",
+            more,
+          )}
+        </p>
+      )}
     </Section>
   );
 }
 
-const fileName = ({ name }: PublicFile) => withoutBidiControls(name) || "A private file";
+const fileName = ({ name }: PublicFile) => withoutBidiControls(name) || t("A private file");
 
 function fileActions(file: PublicFile, reload: () => void): Actions {
   const confirmed = (label: string, verb: string, body: string) => ({
@@ -127,19 +142,22 @@ function fileActions(file: PublicFile, reload: () => void): Actions {
         admin(verb, { file: file.id }).then(reload),
       ),
   });
-  const removal = confirmed("Delete file", "file.delete", "It is removed for everyone. This cannot be undone.");
+  const removal = confirmed(t("Delete file"), "file.delete", t("It is removed for everyone. This cannot be undone."));
   return [
-    { icon: Unlink, ...confirmed("Revoke link", "file.unpublish", "The public link stops working. The file stays.") },
+    {
+      icon: Unlink,
+      ...confirmed(t("Revoke link"), "file.unpublish", t("The public link stops working. The file stays.")),
+    },
     file.name !== "" && { icon: Trash, isDanger: true, ...removal },
   ];
 }
 
 const COLUMNS = {
-  File: (file: PublicFile) => (
+  [t("File")]: (file: PublicFile) => (
     <Named name={fileName(file)} detail={fileSize(file.size)} picture={<Emblem of={Link} />} />
   ),
-  "Uploaded by": (file: PublicFile) => <bdi>{displayName(file.user)}</bdi>,
-  Uploaded: (file: PublicFile) => dateAndTime(file.created * 1e6),
+  [t("Uploaded by")]: (file: PublicFile) => <bdi>{displayName(file.user)}</bdi>,
+  [t("Uploaded")]: (file: PublicFile) => dateAndTime(file.created * 1e6),
 };
 
 export function Moderation() {
@@ -147,16 +165,19 @@ export function Moderation() {
   return (
     <>
       <Reports />
-      <Section title="Public links" hint="Anyone who has such a link can download the file without signing in.">
+      <Section
+        title={t("Public links")}
+        hint={t("Anyone who has such a link can download the file without signing in.")}
+      >
         {value ? (
           <Table
-            label="Public links"
+            label={t("Public links")}
             {...value}
             columns={COLUMNS}
             name={fileName}
             words={(file) => `${file.name} ${displayName(file.user)}`}
             actions={(file) => fileActions(file, reload)}
-            empty="No file has a public link."
+            empty={t("No file has a public link.")}
           />
         ) : (
           placeholder

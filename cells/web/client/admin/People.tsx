@@ -9,7 +9,7 @@ import { myId } from "../state/http";
 import { isOwner } from "../state/rights";
 import { withoutBidiControls } from "../state/users";
 import { Button, Field } from "../ui/controls";
-import { plural } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { Dialog, show } from "../ui/overlay";
 import { admin, useAdmin, useList } from "./commands";
 import { DeletionDialog } from "./deletion";
@@ -18,13 +18,19 @@ import { type Actions, sortedBy, Table } from "./Table";
 
 const ARRIVALS_PAUSE_MS = 500;
 const ROLES = {
-  owner: { label: "Owner", hint: "Also manages other owners, sign-in rules, retention and erasure." },
-  admin: { label: "Administrator", hint: "Manages people, channels, apps and permissions, and moderates." },
-  member: { label: "Member", hint: "Finds and joins public channels." },
-  guest: { label: "Guest", hint: "Sees only the conversations to which they are added." },
+  owner: { label: t("Owner"), hint: t("Also manages other owners, sign-in rules, retention and erasure.") },
+  admin: { label: t("Administrator"), hint: t("Manages people, channels, apps and permissions, and moderates.") },
+  member: { label: t("Member"), hint: t("Finds and joins public channels.") },
+  guest: { label: t("Guest"), hint: t("Sees only the conversations to which they are added.") },
 };
-const ROLE_FILTERS = { "": "All roles", owner: "Owners", admin: "Administrators", member: "Members", guest: "Guests" };
-const STATE_FILTERS = { "": "Any status", active: "Active", deactivated: "Deactivated" };
+const ROLE_FILTERS = {
+  "": t("All roles"),
+  owner: t("Owners"),
+  admin: t("Administrators"),
+  member: t("Members"),
+  guest: t("Guests"),
+};
+const STATE_FILTERS = { "": t("Any status"), active: t("Active"), deactivated: t("Deactivated") };
 
 interface Person {
   id: string;
@@ -46,7 +52,7 @@ function changeRole(person: Person, update: Update): void {
   const offered = Object.entries(ROLES).filter(([role]) => role !== "owner" || isOwner.value);
   const body = (
     <fieldset>
-      <legend class="visually-hidden">Role</legend>
+      <legend class="visually-hidden">{t("Role")}</legend>
       {offered.map(([role, texts]) => {
         const isCurrent = role === person.role;
         return (
@@ -61,30 +67,35 @@ function changeRole(person: Person, update: Update): void {
           />
         );
       })}
-      {person.id === myId() && <p class="note">If you lower your own role, you cannot raise it again yourself.</p>}
+      {person.id === myId() && (
+        <p class="note">{t("If you lower your own role, you cannot raise it again yourself.")}</p>
+      )}
     </fieldset>
   );
-  ask({ title: `Role of ${nameOf(person)}`, body, submit: "Save", done: "Role changed" }, async ({ role }) =>
-    update(await admin<Partial<Person>>("user.role", { user: person.id, role })),
+  ask(
+    { title: t("Role of {person}", { person: nameOf(person) }), body, submit: t("Save"), done: t("Role changed") },
+    async ({ role }) => update(await admin<Partial<Person>>("user.role", { user: person.id, role })),
   );
 }
 
 function rename(person: Person, update: Update): void {
   const body = (
     <>
-      <Field label="Full name" name="real_name" defaultValue={person.real_name} required autofocus />
-      <Field label="Display name (optional)" name="display_name" defaultValue={person.display_name} />
+      <Field label={t("Full name")} name="real_name" defaultValue={person.real_name} required autofocus />
+      <Field label={t("Display name (optional)")} name="display_name" defaultValue={person.display_name} />
     </>
   );
-  ask({ title: `Rename ${nameOf(person)}`, body, submit: "Save" }, async (names) => {
+  ask({ title: t("Rename {person}", { person: nameOf(person) }), body, submit: t("Save") }, async (names) => {
     await admin("user.rename", { user: person.id, ...names });
     update(names);
   });
 }
 
 function transfer(person: Person, reload: () => void): void {
-  const body = `${nameOf(person)} becomes an owner, and you become an administrator. Only an owner can undo this.`;
-  ask({ title: "Transfer ownership?", body, submit: "Transfer ownership", look: "danger" }, () =>
+  const body = t("{person} becomes an owner, and you become an administrator. Only an owner can undo this.", {
+    person: nameOf(person),
+  });
+  ask({ title: t("Transfer ownership?"), body, submit: t("Transfer ownership"), look: "danger" }, () =>
     admin("workspace.transfer", { to: person.id }).then(reload),
   );
 }
@@ -92,12 +103,12 @@ function transfer(person: Person, reload: () => void): void {
 function erase(person: Person, reload: () => void): void {
   show(
     <DeletionDialog
-      title={`Erase ${nameOf(person)}`}
-      effect="Their profile and credentials are removed for good. What you keep is shown as from “Deleted user”."
+      title={t("Erase {person}", { person: nameOf(person) })}
+      effect={t("Their profile and credentials are removed for good. What you keep is shown as from “Deleted user”.")}
       verb="user.erase"
       args={{ user: person.id }}
-      options={{ messages: "Also delete their messages", files: "Also delete their files" }}
-      submit="Erase"
+      options={{ messages: t("Also delete their messages"), files: t("Also delete their files") }}
+      submit={t("Erase")}
       onChange={reload}
     />,
   );
@@ -114,11 +125,13 @@ interface Account {
 function SignInDetails({ person }: { person: Person }) {
   const { value, placeholder } = useAdmin<Account>("user.account", { user: person.id });
   const facts = value && {
-    "User name": person.name,
-    "Links go to": value.mail_to ? `${value.mail_to}${value.email_verified ? "" : " (not verified)"}` : "No address",
-    Password: value.has_password ? "Set" : "Not set",
-    "Two-factor sign-in": value.two_factor ? "On" : "Off",
-    "Signed in": plural(value.sessions, "browser"),
+    [t("User name")]: person.name,
+    [t("Links go to")]: value.mail_to
+      ? `${value.mail_to}${value.email_verified ? "" : ` ${t("(not verified)")}`}`
+      : t("No address"),
+    [t("Password")]: value.has_password ? t("Set") : t("Not set"),
+    [t("Two-factor sign-in")]: value.two_factor ? t("On") : t("Off"),
+    [t("Signed in")]: tn("{count} browser", "{count} browsers", value.sessions),
   };
   return <Dialog label={nameOf(person)}>{facts ? <Facts of={facts} /> : placeholder}</Dialog>;
 }
@@ -129,22 +142,30 @@ function signInActions(person: Person): Actions {
     label,
     act: () => ask({ title: `${label}?`, body, submit: label, done }, () => admin(verb, { user: person.id })),
   });
-  const link = `${name} gets a one-time link by email, with which they can sign in and set a new password.`;
-  const sessions = `${name} is signed out of every browser, and can sign in again.`;
-  const twoFactor = `The authenticator and recovery codes of ${name} stop working. Make sure that they asked for this.`;
+  const link = t("{name} gets a one-time link by email, with which they can sign in and set a new password.", { name });
+  const sessions = t("{name} is signed out of every browser, and can sign in again.", { name });
+  const twoFactor = t(
+    "The authenticator and recovery codes of {name} stop working. Make sure that they asked for this.",
+    { name },
+  );
   return [
-    { icon: Mail, ...confirmed("Send a sign-in link", "user.send_link", link, "Link sent") },
-    { icon: LogOut, ...confirmed("End sessions", "user.end_sessions", sessions, "Sessions ended") },
-    { icon: ShieldOff, ...confirmed("Reset two-factor", "user.reset_two_factor", twoFactor, "Two-factor was reset") },
+    { icon: Mail, ...confirmed(t("Send a sign-in link"), "user.send_link", link, t("Link sent")) },
+    { icon: LogOut, ...confirmed(t("End sessions"), "user.end_sessions", sessions, t("Sessions ended")) },
+    {
+      icon: ShieldOff,
+      ...confirmed(t("Reset two-factor"), "user.reset_two_factor", twoFactor, t("Two-factor was reset")),
+    },
   ];
 }
 
 function setDeactivated(person: Person, deactivated: boolean, update: Update): void {
-  const submit = deactivated ? "Deactivate" : "Reactivate";
+  const submit = deactivated ? t("Deactivate") : t("Reactivate");
   const body = deactivated
-    ? "They are signed out, and their password and tokens stop working. Their messages and files stay."
-    : "They can use the workspace again. Send them a sign-in link afterwards, because their password is gone.";
-  ask({ title: `${submit} ${nameOf(person)}?`, body, submit, look: deactivated ? "danger" : undefined }, async () => {
+    ? t("They are signed out, and their password and tokens stop working. Their messages and files stay.")
+    : t("They can use the workspace again. Send them a sign-in link afterwards, because their password is gone.");
+  const name = nameOf(person);
+  const title = deactivated ? t("Deactivate {name}?", { name }) : t("Reactivate {name}?", { name });
+  ask({ title, body, submit, look: deactivated ? "danger" : undefined }, async () => {
     await admin(deactivated ? "user.deactivate" : "user.reactivate", { user: person.id });
     update({ deactivated });
   });
@@ -154,32 +175,32 @@ function actionsFor(person: Person, update: Update, reload: () => void): Actions
   if (person.erased || (person.role === "owner" && !isOwner.value)) return [];
   const isOther = person.id !== myId();
   const isBelowOwner = isOwner.value && person.role !== "owner";
-  const erasure = isBelowOwner && { label: "Erase", icon: Trash, isDanger: true, act: () => erase(person, reload) };
+  const erasure = isBelowOwner && { label: t("Erase"), icon: Trash, isDanger: true, act: () => erase(person, reload) };
   const toggle = () => setDeactivated(person, !person.deactivated, update);
-  if (person.deactivated) return [{ label: "Reactivate", icon: UserCheck, act: toggle }, erasure];
+  if (person.deactivated) return [{ label: t("Reactivate"), icon: UserCheck, act: toggle }, erasure];
   return [
-    { label: "Change role", icon: Shield, act: () => changeRole(person, update) },
-    { label: "Rename", icon: Pencil, act: () => rename(person, update) },
-    { label: "Sign-in details", icon: Info, act: () => show(<SignInDetails person={person} />) },
+    { label: t("Change role"), icon: Shield, act: () => changeRole(person, update) },
+    { label: t("Rename"), icon: Pencil, act: () => rename(person, update) },
+    { label: t("Sign-in details"), icon: Info, act: () => show(<SignInDetails person={person} />) },
     ...(isOther ? signInActions(person) : []),
-    isBelowOwner && { label: "Transfer ownership", icon: Crown, act: () => transfer(person, reload) },
-    isOther && { label: "Deactivate", icon: UserX, isDanger: true, act: toggle },
+    isBelowOwner && { label: t("Transfer ownership"), icon: Crown, act: () => transfer(person, reload) },
+    isOther && { label: t("Deactivate"), icon: UserX, isDanger: true, act: toggle },
     erasure,
   ];
 }
 
 const COLUMNS = {
-  Name: (person: Person) => (
+  [t("Name")]: (person: Person) => (
     <Named
       name={nameOf(person)}
       detail={`@${person.name}${person.id === myId() ? " · you" : ""}`}
       picture={<Avatar id={person.id} size={32} />}
     />
   ),
-  Email: (person: Person) => person.email,
-  Role: ({ role, deactivated, erased }: Person) =>
+  [t("Email")]: (person: Person) => person.email,
+  [t("Role")]: ({ role, deactivated, erased }: Person) =>
     deactivated ? (
-      <Badge look="bad">{erased ? "Erased" : "Deactivated"}</Badge>
+      <Badge look="bad">{erased ? t("Erased") : t("Deactivated")}</Badge>
     ) : (
       <Badge look={role === "owner" || role === "admin" ? "warn" : ""}>{ROLES[role].label}</Badge>
     ),
@@ -219,16 +240,16 @@ export function People() {
     (!role || person.role === role) && (!state || person.deactivated === (state === "deactivated"));
   return (
     <Section
-      title={plural(all.filter((person) => !person.deactivated).length, "active person", "active people")}
-      hint="No role gives access to other people’s private conversations."
+      title={tn("{count} active person", "{count} active people", all.filter((person) => !person.deactivated).length)}
+      hint={t("No role gives access to other people’s private conversations.")}
       actions={
         <Button look="primary" icon={UserPlus} onClick={() => show(<Invitations />)}>
-          Invite people
+          {t("Invite people")}
         </Button>
       }
     >
       <Table
-        label="People"
+        label={t("People")}
         rows={all.filter(isShown)}
         filter={role + state}
         isCut={value.isCut}
@@ -238,11 +259,11 @@ export function People() {
         actions={(person) => actionsFor(person, updater(person), reload)}
         tools={
           <>
-            <SelectField label="Filter by role" isBare options={ROLE_FILTERS} onPick={setRole} />
-            <SelectField label="Filter by status" isBare options={STATE_FILTERS} onPick={setState} />
+            <SelectField label={t("Filter by role")} isBare options={ROLE_FILTERS} onPick={setRole} />
+            <SelectField label={t("Filter by status")} isBare options={STATE_FILTERS} onPick={setState} />
           </>
         }
-        empty="Nobody matches these filters."
+        empty={t("Nobody matches these filters.")}
       />
     </Section>
   );

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { isOwner } from "../state/rights";
 import { Button, Field } from "../ui/controls";
+import { midSentence, t } from "../ui/i18n";
 import { admin, useAdmin } from "./commands";
 import { ask, Section, Toggle } from "./parts";
 import { periodInWords } from "./periods";
@@ -27,8 +28,8 @@ function PeriodFields({ subject, setting, choices }: PeriodProps) {
   return (
     <>
       <fieldset>
-        <legend>Keep them</legend>
-        {Object.entries({ ...choices, days: "For a number of days" }).map(([value, label]) => (
+        <legend>{t("Keep them")}</legend>
+        {Object.entries({ ...choices, days: t("For a number of days") }).map(([value, label]) => (
           <Toggle
             key={value}
             type="radio"
@@ -40,11 +41,14 @@ function PeriodFields({ subject, setting, choices }: PeriodProps) {
         ))}
       </fieldset>
       {choice === "days" && (
-        <Field label="Days" name="days" type="number" min={1} max={DAYS_MAX} required defaultValue={days} />
+        <Field label={t("Days")} name="days" type="number" min={1} max={DAYS_MAX} required defaultValue={days} />
       )}
       {choice !== "forever" && (
         <div class="callout">
-          <Toggle required label={`I understand that older ${subject.toLowerCase()} are deleted permanently.`} />
+          <Toggle
+            required
+            label={t("I understand that older {subject} are deleted permanently.", { subject: midSentence(subject) })}
+          />
         </div>
       )}
     </>
@@ -54,18 +58,20 @@ function PeriodFields({ subject, setting, choices }: PeriodProps) {
 function Period(props: PeriodProps & { hint: string }) {
   const { subject, setting, inForce, hint, save } = props;
   const change = () =>
-    ask({ title: subject, body: <PeriodFields {...props} />, submit: "Save" }, ({ choice = "", days }) =>
+    ask({ title: subject, body: <PeriodFields {...props} />, submit: t("Save") }, ({ choice = "", days }) =>
       save(days ? `${Number(days)}d` : choice),
     );
   return (
     <Section title={subject} hint={hint}>
       <div class="admin-card toolbar">
         <p class="grow">
-          <strong>Kept {inForce === "forever" ? inForce : `for ${periodInWords(inForce)}`}</strong>
-          {setting === "default" && <small>This is the server’s default.</small>}
-          {!isOwner.value && <small>Only an owner can change this.</small>}
+          <strong>
+            {inForce === "forever" ? t("Kept forever") : t("Kept for {period}", { period: periodInWords(inForce) })}
+          </strong>
+          {setting === "default" && <small>{t("This is the server’s default.")}</small>}
+          {!isOwner.value && <small>{t("Only an owner can change this.")}</small>}
         </p>
-        {isOwner.value && <Button onClick={change}>Change</Button>}
+        {isOwner.value && <Button onClick={change}>{t("Change")}</Button>}
       </div>
     </Section>
   );
@@ -79,19 +85,21 @@ export function Retention() {
   return (
     <>
       <Period
-        subject="Messages and files"
-        hint="This applies to every conversation, also to private ones and to pinned messages. Backups are not changed."
+        subject={t("Messages and files")}
+        hint={t(
+          "This applies to every conversation, also to private ones and to pinned messages. Backups are not changed.",
+        )}
         setting={content.value.retention}
         inForce={content.value.in_force}
-        choices={{ forever: "Forever", default: "As long as the server’s default" }}
+        choices={{ forever: t("Forever"), default: t("As long as the server’s default") }}
         save={(period) => admin("retention.set", { period }).then(content.reload)}
       />
       <Period
-        subject="Audit entries"
-        hint="The record of sign-ins and administrative actions."
+        subject={t("Audit entries")}
+        hint={t("The record of sign-ins and administrative actions.")}
         setting={audit.value.period}
         inForce={audit.value.period}
-        choices={{ forever: "Forever" }}
+        choices={{ forever: t("Forever") }}
         save={(period) => admin("audit.retention.set", { period }).then(audit.reload)}
       />
     </>

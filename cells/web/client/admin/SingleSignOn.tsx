@@ -5,7 +5,8 @@ import { LinkForm } from "../screens/SingleSignOn";
 import { myId, session } from "../state/http";
 import { isOwner } from "../state/rights";
 import { Button, Field, Form } from "../ui/controls";
-import { dateAndTime, plural } from "../ui/format";
+import { dateAndTime } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { Dialog, show, toast } from "../ui/overlay";
 import { Empty } from "../ui/states";
 import { admin, useAdmin, useList } from "./commands";
@@ -36,52 +37,54 @@ function ProviderForm({ provider, redirect_url, reload }: Props) {
   const save = async ({ domains = "", create_accounts, ...rest }: Record<string, string>) => {
     const domain = domains.split(/[\s,@]+/).filter(Boolean);
     await admin("sso.set", { ...rest, domain, create_accounts: Boolean(create_accounts) });
-    toast("The provider is saved.");
+    toast(t("The provider is saved."));
     reload();
   };
-  const body = "People stay signed in. Next time they need a password or a sign-in link.";
+  const body = t("People stay signed in. Next time they need a password or a sign-in link.");
   const remove = () =>
-    ask({ title: "Turn off single sign-on?", body, submit: "Turn off", look: "danger" }, () =>
+    ask({ title: t("Turn off single sign-on?"), body, submit: t("Turn off"), look: "danger" }, () =>
       admin("sso.remove").then(reload),
     );
   return (
     <Section
-      title="Identity provider"
-      hint="Register an OpenID Connect web application with this redirect URL at your provider, then enter its details."
-      actions={provider && <Button onClick={remove}>Turn off</Button>}
+      title={t("Identity provider")}
+      hint={t(
+        "Register an OpenID Connect web application with this redirect URL at your provider, then enter its details.",
+      )}
+      actions={provider && <Button onClick={remove}>{t("Turn off")}</Button>}
     >
-      <Form key={provider?.issuer} submit="Save provider" onSubmit={save}>
-        <CopyField label="Redirect URL" value={redirect_url} />
+      <Form key={provider?.issuer} submit={t("Save provider")} onSubmit={save}>
+        <CopyField label={t("Redirect URL")} value={redirect_url} />
         <Field
-          label="Issuer URL"
+          label={t("Issuer URL")}
           name="issuer"
           type="url"
           required
           defaultValue={provider?.issuer}
-          hint={provider ? "With another issuer, everyone has to link their account again." : undefined}
+          hint={provider ? t("With another issuer, everyone has to link their account again.") : undefined}
         />
-        <Field label="Client ID" name="client_id" required autocomplete="off" defaultValue={provider?.client_id} />
+        <Field label={t("Client ID")} name="client_id" required autocomplete="off" defaultValue={provider?.client_id} />
         <Field
-          label="Client secret"
+          label={t("Client secret")}
           name="client_secret"
           type="password"
           autocomplete="new-password"
           hint={
-            provider?.has_secret ? "A secret is stored. Enter it again only for a new issuer or client." : undefined
+            provider?.has_secret ? t("A secret is stored. Enter it again only for a new issuer or client.") : undefined
           }
         />
-        <Field label="Name on the sign-in button" name="label" maxLength={40} defaultValue={provider?.label} />
+        <Field label={t("Name on the sign-in button")} name="label" maxLength={40} defaultValue={provider?.label} />
         <Toggle
-          label="Create accounts at the first sign-in"
+          label={t("Create accounts at the first sign-in")}
           name="create_accounts"
           defaultChecked={provider?.create_accounts}
         />
         <Field
-          label="Email domains for new accounts"
+          label={t("Email domains for new accounts")}
           name="domains"
           placeholder="example.com, example.org"
           defaultValue={provider?.domains.join(", ")}
-          hint="Without a domain, anyone whom the provider signs in can join. Name one if your provider is public."
+          hint={t("Without a domain, anyone whom the provider signs in can join. Name one if your provider is public.")}
         />
       </Form>
     </Section>
@@ -91,39 +94,56 @@ function ProviderForm({ provider, redirect_url, reload }: Props) {
 function Requirement({ provider, people, reload }: { provider: Provider; people: Person[]; reload(): void }) {
   const unlinked = people.filter((person) => !person.linked);
   const set = () => admin("sso.set", { required: !provider.required }).then(reload);
-  const remedy = session.value?.has_mail ? "in Settings, or by email when they next sign in" : "before they sign out";
+  const remedy = session.value?.has_mail
+    ? t("in Settings, or by email when they next sign in")
+    : t("before they sign out");
   const body = (
     <>
-      <p>Passwords and sign-in links will work only for owners, and invitations stop working. Nobody is signed out.</p>
+      <p>
+        {t(
+          "Passwords and sign-in links will work only for owners, and invitations stop working. Nobody is signed out.",
+        )}
+      </p>
       {unlinked.length > 0 && (
         <p class="callout">
-          {plural(unlinked.length, "person", "people")} must still link their account {remedy}.
+          {tn(
+            "{count} person must still link their account {remedy}.",
+            "{count} people must still link their account {remedy}.",
+            unlinked.length,
+            { remedy },
+          )}
         </p>
       )}
-      {!session.value?.has_password && <p class="callout">Set a password, in case the provider is ever down.</p>}
+      {!session.value?.has_password && <p class="callout">{t("Set a password, in case the provider is ever down.")}</p>}
     </>
   );
   if (provider.required) {
-    const body = "Passwords, sign-in links and invitations will work again.";
-    const lift = () => ask({ title: "Make single sign-on optional?", body, submit: "Make optional" }, set);
-    const hint = "Only owners can sign in with a password or a link.";
+    const body = t("Passwords, sign-in links and invitations will work again.");
+    const lift = () => ask({ title: t("Make single sign-on optional?"), body, submit: t("Make optional") }, set);
+    const hint = t("Only owners can sign in with a password or a link.");
     return (
-      <Section title="Single sign-on is required" hint={hint} actions={<Button onClick={lift}>Make optional</Button>} />
+      <Section
+        title={t("Single sign-on is required")}
+        hint={hint}
+        actions={<Button onClick={lift}>{t("Make optional")}</Button>}
+      />
     );
   }
   const link = () =>
     show(
-      <Dialog label="Link your account">
+      <Dialog label={t("Link your account")}>
         <LinkForm provider={provider} />
       </Dialog>,
     );
-  const enforce = () => ask({ title: "Require single sign-on?", body, submit: "Require" }, set);
+  const enforce = () => ask({ title: t("Require single sign-on?"), body, submit: t("Require") }, set);
   const isUntried = unlinked.some(({ id }) => id === myId());
   return (
     <Section
-      title="Single sign-on is optional"
-      hint={isUntried ? "Link your own account to try the provider. Then you can require it." : "Passwords also work."}
-      actions={<Button onClick={isUntried ? link : enforce}>{isUntried ? "Link my account" : "Require"}</Button>}
+      title={t("Single sign-on is optional")}
+      hint={
+        isUntried ? t("Link your own account to try the provider. Then you can require it.") : t("Passwords also work.")
+      }
+      actions={<Button onClick={isUntried ? link : enforce}>{isUntried ? t("Link my account") : t("Require")}</Button>}
     />
   );
 }
@@ -132,26 +152,32 @@ function People({ provider, reload }: { provider: Provider; reload(): void }) {
   const people = useList<Person>("sso.people", "people");
   if (!people.value) return people.placeholder;
   const rows = [...people.value.rows].sort((a, b) => +a.linked - +b.linked || a.name.localeCompare(b.name));
-  const body = "They stay signed in, but cannot use the provider until they link their account again.";
+  const body = t("They stay signed in, but cannot use the provider until they link their account again.");
   const unlink = ({ id, name }: Person) =>
-    ask({ title: `Unlink ${name}?`, body, submit: "Unlink", look: "danger" }, () =>
+    ask({ title: t("Unlink {name}?", { name }), body, submit: t("Unlink"), look: "danger" }, () =>
       admin("sso.unlink", { user: id }).then(people.reload),
     );
   return (
     <>
       <Requirement provider={provider} people={rows} reload={reload} />
-      <Section title="Linked accounts" hint="People link their own accounts in Settings. You cannot do it for them.">
+      <Section
+        title={t("Linked accounts")}
+        hint={t("People link their own accounts in Settings. You cannot do it for them.")}
+      >
         <Table
-          label="Accounts"
+          label={t("Accounts")}
           rows={rows}
           columns={{
-            Name: (row) => <Named name={row.real_name || row.name} detail={`@${row.name}`} />,
-            Status: (row) => (row.linked ? <Badge look="good">Linked</Badge> : <Badge>Not linked</Badge>),
+            [t("Name")]: (row) => <Named name={row.real_name || row.name} detail={`@${row.name}`} />,
+            [t("Status")]: (row) =>
+              row.linked ? <Badge look="good">{t("Linked")}</Badge> : <Badge>{t("Not linked")}</Badge>,
           }}
           name={(row) => row.name}
           words={(row) => `${row.name} ${row.real_name}`}
-          actions={(row) => [row.linked && { label: "Unlink", icon: Unlink, isDanger: true, act: () => unlink(row) }]}
-          empty="No accounts"
+          actions={(row) => [
+            row.linked && { label: t("Unlink"), icon: Unlink, isDanger: true, act: () => unlink(row) },
+          ]}
+          empty={t("No accounts")}
         />
       </Section>
     </>
@@ -159,27 +185,32 @@ function People({ provider, reload }: { provider: Provider; reload(): void }) {
 }
 
 function Provisioning({ scim_url, scim_token_created_us: createdUs, reload }: Props) {
-  const submit = createdUs ? "Replace token" : "Create token";
-  const body = `Its holder can add, change and deactivate people.${createdUs ? " The current token stops working." : ""}`;
+  const submit = createdUs ? t("Replace token") : t("Create token");
+  const body = createdUs
+    ? t("Its holder can add, change and deactivate people. The current token stops working.")
+    : t("Its holder can add, change and deactivate people.");
   const create = () =>
-    ask({ title: "New SCIM token", body, submit }, async () => {
-      showSecrets("SCIM token", { Token: (await admin<{ token: string }>("scim.token.create")).token });
+    ask({ title: t("New SCIM token"), body, submit }, async () => {
+      showSecrets(t("SCIM token"), { [t("Token")]: (await admin<{ token: string }>("scim.token.create")).token });
       reload();
     });
   const revoke = () =>
-    ask({ title: "Revoke the SCIM token?", body: "Accounts and groups stay.", submit: "Revoke", look: "danger" }, () =>
-      admin("scim.token.revoke").then(reload),
+    ask(
+      { title: t("Revoke the SCIM token?"), body: t("Accounts and groups stay."), submit: t("Revoke"), look: "danger" },
+      () => admin("scim.token.revoke").then(reload),
     );
   return (
-    <Section title="Provisioning" hint="With SCIM, your directory keeps people and user groups up to date.">
+    <Section title={t("Provisioning")} hint={t("With SCIM, your directory keeps people and user groups up to date.")}>
       <div class="form">
         <CopyField label="SCIM URL" value={scim_url} />
         <small class="muted">
-          {createdUs ? `The token was created on ${dateAndTime(createdUs)}.` : "There is no token."}
+          {createdUs
+            ? t("The token was created on {time}.", { time: dateAndTime(createdUs) })
+            : t("There is no token.")}
         </small>
         <div class="toolbar">
           <Button onClick={create}>{submit}</Button>
-          {createdUs && <Button onClick={revoke}>Revoke token</Button>}
+          {createdUs && <Button onClick={revoke}>{t("Revoke token")}</Button>}
         </div>
       </div>
     </Section>
@@ -199,4 +230,4 @@ function Sections() {
 }
 
 export const SingleSignOnPage = () =>
-  isOwner.value ? <Sections /> : <Empty icon={KeyRound} title="Only owners manage single sign-on" />;
+  isOwner.value ? <Sections /> : <Empty icon={KeyRound} title={t("Only owners manage single sign-on")} />;

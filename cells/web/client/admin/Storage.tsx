@@ -4,7 +4,8 @@ import { Gauge } from "lucide";
 import { Avatar } from "../messages/Avatar";
 import { displayName } from "../state/users";
 import { Button, Field } from "../ui/controls";
-import { fileSize, plural } from "../ui/format";
+import { fileSize } from "../ui/format";
+import { t, tn, tx } from "../ui/i18n";
 import { admin, useAdmin } from "./commands";
 import { ask, Badge, Named, Progress, Section } from "./parts";
 import { Table } from "./Table";
@@ -26,16 +27,20 @@ type Person = Usage & { user: string; name: string };
 
 function Warning({ bytes, quota }: { bytes: number; quota: Quota }) {
   if (typeof quota !== "number" || bytes < quota * NEARLY_FULL) return null;
-  return bytes < quota ? <Badge look="warn">Nearly full</Badge> : <Badge look="bad">Full</Badge>;
+  return bytes < quota ? <Badge look="warn">{t("Nearly full")}</Badge> : <Badge look="bad">{t("Full")}</Badge>;
 }
 
 /** Asks for one person's quota or, without `user`, for the default. */
 function editQuota(quota: Quota, reload: () => void, user?: string): void {
   const initial = typeof quota === "number" ? fileSize(quota) : user && quota === "unlimited" ? quota : "";
-  const hint = `A size such as 500 MB or 5 GB${user ? ", or “unlimited”" : ""}. Leave it empty for ${user ? "the default" : "no limit"}. A lower quota deletes no files.`;
-  const body = <Field label="Quota" name="bytes" defaultValue={initial} hint={hint} autocomplete="off" />;
-  const title = `Quota for ${user ? displayName(user) : "each person"}`;
-  ask({ title, body, submit: "Save", done: "Quota saved" }, ({ bytes }) =>
+  const hint = user
+    ? t(
+        "A size such as 500 MB or 5 GB, or “unlimited”. Leave it empty for the default. A lower quota deletes no files.",
+      )
+    : t("A size such as 500 MB or 5 GB. Leave it empty for no limit. A lower quota deletes no files.");
+  const body = <Field label={t("Quota")} name="bytes" defaultValue={initial} hint={hint} autocomplete="off" />;
+  const title = user ? t("Quota for {name}", { name: displayName(user) }) : t("Quota for each person");
+  ask({ title, body, submit: t("Save"), done: t("Quota saved") }, ({ bytes }) =>
     admin("storage.user_quota", { user, bytes: bytes?.trim() || "default" }).then(reload),
   );
 }
@@ -48,54 +53,65 @@ export function Storage() {
     const own = person.quota === "default" ? user_quota : person.quota;
     return (
       <>
-        {typeof own === "number" ? `Up to ${fileSize(own)}` : "No limit"}{" "}
-        {person.quota !== "default" && <Badge>Custom</Badge>}
+        {typeof own === "number" ? t("Up to {size}", { size: fileSize(own) }) : t("No limit")}{" "}
+        {person.quota !== "default" && <Badge>{t("Custom")}</Badge>}
         <Warning bytes={person.bytes} quota={own} />
       </>
     );
   };
-  const rule = typeof user_quota === "number" ? `each may store ${fileSize(user_quota)}` : "there is no limit for each";
+  const rule =
+    typeof user_quota === "number"
+      ? t("By default, each may store {size}.", { size: fileSize(user_quota) })
+      : t("By default, there is no limit for each.");
   return (
     <>
-      <Section title="Workspace" hint="Only the server's operator can change the workspace's quota.">
+      <Section title={t("Workspace")} hint={t("Only the server's operator can change the workspace's quota.")}>
         <p>
-          <strong>{fileSize(bytes)}</strong> in {plural(files, "file")}
-          {quota === "unlimited" && ", with no quota"} <Warning bytes={bytes} quota={quota} />
+          {tx("{size} in {amount}", {
+            size: <strong>{fileSize(bytes)}</strong>,
+            amount: tn("{count} file", "{count} files", files),
+          })}
+          {quota === "unlimited" && `, ${t("with no quota")}`} <Warning bytes={bytes} quota={quota} />
         </p>
         {typeof quota === "number" && (
           <Progress
-            label={`${fileSize(Math.max(0, quota - bytes))} of ${fileSize(quota)} free`}
+            label={t("{size} of {quota} free", { size: fileSize(Math.max(0, quota - bytes)), quota: fileSize(quota) })}
             done={bytes}
             total={quota || 1}
           />
         )}
       </Section>
       <Section
-        title="People and bots"
-        hint={`By default, ${rule}.${users.length >= USERS_MAX ? ` These ${USERS_MAX} store the most.` : ""}`}
+        title={t("People and bots")}
+        hint={users.length < USERS_MAX ? rule : `${rule} ${t("These {count} store the most.", { count: USERS_MAX })}`}
         actions={
           <Button icon={Gauge} onClick={() => editQuota(user_quota, reload)}>
-            Set default quota
+            {t("Set default quota")}
           </Button>
         }
       >
         <Table
-          label="People"
+          label={t("People")}
           rows={users}
           name={({ name }) => name}
           words={({ user, name }) => `${name} ${displayName(user)}`}
           columns={{
-            Name: ({ user, name }) => (
+            [t("Name")]: ({ user, name }) => (
               <Named name={displayName(user)} detail={`@${name}`} picture={<Avatar id={user} size={32} />} />
             ),
-            Used: (person) =>
-              person.files ? `${fileSize(person.bytes)} in ${plural(person.files, "file")}` : "No files",
-            Quota: quotaCell,
+            [t("Used")]: (person) =>
+              person.files
+                ? t("{size} in {amount}", {
+                    size: fileSize(person.bytes),
+                    amount: tn("{count} file", "{count} files", person.files),
+                  })
+                : t("No files"),
+            [t("Quota")]: quotaCell,
           }}
           actions={(person) => [
-            { label: "Set quota", icon: Gauge, act: () => editQuota(person.quota, reload, person.user) },
+            { label: t("Set quota"), icon: Gauge, act: () => editQuota(person.quota, reload, person.user) },
           ]}
-          empty="Nobody is here yet."
+          empty={t("Nobody is here yet.")}
         />
       </Section>
     </>

@@ -5,6 +5,7 @@ import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ranked } from "../ui/choices";
 import { IconButton, SearchField } from "../ui/controls";
+import { midSentence, t } from "../ui/i18n";
 import { type MenuItem, moveFocus, showMenu } from "../ui/overlay";
 import type { Listing } from "./commands";
 
@@ -37,7 +38,7 @@ export const sortedBy = <Row,>(rows: Row[], name: (row: Row) => string) =>
   [...rows].sort((a, b) => collator.compare(name(a), name(b)));
 
 function RowMenu({ name, actions }: { name: string; actions: Actions }) {
-  const label = `Actions for ${name}`;
+  const label = t("Actions for {name}", { name });
   const open = (event: Event) => showMenu(event, label, actions);
   return (
     <td class="row-menu">
@@ -56,7 +57,7 @@ function Rows<Row>({ label, rows, columns, name, actions }: TableProps<Row>) {
           ))}
           {actions && (
             <th>
-              <span class="visually-hidden">Actions</span>
+              <span class="visually-hidden">{t("Actions")}</span>
             </th>
           )}
         </tr>
@@ -99,7 +100,7 @@ export function Table<Row>(props: TableProps<Row>) {
         <div class="toolbar">
           {words && (
             <SearchField
-              label={`Search ${label.toLowerCase()}`}
+              label={t("Search {label}", { label: midSentence(label) })}
               value={query}
               onText={(text) => setView({ query: text, page: 0 })}
             />
@@ -107,19 +108,21 @@ export function Table<Row>(props: TableProps<Row>) {
           {tools}
         </div>
       )}
-      {props.isCut && <p class="callout">This list is too long to load whole. The command line lists the rest.</p>}
+      {props.isCut && (
+        <p class="callout">{t("This list is too long to load whole. The command line lists the rest.")}</p>
+      )}
       {shown.length > 0 ? (
         <Rows {...props} rows={shown} />
       ) : (
         <p class="admin-empty" role="status">
-          {rows.length > 0 ? "Nothing matches your search." : props.empty}
+          {rows.length > 0 ? t("Nothing matches your search.") : props.empty}
         </p>
       )}
       {last > 0 && (
         <div class="admin-pager">
-          <span role="status">{`${from}–${to} of ${count}`}</span>
-          <IconButton icon={ChevronLeft} label="Previous page" disabled={current === 0} onClick={() => turn(-1)} />
-          <IconButton icon={ChevronRight} label="Next page" disabled={current === last} onClick={() => turn(1)} />
+          <span role="status">{t("{from}–{to} of {count}", { from, to, count })}</span>
+          <IconButton icon={ChevronLeft} label={t("Previous page")} disabled={current === 0} onClick={() => turn(-1)} />
+          <IconButton icon={ChevronRight} label={t("Next page")} disabled={current === last} onClick={() => turn(1)} />
         </div>
       )}
     </div>

@@ -6,6 +6,7 @@ import { myId } from "../state/http";
 import { displayName } from "../state/users";
 import { Button, Field } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
+import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { CurrentToken } from "./Apps";
 import { readChannels } from "./Channels";
@@ -14,7 +15,7 @@ import { ask, Emblem, Named, Section, SelectField, showSecrets } from "./parts";
 import { type Actions, Table } from "./Table";
 
 const NEW_BOT = "new";
-const KINDS = { user: "User token", bot: "Bot token", app: "App-level token" };
+const KINDS = { user: t("User token"), bot: t("Bot token"), app: t("App-level token") };
 
 interface Issued {
   id: string;
@@ -28,7 +29,7 @@ type Token = Issued & { kind: keyof typeof KINDS; scopes: string };
 async function bots() {
   const args = { role: "bot", state: "active", limit: 250 };
   const { rows } = await readList<{ id: string; name: string }>("user.list", "users", args);
-  const options = { [NEW_BOT]: "A new bot", ...Object.fromEntries(rows.map(({ id, name }) => [id, `@${name}`])) };
+  const options = { [NEW_BOT]: t("A new bot"), ...Object.fromEntries(rows.map(({ id, name }) => [id, `@${name}`])) };
   // If the step after the creation fails, the next attempt uses the same bot.
   const created = new Map<string, string>();
   const chosen = async ({ user, name = "" }: Record<string, string>) => {
@@ -45,7 +46,7 @@ function UserFields(props: { label: string; options: Record<string, string>; ask
     <>
       <SelectField label={props.label} name="user" options={props.options} onPick={setUser} />
       {user === NEW_BOT && (
-        <Field label="Name of the bot" name="name" required autocomplete="off" placeholder="alerts" />
+        <Field label={t("Name of the bot")} name="name" required autocomplete="off" placeholder="alerts" />
       )}
       {props.asksProof && user !== NEW_BOT && user !== myId() && <CurrentToken />}
     </>
@@ -57,19 +58,19 @@ async function createWebhook(reload: () => void): Promise<void> {
   const body = (
     <>
       <SelectField
-        label="Channel"
+        label={t("Channel")}
         name="channel"
         options={Object.fromEntries(channels.rows.map(({ id, name }) => [id, name]))}
       />
-      <UserFields label="Posts as" options={options} />
+      <UserFields label={t("Posts as")} options={options} />
     </>
   );
-  ask({ title: "Create a webhook", body, submit: "Create" }, async (values) => {
+  ask({ title: t("Create a webhook"), body, submit: t("Create") }, async (values) => {
     const { url } = await admin<{ url: string }>("webhook.create", {
       channel: values.channel,
       user: await chosen(values),
     });
-    showSecrets("Webhook created", { "Webhook URL": url });
+    showSecrets(t("Webhook created"), { [t("Webhook URL")]: url });
     reload();
   });
 }
@@ -78,46 +79,48 @@ async function createToken(reload: () => void): Promise<void> {
   const { options, chosen } = await bots();
   const body = (
     <>
-      <UserFields label="Acts as" options={{ ...options, [myId()]: "You" }} asksProof />
+      <UserFields label={t("Acts as")} options={{ ...options, [myId()]: t("You") }} asksProof />
       <Field
-        label="Scopes (optional)"
+        label={t("Scopes (optional)")}
         name="scopes"
         autocomplete="off"
         placeholder="chat:write, channels:read"
-        hint="Without scopes, the token has the default ones. The admin.* scopes must be named."
+        hint={t("Without scopes, the token has the default ones. The admin.* scopes must be named.")}
       />
     </>
   );
-  ask({ title: "Create a token", body, submit: "Create" }, async (values) => {
+  ask({ title: t("Create a token"), body, submit: t("Create") }, async (values) => {
     const scope = values.scopes?.split(/[\s,]+/).filter(Boolean);
     const args = { user: await chosen(values), scope, current_token: values.current_token || undefined };
-    showSecrets("Token created", { Token: (await admin<{ token: string }>("token.create", args)).token });
+    showSecrets(t("Token created"), { [t("Token")]: (await admin<{ token: string }>("token.create", args)).token });
     reload();
   });
 }
 
-function revocation(what: string, { id, user }: Issued, reload: () => void): Actions {
-  const body = `Programs that use this ${what} of ${displayName(user)} stop working at once.`;
+function revocation(what: "token" | "webhook", { id, user }: Issued, reload: () => void): Actions {
+  const name = displayName(user);
+  const [title, body] =
+    what === "token"
+      ? [t("Revoke the token?"), t("Programs that use this token of {name} stop working at once.", { name })]
+      : [t("Revoke the webhook?"), t("Programs that use this webhook of {name} stop working at once.", { name })];
   const act = () =>
-    ask({ title: `Revoke the ${what}?`, body, submit: "Revoke", look: "danger" }, () =>
-      admin("token.revoke", { token: id }).then(reload),
-    );
-  return [{ label: "Revoke", icon: Trash, isDanger: true, act }];
+    ask({ title, body, submit: t("Revoke"), look: "danger" }, () => admin("token.revoke", { token: id }).then(reload));
+  return [{ label: t("Revoke"), icon: Trash, isDanger: true, act }];
 }
 
 const holder = ({ user }: Issued) => displayName(user);
 const newestFirst = <Row extends Issued>(rows: Row[]) => [...rows].sort((a, b) => b.created - a.created);
 const Created = ({ created }: Issued) => dateAndTime(created * 1e6);
 const HOOK_COLUMNS = {
-  "Posts as": (hook: Hook) => <Named name={holder(hook)} picture={<Emblem of={Webhook} />} />,
-  Channel: (hook: Hook) => (hook.channel_name ? `#${hook.channel_name}` : "A private conversation"),
+  [t("Posts as")]: (hook: Hook) => <Named name={holder(hook)} picture={<Emblem of={Webhook} />} />,
+  [t("Channel")]: (hook: Hook) => (hook.channel_name ? `#${hook.channel_name}` : t("A private conversation")),
   Created,
 };
 const TOKEN_COLUMNS = {
-  "Acts as": (token: Token) => (
+  [t("Acts as")]: (token: Token) => (
     <Named name={holder(token)} detail={KINDS[token.kind]} picture={<Emblem of={KeyRound} />} />
   ),
-  Scopes: ({ scopes }: Token) => (scopes === "default" ? "Default scopes" : scopes.replaceAll(",", ", ")),
+  [t("Scopes")]: ({ scopes }: Token) => (scopes === "default" ? t("Default scopes") : scopes.replaceAll(",", ", ")),
   Created,
 };
 
@@ -127,48 +130,48 @@ export function Tokens() {
   return (
     <>
       <Section
-        title="Incoming webhooks"
-        hint="A webhook is a secret address through which a program posts to one channel."
+        title={t("Incoming webhooks")}
+        hint={t("A webhook is a secret address through which a program posts to one channel.")}
         actions={
           <Button icon={Plus} onClick={() => reporting(createWebhook(hooks.reload))}>
-            Create webhook
+            {t("Create webhook")}
           </Button>
         }
       >
         {hooks.value ? (
           <Table<Hook>
-            label="Webhooks"
+            label={t("Webhooks")}
             rows={newestFirst(hooks.value.rows)}
             isCut={hooks.value.isCut}
             columns={HOOK_COLUMNS}
             name={holder}
             words={(hook) => `${holder(hook)} ${hook.channel_name}`}
             actions={(hook) => revocation("webhook", hook, hooks.reload)}
-            empty="There are no webhooks yet."
+            empty={t("There are no webhooks yet.")}
           />
         ) : (
           hooks.placeholder
         )}
       </Section>
       <Section
-        title="API tokens"
-        hint="You can create a token for yourself or for a bot."
+        title={t("API tokens")}
+        hint={t("You can create a token for yourself or for a bot.")}
         actions={
           <Button icon={Plus} onClick={() => reporting(createToken(tokens.reload))}>
-            Create token
+            {t("Create token")}
           </Button>
         }
       >
         {tokens.value ? (
           <Table<Token>
-            label="Tokens"
+            label={t("Tokens")}
             rows={newestFirst(tokens.value.rows)}
             isCut={tokens.value.isCut}
             columns={TOKEN_COLUMNS}
             name={holder}
             words={(token) => `${holder(token)} ${token.scopes}`}
             actions={(token) => revocation("token", token, tokens.reload)}
-            empty="There are no tokens yet."
+            empty={t("There are no tokens yet.")}
           />
         ) : (
           tokens.placeholder

@@ -7,6 +7,7 @@ import { hasStopped, type Job, JobCard, useJobs } from "../screens/archives";
 import { explain } from "../state/errors";
 import { send } from "../state/uploads";
 import { Button } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { admin } from "./commands";
 import { ask, Progress, Section, Toggle } from "./parts";
@@ -21,35 +22,37 @@ function Exports({ jobs, reload }: Props) {
   const again = ({ id, all, files }: Job) => reporting(admin("archives.delete", { id }).then(() => start(all, files)));
   const body = (
     <>
-      <p>An export has everybody's profile and all public channels.</p>
-      <Toggle name="files" label="Include the contents of files" defaultChecked />
+      <p>{t("An export has everybody's profile and all public channels.")}</p>
+      <Toggle name="files" label={t("Include the contents of files")} defaultChecked />
       <Toggle
         name="all"
-        label="Include my private channels and direct messages"
-        hint="Conversations that you are not in are never included."
+        label={t("Include my private channels and direct messages")}
+        hint={t("Conversations that you are not in are never included.")}
       />
     </>
   );
   const open = () =>
-    ask({ title: "Export the workspace", body, submit: "Start export" }, ({ all, files }) => start(!!all, !!files));
+    ask({ title: t("Export the workspace"), body, submit: t("Start export") }, ({ all, files }) =>
+      start(!!all, !!files),
+    );
   const title = ({ all, files }: Job) =>
-    `Public channels${all ? " and your conversations" : ""}${files ? ", with files" : ""}`;
+    (all ? t("Public channels and your conversations") : t("Public channels")) + (files ? `, ${t("with files")}` : "");
   return (
     <Section
-      title="Export"
-      hint="A ZIP file in Slack's format. Only you can download it, for 24 hours."
+      title={t("Export")}
+      hint={t("A ZIP file in Slack's format. Only you can download it, for 24 hours.")}
       actions={
         <Button icon={Download} onClick={open}>
-          New export
+          {t("New export")}
         </Button>
       }
     >
-      {jobs.length === 0 && <p class="admin-empty">You have no recent exports.</p>}
+      {jobs.length === 0 && <p class="admin-empty">{t("You have no recent exports.")}</p>}
       {jobs.map((job) => (
         <JobCard key={job.id} job={job} title={title(job)} reload={reload}>
           {hasStopped(job) && (
             <Button look="small" onClick={() => again(job)}>
-              Run again
+              {t("Run again")}
             </Button>
           )}
         </JobCard>
@@ -64,29 +67,30 @@ function ImportCard({ job, reload }: { job: Job; reload(): void }) {
   const body = (
     <>
       <p>
-        This adds the archive's people, conversations and messages, and cannot be undone. It does not change the
-        profiles, roles or private conversations that are already here.
+        {t(
+          "This adds the archive's people, conversations and messages, and cannot be undone. It does not change the profiles, roles or private conversations that are already here.",
+        )}
       </p>
       <Toggle
         name="files"
-        label="Store the files"
-        hint="The server downloads those that the archive only links to."
+        label={t("Store the files")}
+        hint={t("The server downloads those that the archive only links to.")}
         defaultChecked
       />
     </>
   );
   const open = () =>
-    ask({ title: "Import this archive?", body, submit: "Start import" }, ({ files }) => start(false, !!files));
+    ask({ title: t("Import this archive?"), body, submit: t("Start import") }, ({ files }) => start(false, !!files));
   return (
-    <JobCard job={job} title={job.dry_run ? "Preview of an import" : "Import"} reload={reload}>
+    <JobCard job={job} title={job.dry_run ? t("Preview of an import") : t("Import")} reload={reload}>
       {hasStopped(job) && (
         <Button look="small" onClick={() => reporting(start(job.dry_run, job.files))}>
-          Run again
+          {t("Run again")}
         </Button>
       )}
       {job.state === "done" && (
         <Button look={job.dry_run ? "small primary" : "small"} onClick={open}>
-          {job.dry_run ? "Import" : "Run again"}
+          {job.dry_run ? t("Import") : t("Run again")}
         </Button>
       )}
     </JobCard>
@@ -117,26 +121,32 @@ function Imports({ jobs, reload }: Props) {
     reload();
   };
   const action = sending ? (
-    <Button onClick={() => sending.abort.abort()}>Cancel upload</Button>
+    <Button onClick={() => sending.abort.abort()}>{t("Cancel upload")}</Button>
   ) : (
     <Button icon={Upload} onClick={() => picker.current?.click()}>
-      Upload an archive
+      {t("Upload an archive")}
     </Button>
   );
   return (
     <Section
-      title="Import"
-      hint="Upload the ZIP file of an export from Slack or Waggle. You see a preview before anything changes."
+      title={t("Import")}
+      hint={t("Upload the ZIP file of an export from Slack or Waggle. You see a preview before anything changes.")}
       actions={action}
     >
       <input ref={picker} type="file" accept=".zip,application/zip" hidden onChange={picked} />
-      {sending && <Progress label={`Uploading ${sending.name}. Stay on this page.`} done={progress.value} total={1} />}
+      {sending && (
+        <Progress
+          label={t("Uploading {name}. Stay on this page.", { name: sending.name })}
+          done={progress.value}
+          total={1}
+        />
+      )}
       {error && (
         <p class="form-error" role="alert">
           {error}
         </p>
       )}
-      {jobs.length === 0 && !sending && <p class="admin-empty">You have no recent imports.</p>}
+      {jobs.length === 0 && !sending && <p class="admin-empty">{t("You have no recent imports.")}</p>}
       {jobs.map((job) => (
         <ImportCard key={job.id} job={job} reload={reload} />
       ))}

@@ -8,6 +8,7 @@ import { session } from "../state/http";
 import { isOwner } from "../state/rights";
 import { clearStorage } from "../state/storage";
 import { Button, Field, Form } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { show, toast } from "../ui/overlay";
 import { admin } from "./commands";
 import { DeletionDialog, Deletions } from "./deletion";
@@ -21,10 +22,10 @@ async function deleteWorkspace(confirm: string): Promise<void> {
   history.replaceState(null, "", "/");
   render(
     <Card>
-      <h1>The workspace is deleted</h1>
-      <p>Nobody can sign in to it any more. The server is now removing its messages and files.</p>
+      <h1>{t("The workspace is deleted")}</h1>
+      <p>{t("Nobody can sign in to it any more. The server is now removing its messages and files.")}</p>
       <a class="button" href="/">
-        Continue
+        {t("Continue")}
       </a>
     </Card>,
     document.getElementById("app") ?? document.body,
@@ -34,10 +35,10 @@ async function deleteWorkspace(confirm: string): Promise<void> {
 function confirmDeletion(): void {
   show(
     <DeletionDialog
-      title="Delete the workspace"
-      effect="Everyone is signed out, and all accounts, conversations and files are deleted."
+      title={t("Delete the workspace")}
+      effect={t("Everyone is signed out, and all accounts, conversations and files are deleted.")}
       verb="workspace.delete"
-      submit="Delete workspace"
+      submit={t("Delete workspace")}
       start={deleteWorkspace}
     />,
   );
@@ -45,22 +46,22 @@ function confirmDeletion(): void {
 
 export function WorkspacePage() {
   const team = session.value?.team;
-  const rename = (values: object) => admin("workspace.rename", values).then(() => toast("Workspace renamed"));
+  const rename = (values: object) => admin("workspace.rename", values).then(() => toast(t("Workspace renamed")));
   const name = (
     <Field
-      label="Workspace name"
+      label={t("Workspace name")}
       name="name"
       defaultValue={team?.name}
       required
       disabled={!isOwner.value}
-      hint={`People sign in to it as “${team?.domain}”. That changes with the name.`}
+      hint={t("People sign in to it as “{domain}”. That changes with the name.", { domain: team?.domain })}
     />
   );
   return (
     <>
-      <Section title="Name" hint={!isOwner.value && "Only an owner can rename or delete the workspace."}>
+      <Section title={t("Name")} hint={!isOwner.value && t("Only an owner can rename or delete the workspace.")}>
         {isOwner.value ? (
-          <Form submit="Rename" onSubmit={rename}>
+          <Form submit={t("Rename")} onSubmit={rename}>
             {name}
           </Form>
         ) : (
@@ -70,11 +71,11 @@ export function WorkspacePage() {
       <Deletions />
       {isOwner.value && (
         <Section
-          title="Delete the workspace"
-          hint="This removes everything, for everyone. Export what you want to keep first."
+          title={t("Delete the workspace")}
+          hint={t("This removes everything, for everyone. Export what you want to keep first.")}
           actions={
             <Button look="danger" icon={Trash} onClick={confirmDeletion}>
-              Delete workspace
+              {t("Delete workspace")}
             </Button>
           }
         />

@@ -1,6 +1,7 @@
 // The frame of the administration area, and the entry point of its script.
 
 // This keeps the first screen's code in one file; see build.mjs.
+import { t } from "../ui/i18n";
 import "../main";
 import { ArrowLeft, X } from "lucide";
 import { Fragment } from "preact";
@@ -21,16 +22,16 @@ export function AdminSidebar() {
     isSidebarOpen.value = false;
   };
   return (
-    <nav class="sidebar admin-sidebar" aria-label="Administration">
+    <nav class="sidebar admin-sidebar" aria-label={t("Administration")}>
       <div class="workspace">
         <img src="/icon.svg" alt="" width={26} height={26} />
         <strong class="grow">
           <bdi>{session.value?.team.name}</bdi>
         </strong>
-        <IconButton class="narrow-only" icon={X} label="Hide pages" onClick={close} />
+        <IconButton class="narrow-only" icon={X} label={t("Hide pages")} onClick={close} />
       </div>
       <a class="jump" href="/client">
-        <Icon of={ArrowLeft} size={16} /> Back to conversations
+        <Icon of={ArrowLeft} size={16} /> {t("Back to conversations")}
       </a>
       <div class="sidebar-lists">
         {GROUPS.filter((group) => pagesIn(group).length > 0).map((group) => (
@@ -60,7 +61,7 @@ export function AdminPage() {
   if (!page) return null;
   return (
     <div class="pane" key={page.path}>
-      <PageHeader menu="Show pages">
+      <PageHeader menu={t("Show pages")}>
         <h1>{page.title}</h1>
       </PageHeader>
       <div class="page admin">

@@ -5,6 +5,7 @@ import { explain } from "../state/errors";
 import { RequestError } from "../state/http";
 import { Button, Field, Form } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
+import { t } from "../ui/i18n";
 import { closeOverlay, Dialog } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { admin, read, useAdmin, usePolling } from "./commands";
@@ -26,13 +27,13 @@ interface Job {
   started: number;
 }
 
-const KINDS = { channel: "A channel", user: "A person", workspace: "The workspace" };
+const KINDS = { channel: t("A channel"), user: t("A person"), workspace: t("The workspace") };
 const STEPS: Record<string, string> = {
-  access: "Ending access",
-  conversations: "Clearing conversations",
-  files: "Deleting files",
-  logs: "Clearing the history",
-  audit: "Removing names from the audit log",
+  access: t("Ending access"),
+  conversations: t("Clearing conversations"),
+  files: t("Deleting files"),
+  logs: t("Clearing the history"),
+  audit: t("Removing names from the audit log"),
 };
 
 function useJobs() {
@@ -42,7 +43,7 @@ function useJobs() {
 }
 
 const JobProgress = ({ job }: { job: Job }) => (
-  <Progress label={`${STEPS[job.step] ?? "Finishing"}…`} done={job.percent} total={100} />
+  <Progress label={`${STEPS[job.step] ?? t("Finishing")}…`} done={job.percent} total={100} />
 );
 
 function Running({ id, onDone }: { id: string; onDone(): void }) {
@@ -55,11 +56,13 @@ function Running({ id, onDone }: { id: string; onDone(): void }) {
     <>
       {job && !isDone && <JobProgress job={job} />}
       <p role="status">
-        {isDone ? "The deletion is complete." : "The deletion goes on if you close this. “Name and deletion” lists it."}
+        {isDone
+          ? t("The deletion is complete.")
+          : t("The deletion goes on if you close this. “Name and deletion” lists it.")}
       </p>
       <div class="dialog-actions">
         <Button look="primary" onClick={closeOverlay}>
-          Done
+          {t("Done")}
         </Button>
       </div>
     </>
@@ -83,7 +86,7 @@ interface DeletionProps {
 function Counts({ plan }: { plan: Plan }) {
   const entries = plan.counts.map(({ what, count, at_least }) => [
     what.charAt(0).toUpperCase() + what.slice(1),
-    `${count.toLocaleString()}${at_least ? " or more" : ""}`,
+    at_least ? t("{count} or more", { count }) : count.toLocaleString(),
   ]);
   return entries.length > 0 ? <Facts of={Object.fromEntries(entries)} /> : null;
 }
@@ -94,7 +97,8 @@ export function DeletionDialog({ title, effect, verb, args, options = {}, submit
   const dryRun = useLoaded(() => read<Plan>(verb, { ...args, ...flags, dry_run: true }), [flags]);
   const plan = dryRun.value;
   const run = async ({ confirm = "" }: Record<string, string>) => {
-    if (confirm !== plan?.confirm) throw new RequestError("mismatch", "The name does not match. Nothing was deleted.");
+    if (confirm !== plan?.confirm)
+      throw new RequestError("mismatch", t("The name does not match. Nothing was deleted."));
     if (start) return start(confirm);
     setStartedId((await admin<Plan>(verb, { ...args, ...flags, confirm })).id);
     onChange?.();
@@ -102,7 +106,7 @@ export function DeletionDialog({ title, effect, verb, args, options = {}, submit
   const form = plan && (
     <Form submit={submit} look="danger" onSubmit={run}>
       <p>
-        {effect} <strong>This cannot be undone.</strong>
+        {effect} <strong>{t("This cannot be undone.")}</strong>
       </p>
       {Object.keys(options).length > 0 && (
         <div>
@@ -113,7 +117,7 @@ export function DeletionDialog({ title, effect, verb, args, options = {}, submit
       )}
       <Counts plan={plan} />
       <Field
-        label={`Type “${plan.confirm}” to confirm`}
+        label={t("Type “{confirm}” to confirm", { confirm: plan.confirm })}
         name="confirm"
         required
         autocomplete="off"
@@ -136,22 +140,23 @@ export function DeletionDialog({ title, effect, verb, args, options = {}, submit
 }
 
 const COLUMNS = {
-  Subject: (job: Job) => <Named name={KINDS[job.kind]} detail={job.id} />,
-  Started: (job: Job) => dateAndTime(job.started * 1e6),
-  State: (job: Job) => (job.state === "done" ? <Badge look="good">Deleted</Badge> : <JobProgress job={job} />),
+  [t("Subject")]: (job: Job) => <Named name={KINDS[job.kind]} detail={job.id} />,
+  [t("Started")]: (job: Job) => dateAndTime(job.started * 1e6),
+  [t("State")]: (job: Job) =>
+    job.state === "done" ? <Badge look="good">{t("Deleted")}</Badge> : <JobProgress job={job} />,
 };
 
 export function Deletions() {
   const { value, placeholder } = useJobs();
   return (
-    <Section title="Deletions" hint="Deleted channels and erased people. Their names are not kept.">
+    <Section title={t("Deletions")} hint={t("Deleted channels and erased people. Their names are not kept.")}>
       {value ? (
         <Table
-          label="Deletions"
+          label={t("Deletions")}
           rows={value.deletions}
           columns={COLUMNS}
           name={({ id }) => id}
-          empty="Nothing has been deleted."
+          empty={t("Nothing has been deleted.")}
         />
       ) : (
         placeholder

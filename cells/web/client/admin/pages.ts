@@ -3,6 +3,7 @@
 import * as icons from "lucide";
 import type { ComponentType } from "preact";
 import type { Permission } from "../state/rights";
+import { t } from "../ui/i18n";
 import { Apps } from "./Apps";
 import { Audit } from "./Audit";
 import { Channels } from "./Channels";
@@ -20,7 +21,7 @@ import { Tokens } from "./Tokens";
 import { Transfer } from "./Transfer";
 import { WorkspacePage } from "./Workspace";
 
-export const GROUPS = ["Access", "Content", "Integrations", "Workspace"] as const;
+export const GROUPS = [t("Access"), t("Content"), t("Integrations"), t("Workspace")] as const;
 
 interface Page {
   /** The page's address is /client/admin/PATH. */
@@ -34,20 +35,32 @@ interface Page {
 }
 
 export const PAGES: Page[] = [
-  { path: "people", title: "People", group: "Access", icon: icons.Users, View: People },
-  { path: "invitations", title: "Invitations", group: "Access", icon: icons.Mail, View: InvitationsPage },
-  { path: "security", title: "Security", group: "Access", icon: icons.ShieldCheck, View: SecurityPage },
-  { path: "groups", title: "User groups", group: "Access", icon: icons.AtSign, View: Groups },
-  { path: "permissions", title: "Permissions", group: "Access", icon: icons.SlidersHorizontal, View: Permissions },
-  { path: "sso", title: "Single sign-on", group: "Access", icon: icons.KeyRound, View: SingleSignOnPage },
-  { path: "channels", title: "Channels", group: "Content", icon: icons.Hash, View: Channels },
-  { path: "moderation", title: "Moderation", group: "Content", icon: icons.Flag, View: Moderation },
-  { path: "emoji", title: "Emoji", group: "Content", icon: icons.Smile, View: EmojiPage, openTo: "edit_emoji" },
-  { path: "retention", title: "Retention", group: "Content", icon: icons.Hourglass, View: Retention },
-  { path: "apps", title: "Apps", group: "Integrations", icon: icons.Blocks, View: Apps, openTo: "install_apps" },
-  { path: "tokens", title: "Webhooks and tokens", group: "Integrations", icon: icons.Webhook, View: Tokens },
-  { path: "transfer", title: "Import and export", group: "Workspace", icon: icons.ArrowDownUp, View: Transfer },
-  { path: "storage", title: "Storage", group: "Workspace", icon: icons.HardDrive, View: Storage },
-  { path: "audit", title: "Audit log", group: "Workspace", icon: icons.ScrollText, View: Audit },
-  { path: "workspace", title: "Name and deletion", group: "Workspace", icon: icons.Settings, View: WorkspacePage },
+  { path: "people", title: t("People"), group: t("Access"), icon: icons.Users, View: People },
+  { path: "invitations", title: t("Invitations"), group: t("Access"), icon: icons.Mail, View: InvitationsPage },
+  { path: "security", title: t("Security"), group: t("Access"), icon: icons.ShieldCheck, View: SecurityPage },
+  { path: "groups", title: t("User groups"), group: t("Access"), icon: icons.AtSign, View: Groups },
+  {
+    path: "permissions",
+    title: t("Permissions"),
+    group: t("Access"),
+    icon: icons.SlidersHorizontal,
+    View: Permissions,
+  },
+  { path: "sso", title: t("Single sign-on"), group: t("Access"), icon: icons.KeyRound, View: SingleSignOnPage },
+  { path: "channels", title: t("Channels"), group: t("Content"), icon: icons.Hash, View: Channels },
+  { path: "moderation", title: t("Moderation"), group: t("Content"), icon: icons.Flag, View: Moderation },
+  { path: "emoji", title: t("Emoji"), group: t("Content"), icon: icons.Smile, View: EmojiPage, openTo: "edit_emoji" },
+  { path: "retention", title: t("Retention"), group: t("Content"), icon: icons.Hourglass, View: Retention },
+  { path: "apps", title: t("Apps"), group: t("Integrations"), icon: icons.Blocks, View: Apps, openTo: "install_apps" },
+  { path: "tokens", title: t("Webhooks and tokens"), group: t("Integrations"), icon: icons.Webhook, View: Tokens },
+  { path: "transfer", title: t("Import and export"), group: t("Workspace"), icon: icons.ArrowDownUp, View: Transfer },
+  { path: "storage", title: t("Storage"), group: t("Workspace"), icon: icons.HardDrive, View: Storage },
+  { path: "audit", title: t("Audit log"), group: t("Workspace"), icon: icons.ScrollText, View: Audit },
+  {
+    path: "workspace",
+    title: t("Name and deletion"),
+    group: t("Workspace"),
+    icon: icons.Settings,
+    View: WorkspacePage,
+  },
 ];

@@ -5,6 +5,7 @@ import type { ComponentChildren, InputHTMLAttributes, TextareaHTMLAttributes } f
 import { useId, useState } from "preact/hooks";
 import { Button, Form } from "../ui/controls";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { closeOverlay, copy, Dialog, show, toast } from "../ui/overlay";
 
 interface SectionProps {
@@ -107,8 +108,8 @@ export function CopyField({ label, value }: { label: string; value: string }) {
       <label for={id}>{label}</label>
       <div class="toolbar">
         <input id={id} class="input mono" readOnly value={value} onFocus={(event) => event.currentTarget.select()} />
-        <Button icon={Copy} aria-describedby={id} onClick={() => copy(value, "Copied")}>
-          Copy
+        <Button icon={Copy} aria-describedby={id} onClick={() => copy(value, t("Copied"))}>
+          {t("Copy")}
         </Button>
       </div>
     </div>
@@ -179,7 +180,7 @@ export function showSecrets(title: string, secrets: Record<string, string>, warn
   show(
     <Dialog label={title}>
       {Object.keys(secrets).length > 0 && (
-        <p class="callout">Copy this now and keep it secret. It is shown only once.</p>
+        <p class="callout">{t("Copy this now and keep it secret. It is shown only once.")}</p>
       )}
       {Object.entries(secrets).map(([label, value]) => (
         <CopyField key={label} label={label} value={value} />
@@ -191,7 +192,7 @@ export function showSecrets(title: string, secrets: Record<string, string>, warn
       ))}
       <div class="dialog-actions">
         <Button look="primary" onClick={closeOverlay}>
-          Done
+          {t("Done")}
         </Button>
       </div>
     </Dialog>,

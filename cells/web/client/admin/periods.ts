@@ -1,6 +1,6 @@
 // The server's periods, such as `90d`, in words.
 
-import { plural } from "../ui/format";
+import { language, t } from "../ui/i18n";
 
 const UNITS: Record<string, string> = {
   s: "second",
@@ -12,8 +12,9 @@ const UNITS: Record<string, string> = {
   y: "year",
 };
 
-/** Returns any other text, such as `forever`, as it is. */
+/** Returns any other text as it is. */
 export function periodInWords(period: string): string {
   const [, count, unit = ""] = period.match(/^(\d+)(s|m|min|h|d|w|y)$/) ?? [];
-  return count ? plural(Number(count), UNITS[unit] ?? unit) : period;
+  if (!count) return period === "forever" ? t("forever") : period;
+  return Number(count).toLocaleString(language, { style: "unit", unit: UNITS[unit], unitDisplay: "long" });
 }

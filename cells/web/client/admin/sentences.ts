@@ -1,6 +1,7 @@
 // Turns audit entries into sentences.
 
 import { displayName } from "../state/users";
+import { language, t } from "../ui/i18n";
 import { SETTING_LABELS, valueLabel } from "./Permissions";
 import { periodInWords } from "./periods";
 
@@ -17,96 +18,96 @@ export interface Entry {
 
 /** What each verb does, in the infinitive. `{name}` stands for an argument. */
 const ACTIONS: Record<string, string> = {
-  "app.change": "change the app {user}",
-  "app.create": "create an app",
-  "app.install": "install an app",
-  "app.remove": "remove the app {user}",
-  "app.rotate": "rotate the {kind} of the app {user}",
-  "archive.conversation": "import conversations",
-  "archive.file_content": "import the contents of files",
-  "archive.files": "import files",
-  "archive.messages": "import messages",
-  "archive.reactions": "import reactions",
-  "archive.settle": "finish importing conversations",
-  "archive.users": "import people",
-  "archives.delete": "delete an archive",
-  "audit.retention.set": "set the audit log’s retention to {period}",
-  "channel.archive": "archive {channel}",
-  "channel.create": "create {channel}",
-  "channel.delete": "delete {channel}",
-  "channel.join": "add {user} to {channel}",
-  "channel.kick": "remove {user} from {channel}",
-  "channel.posting": "allow {mode} to post in {channel}",
-  "channel.rename": "rename {channel}",
-  "channel.unarchive": "unarchive {channel}",
-  "emoji.add": "add the emoji :{name}:",
-  "emoji.remove": "remove the emoji :{name}:",
-  "emoji.rename": "rename the emoji :{name}:",
-  "export.download": "download an export",
-  "export.personal": "export their own data",
-  "export.start": "start an export",
-  "file.delete": "delete a file",
-  "file.unpublish": "revoke a file’s public link",
-  "import.start": "start an import",
-  "import.upload": "upload an archive",
-  "invitation.accept": "accept an invitation",
-  "invitation.create": "create an invitation",
-  "invitation.revoke": "revoke an invitation",
-  "limits.set": "change the workspace’s limits",
-  "message.delete": "delete a message in {channel}",
-  "message.report": "report a message",
-  "report.resolve": "close a report",
-  "retention.set": "set the retention of messages and files to {period}",
-  "scim.group.create": "create {usergroup}",
-  "scim.group.delete": "delete {usergroup}",
-  "scim.group.update": "update {usergroup}",
-  "scim.token.create": "create a provisioning token",
-  "scim.token.revoke": "revoke the provisioning token",
-  "scim.user.create": "create the account of {user}",
-  "scim.user.deactivate": "deactivate {user}",
-  "scim.user.delete": "remove {user}",
-  "scim.user.reactivate": "reactivate {user}",
-  "scim.user.update": "update {user}",
-  "settings.set": "set “{setting}” to “{value}”",
-  "sso.account.created": "join through single sign-on",
-  "sso.link": "link {user} to single sign-on",
-  "sso.linked": "link their account to single sign-on",
-  "sso.remove": "turn off single sign-on",
-  "sso.set": "configure single sign-on",
-  "sso.unlink": "unlink {user} from single sign-on",
-  "sso.unlinked": "unlink their account from single sign-on",
-  "storage.quota": "set the workspace’s storage quota to {bytes}",
-  "storage.user_quota": "set a personal storage quota to {bytes}",
-  "token.create": "create a token for {user}",
-  "token.revoke": "revoke a token or webhook",
-  "two_factor.disable": "turn off their two-factor sign-in",
-  "two_factor.enable": "turn on their two-factor sign-in",
-  "two_factor.renew_codes": "renew their recovery codes",
-  "two_factor.set": "make two-factor sign-in {mode}",
-  "user.create": "create the account of {user}",
-  "user.deactivate": "deactivate {user}",
-  "user.end_sessions": "end the sessions of {user}",
-  "user.erase": "erase {user}",
-  "user.link": "create a sign-in link for {user}",
-  "user.reactivate": "reactivate {user}",
-  "user.rename": "rename {user}",
-  "user.reset_two_factor": "reset two-factor sign-in for {user}",
-  "user.role": "make {user} {role}",
-  "user.send_link": "send a sign-in link to {user}",
-  "user.set_email": "change the email address of {user}",
-  "user.set_password": "set their password",
-  "user.sign_in": "sign in with {kind}",
-  "user.verify_email": "verify their email address",
-  "usergroup.add": "add {user} to {usergroup}",
-  "usergroup.change": "change {usergroup}",
-  "usergroup.create": "create {usergroup}",
-  "usergroup.remove": "remove {user} from {usergroup}",
-  "webhook.create": "create a webhook for {channel}",
-  "workspace.create": "create the workspace",
-  "workspace.delete": "delete the workspace",
-  "workspace.rename": "rename the workspace",
-  "workspace.transfer": "transfer ownership to {to}",
-  "write_behind.set": "change how messages are stored",
+  "app.change": t("change the app {user}"),
+  "app.create": t("create an app"),
+  "app.install": t("install an app"),
+  "app.remove": t("remove the app {user}"),
+  "app.rotate": t("rotate the {kind} of the app {user}"),
+  "archive.conversation": t("import conversations"),
+  "archive.file_content": t("import the contents of files"),
+  "archive.files": t("import files"),
+  "archive.messages": t("import messages"),
+  "archive.reactions": t("import reactions"),
+  "archive.settle": t("finish importing conversations"),
+  "archive.users": t("import people"),
+  "archives.delete": t("delete an archive"),
+  "audit.retention.set": t("set the audit log’s retention to {period}"),
+  "channel.archive": t("archive {channel}"),
+  "channel.create": t("create {channel}"),
+  "channel.delete": t("delete {channel}"),
+  "channel.join": t("add {user} to {channel}"),
+  "channel.kick": t("remove {user} from {channel}"),
+  "channel.posting": t("allow {mode} to post in {channel}"),
+  "channel.rename": t("rename {channel}"),
+  "channel.unarchive": t("unarchive {channel}"),
+  "emoji.add": t("add the emoji :{name}:"),
+  "emoji.remove": t("remove the emoji :{name}:"),
+  "emoji.rename": t("rename the emoji :{name}:"),
+  "export.download": t("download an export"),
+  "export.personal": t("export their own data"),
+  "export.start": t("start an export"),
+  "file.delete": t("delete a file"),
+  "file.unpublish": t("revoke a file’s public link"),
+  "import.start": t("start an import"),
+  "import.upload": t("upload an archive"),
+  "invitation.accept": t("accept an invitation"),
+  "invitation.create": t("create an invitation"),
+  "invitation.revoke": t("revoke an invitation"),
+  "limits.set": t("change the workspace’s limits"),
+  "message.delete": t("delete a message in {channel}"),
+  "message.report": t("report a message"),
+  "report.resolve": t("close a report"),
+  "retention.set": t("set the retention of messages and files to {period}"),
+  "scim.group.create": t("create {usergroup}"),
+  "scim.group.delete": t("delete {usergroup}"),
+  "scim.group.update": t("update {usergroup}"),
+  "scim.token.create": t("create a provisioning token"),
+  "scim.token.revoke": t("revoke the provisioning token"),
+  "scim.user.create": t("create the account of {user}"),
+  "scim.user.deactivate": t("deactivate {user}"),
+  "scim.user.delete": t("remove {user}"),
+  "scim.user.reactivate": t("reactivate {user}"),
+  "scim.user.update": t("update {user}"),
+  "settings.set": t("set “{setting}” to “{value}”"),
+  "sso.account.created": t("join through single sign-on"),
+  "sso.link": t("link {user} to single sign-on"),
+  "sso.linked": t("link their account to single sign-on"),
+  "sso.remove": t("turn off single sign-on"),
+  "sso.set": t("configure single sign-on"),
+  "sso.unlink": t("unlink {user} from single sign-on"),
+  "sso.unlinked": t("unlink their account from single sign-on"),
+  "storage.quota": t("set the workspace’s storage quota to {bytes}"),
+  "storage.user_quota": t("set a personal storage quota to {bytes}"),
+  "token.create": t("create a token for {user}"),
+  "token.revoke": t("revoke a token or webhook"),
+  "two_factor.disable": t("turn off their two-factor sign-in"),
+  "two_factor.enable": t("turn on their two-factor sign-in"),
+  "two_factor.renew_codes": t("renew their recovery codes"),
+  "two_factor.set": t("make two-factor sign-in {mode}"),
+  "user.create": t("create the account of {user}"),
+  "user.deactivate": t("deactivate {user}"),
+  "user.end_sessions": t("end the sessions of {user}"),
+  "user.erase": t("erase {user}"),
+  "user.link": t("create a sign-in link for {user}"),
+  "user.reactivate": t("reactivate {user}"),
+  "user.rename": t("rename {user}"),
+  "user.reset_two_factor": t("reset two-factor sign-in for {user}"),
+  "user.role": t("make {user} {role}"),
+  "user.send_link": t("send a sign-in link to {user}"),
+  "user.set_email": t("change the email address of {user}"),
+  "user.set_password": t("set their password"),
+  "user.sign_in": t("sign in with {kind}"),
+  "user.verify_email": t("verify their email address"),
+  "usergroup.add": t("add {user} to {usergroup}"),
+  "usergroup.change": t("change {usergroup}"),
+  "usergroup.create": t("create {usergroup}"),
+  "usergroup.remove": t("remove {user} from {usergroup}"),
+  "webhook.create": t("create a webhook for {channel}"),
+  "workspace.create": t("create the workspace"),
+  "workspace.delete": t("delete the workspace"),
+  "workspace.rename": t("rename the workspace"),
+  "workspace.transfer": t("transfer ownership to {to}"),
+  "write_behind.set": t("change how messages are stored"),
 };
 const IRREGULAR: Record<string, string> = {
   make: "made",
@@ -118,38 +119,38 @@ const IRREGULAR: Record<string, string> = {
   verify: "verified",
 };
 const SIGN_IN_METHODS: Record<string, string> = {
-  password: "a password",
-  link: "a link",
-  invitation: "an invitation",
-  sso: "single sign-on",
+  password: t("a password"),
+  link: t("a link"),
+  invitation: t("an invitation"),
+  sso: t("single sign-on"),
 };
 const ROLES: Record<string, string> = {
-  owner: "an owner",
-  admin: "an administrator",
-  member: "a member",
-  guest: "a guest",
+  owner: t("an owner"),
+  admin: t("an administrator"),
+  member: t("a member"),
+  guest: t("a guest"),
 };
 
 /** The names of the channels and user groups that the reader may see, by id. */
 export type Names = Map<string, string>;
 
-const person = (id: string) => (/^[UW]/.test(id) ? displayName(id) : "someone");
+const person = (id: string) => (/^[UW]/.test(id) ? displayName(id) : t("someone"));
 const WORDINGS: Record<string, (text: string, names: Names) => string | undefined> = {
   user: person,
   to: person,
-  channel: (id, names) => (names.has(id) ? `#${names.get(id)}` : "a channel"),
-  usergroup: (id, names) => (names.has(id) ? `the group ${names.get(id)}` : "a user group"),
+  channel: (id, names) => (names.has(id) ? `#${names.get(id)}` : t("a channel")),
+  usergroup: (id, names) => (names.has(id) ? t("the group {name}", { name: names.get(id) }) : t("a user group")),
   role: (role) => ROLES[role],
   setting: (setting) => SETTING_LABELS[setting],
   value: valueLabel,
   period: periodInWords,
   kind: (kind) => SIGN_IN_METHODS[kind] ?? kind.replace("-", " "),
-  mode: (mode) => mode.replace("admins", "only administrators"),
+  mode: (mode) => mode.replace("admins", t("only administrators")),
 };
 
 export function actorOf({ who, via }: Entry): string {
   if (via === "user") return displayName(who);
-  return via === "scim" ? "The identity provider" : "An operator";
+  return via === "scim" ? t("The identity provider") : t("An operator");
 }
 
 /** Returns the sentence without its subject. */
@@ -161,9 +162,11 @@ export function actionOf({ verb, args = {}, id, outcome }: Entry, names: Names):
       .map(String)
       .map((text) => WORDINGS[name]?.(text, names) ?? text)
       .join(", ");
-  const template = verb === "report.resolve" && args.delete ? "delete a reported message" : ACTIONS[verb];
-  const action = template?.replace(/\{(\w+)\}/g, fill) ?? `run ${verb}`;
-  if (args.dry_run) return `previewed what it would mean to ${action}`;
-  if (outcome !== "done") return `tried to ${action}`;
+  const template = verb === "report.resolve" && args.delete ? t("delete a reported message") : ACTIONS[verb];
+  const action = template?.replace(/\{(\w+)\}/g, fill) ?? t("run {verb}", { verb });
+  if (args.dry_run) return t("previewed what it would mean to {action}", { action });
+  if (outcome !== "done") return t("tried to {action}", { action });
+  // The catalogue has only infinitives, and the rule for the past tense is English.
+  if (language !== "en") return t("did this: {action}", { action });
   return action.replace(/^\w+/, (word) => IRREGULAR[word] ?? word.replace(/e?$/, "ed"));
 }

@@ -2,6 +2,7 @@
 
 import { session, web } from "../state/http";
 import { Field, Form } from "../ui/controls";
+import { t, tx } from "../ui/i18n";
 import { CurrentPassword, useAccount } from "./accountFields";
 
 export function EmailSettings() {
@@ -12,26 +13,30 @@ export function EmailSettings() {
     <div class="form">
       {mail_to ? (
         <p>
-          Your address is <strong>{mail_to}</strong>{" "}
-          <span class="tag">{email_verified ? "Verified" : "Not verified"}</span>
+          {tx("Your address is {mailTo}", { mailTo: <strong>{mail_to}</strong> })}{" "}
+          <span class="tag">{email_verified ? t("Verified") : t("Not verified")}</span>
         </p>
       ) : (
-        <p>You have no verified address. With one, you can reset your password and get notifications by email.</p>
+        <p>
+          {t("You have no verified address. With one, you can reset your password and get notifications by email.")}
+        </p>
       )}
       {email && email !== mail_to && (
         <p class="muted">
-          An administrator put <strong>{email}</strong> in your profile. It gets no email unless you verify it.
+          {tx("An administrator put {email} in your profile. It gets no email unless you verify it.", {
+            email: <strong>{email}</strong>,
+          })}
         </p>
       )}
       {pending_email && (
         <p class="callout" role="status">
-          We sent a link to {pending_email}. Open it within 24 hours to finish.
+          {t("We sent a link to {pendingEmail}. Open it within 24 hours to finish.", { pendingEmail: pending_email })}
         </p>
       )}
       {session.value?.has_mail ? (
-        <Form submit="Send verification link" onSubmit={(values) => web("email/change", values).then(reload)}>
+        <Form submit={t("Send verification link")} onSubmit={(values) => web("email/change", values).then(reload)}>
           <Field
-            label={email_verified ? "New email address" : "Email address"}
+            label={email_verified ? t("New email address") : t("Email address")}
             name="email"
             type="email"
             autocomplete="email"
@@ -41,7 +46,7 @@ export function EmailSettings() {
           <CurrentPassword />
         </Form>
       ) : (
-        <p class="callout">This server sends no email, so it cannot verify an address or reset a password.</p>
+        <p class="callout">{t("This server sends no email, so it cannot verify an address or reset a password.")}</p>
       )}
     </div>
   );

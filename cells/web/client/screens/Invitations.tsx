@@ -4,6 +4,7 @@ import { session, web } from "../state/http";
 import { Button, Field, Form } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { copy, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
@@ -27,7 +28,7 @@ export function Invitations() {
   };
   const send = async ({ email }: Record<string, string>, form: HTMLFormElement) => {
     await web("invitations/create", { email });
-    toast(`Invitation sent to ${email}`);
+    toast(t("Invitation sent to {email}", { email }));
     form.reset();
     reload();
   };
@@ -38,41 +39,41 @@ export function Invitations() {
   };
   const url = location.origin + created?.path;
   return (
-    <Dialog label="Invite people">
+    <Dialog label={t("Invite people")}>
       {session.value?.has_mail && (
-        <Form submit="Send invitation" onSubmit={send}>
-          <Field label="Email address" name="email" type="email" required autofocus autocomplete="off" />
+        <Form submit={t("Send invitation")} onSubmit={send}>
+          <Field label={t("Email address")} name="email" type="email" required autofocus autocomplete="off" />
         </Form>
       )}
-      {session.value?.has_mail && <h3>Or pass on a link yourself</h3>}
-      <Form submit="Create invitation link" look={session.value?.has_mail ? "" : "primary"} onSubmit={create}>
+      {session.value?.has_mail && <h3>{t("Or pass on a link yourself")}</h3>}
+      <Form submit={t("Create invitation link")} look={session.value?.has_mail ? "" : "primary"} onSubmit={create}>
         <Field
-          label="Who is it for? (optional)"
+          label={t("Who is it for? (optional)")}
           name="note"
           autofocus
           autocomplete="off"
-          hint="Each link lets one person join, within seven days."
+          hint={t("Each link lets one person join, within seven days.")}
         />
       </Form>
       {created && (
         <div class="callout">
-          <p role="status">Send this link to your colleague. It is shown only now.</p>
+          <p role="status">{t("Send this link to your colleague. It is shown only now.")}</p>
           <div class="toolbar">
             <input
               class="input"
               readOnly
-              aria-label="Invitation link"
+              aria-label={t("Invitation link")}
               value={url}
               onFocus={(event) => event.currentTarget.select()}
             />
-            <Button icon={Copy} onClick={() => copy(url, "Link copied").then(() => setCopied(true))}>
-              {isCopied ? "Copied" : "Copy"}
+            <Button icon={Copy} onClick={() => copy(url, t("Link copied")).then(() => setCopied(true))}>
+              {isCopied ? t("Copied") : t("Copy")}
             </Button>
           </div>
         </div>
       )}
       {!value && placeholder}
-      {value?.invitations[0] && <h3>Open invitations</h3>}
+      {value?.invitations[0] && <h3>{t("Open invitations")}</h3>}
       <ul class="list">
         {value?.invitations.map(({ id, note, email, reusable, expires_us }) => (
           <li key={id}>
@@ -81,12 +82,12 @@ export function Invitations() {
             </span>
             <span class="grow">
               <strong>
-                <bdi>{email || note || (reusable ? "Reusable link" : "Invitation")}</bdi>
+                <bdi>{email || note || (reusable ? t("Reusable link") : t("Invitation"))}</bdi>
               </strong>
-              <small>Expires {dateAndTime(expires_us)}</small>
+              <small>{t("Expires {time}", { time: dateAndTime(expires_us) })}</small>
             </span>
             <Button look="small" onClick={() => reporting(revoke(id))}>
-              Revoke
+              {t("Revoke")}
             </Button>
           </li>
         ))}

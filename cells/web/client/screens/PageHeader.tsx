@@ -3,9 +3,16 @@ import type { ComponentChildren } from "preact";
 import { conversations, mentionCount } from "../state/conversations";
 import { isSidebarOpen } from "../state/router";
 import { IconButton } from "../ui/controls";
+import { t } from "../ui/i18n";
 
 /** The bar at the top of a page. On a narrow screen it has the button for the sidebar. */
-export function PageHeader({ menu = "Show conversations", children }: { menu?: string; children: ComponentChildren }) {
+export function PageHeader({
+  menu = t("Show conversations"),
+  children,
+}: {
+  menu?: string;
+  children: ComponentChildren;
+}) {
   const open = () => {
     isSidebarOpen.value = true;
   };

@@ -5,6 +5,7 @@ import { useEffect } from "preact/hooks";
 import { client } from "../state/connection";
 import { retrying, web } from "../state/http";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
 
 /** The shortest time between two counts. */
@@ -37,7 +38,7 @@ export function ReportsLink() {
         <span class="conversation-icon">
           <Icon of={Flag} size={16} />
         </span>
-        <span class="grow">Reports</span>
+        <span class="grow">{t("Reports")}</span>
         <span class="badge">
           {value.reports.length}
           {value.next && "+"}

@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { type RequestError, retrying, type Session, web } from "../state/http";
 import { Field, Form } from "../ui/controls";
+import { language, t, tx } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
 import { NewPassword } from "./accountFields";
 import { BackToSignIn, Card, display, proceed } from "./entrance";
@@ -27,10 +28,10 @@ const Name = ({ of }: { of: Person }) => (
 );
 
 const NameField = () => (
-  <Field label="User name or email" name="name" required autocomplete="username" autocapitalize="none" />
+  <Field label={t("User name or email")} name="name" required autocomplete="username" autocapitalize="none" />
 );
 
-function Notice({ title, text, action = "Go to sign-in" }: { title: string; text: string; action?: string }) {
+function Notice({ title, text, action = t("Go to sign-in") }: { title: string; text: string; action?: string }) {
   return (
     <Card title={title}>
       <p class="muted" role="status">
@@ -46,23 +47,25 @@ function Notice({ title, text, action = "Go to sign-in" }: { title: string; text
 }
 
 function ForgottenPassword({ info, workspace }: { info: Info; workspace: string }) {
-  const text =
-    "If this account exists and has an email address, a link is on its way. It works once, within an hour. " +
-    "If none arrives, ask an administrator.";
-  const sent = () => display(<Notice title="Check your email" text={text} />);
+  const text = [
+    t("If this account exists and has an email address, a link is on its way. It works once, within an hour."),
+    t("If none arrives, ask an administrator."),
+  ].join(" ");
+  const sent = () => display(<Notice title={t("Check your email")} text={text} />);
   return (
-    <Card title="Reset your password">
+    <Card title={t("Reset your password")}>
       {info.has_mail ? (
-        <Form submit="Email me a link" onSubmit={(values) => web("password/reset", values).then(sent)}>
+        <Form submit={t("Email me a link")} onSubmit={(values) => web("password/reset", values).then(sent)}>
           {!info.workspace && (
-            <Field label="Workspace" name="workspace" required autocapitalize="none" defaultValue={workspace} />
+            <Field label={t("Workspace")} name="workspace" required autocapitalize="none" defaultValue={workspace} />
           )}
           <NameField />
         </Form>
       ) : (
         <p class="muted prose">
-          This server sends no email. Its operator can create a sign-in link for you with{" "}
-          <code>waggle admin user link --workspace WORKSPACE NAME</code>.
+          {tx("This server sends no email. Its operator can create a sign-in link for you with {code}.", {
+            code: <code>waggle admin user link --workspace WORKSPACE NAME</code>,
+          })}
         </p>
       )}
       <BackToSignIn />
@@ -76,12 +79,12 @@ export function PasswordSignIn() {
   const [workspace, setWorkspace] = useState("");
   if (!value) return <Card>{placeholder}</Card>;
   return (
-    <Card title={value.workspace ? `Sign in to ${value.workspace}` : "Sign in"}>
+    <Card title={value.workspace ? t("Sign in to {workspace}", { workspace: value.workspace }) : t("Sign in")}>
       {value.workspace && <SsoButton workspace="" />}
-      <Form submit="Sign in" onSubmit={(values) => web("signin", values).then(proceed)}>
+      <Form submit={t("Sign in")} onSubmit={(values) => web("signin", values).then(proceed)}>
         {!value.workspace && (
           <Field
-            label="Workspace"
+            label={t("Workspace")}
             name="workspace"
             required
             autocapitalize="none"
@@ -89,7 +92,7 @@ export function PasswordSignIn() {
           />
         )}
         <NameField />
-        <Field label="Password" name="password" type="password" required autocomplete="current-password" />
+        <Field label={t("Password")} name="password" type="password" required autocomplete="current-password" />
       </Form>
       {workspace && <SsoButton workspace={workspace} />}
       <button
@@ -97,11 +100,11 @@ export function PasswordSignIn() {
         class="entrance-link"
         onClick={() => display(<ForgottenPassword info={value} workspace={workspace} />)}
       >
-        No password, or forgotten it?
+        {t("No password, or forgotten it?")}
       </button>
       {others?.[0] && (
         <div class="entrance-others">
-          <p class="muted">You are already signed in to:</p>
+          <p class="muted">{t("You are already signed in to:")}</p>
           <WorkspaceList of={others} />
         </div>
       )}
@@ -113,14 +116,14 @@ export function LinkSignIn({ code }: { code: string }) {
   const { value, placeholder } = useChecked<{ user: Person }>("link/check", code);
   if (value === undefined) return <Card>{placeholder}</Card>;
   if (value === null) {
-    return <Notice title="This link is used or expired" text="The sign-in page explains how to get a new one." />;
+    return (
+      <Notice title={t("This link is used or expired")} text={t("The sign-in page explains how to get a new one.")} />
+    );
   }
   return (
-    <Card title={`Welcome to ${value.team.name}`}>
-      <p class="muted">
-        This link signs you in as <Name of={value.user} />. It works once.
-      </p>
-      <Form submit="Sign in" onSubmit={() => web("link/confirm", { code }).then(proceed)} />
+    <Card title={t("Welcome to {name}", { name: value.team.name })}>
+      <p class="muted">{tx("This link signs you in as {name}. It works once.", { name: <Name of={value.user} /> })}</p>
+      <Form submit={t("Sign in")} onSubmit={() => web("link/confirm", { code }).then(proceed)} />
     </Card>
   );
 }
@@ -128,12 +131,20 @@ export function LinkSignIn({ code }: { code: string }) {
 function RequestInvitation({ code, domains }: { code: string; domains: string[] }) {
   const request = async ({ email }: Record<string, string>) => {
     await web("invitation/request", { code, email });
-    display(<Notice title="Check your email" text={`We sent a link to ${email}. Open it within an hour.`} action="" />);
+    display(
+      <Notice
+        title={t("Check your email")}
+        text={t("We sent a link to {email}. Open it within an hour.", { email })}
+        action=""
+      />,
+    );
   };
-  const hint = `It must end in ${domains.map((domain) => `@${domain}`).join(" or ")}.`;
+  const hint = t("It must end in {domains}.", {
+    domains: new Intl.ListFormat(language, { type: "disjunction" }).format(domains.map((domain) => `@${domain}`)),
+  });
   return (
-    <Form submit="Email me a link" onSubmit={request}>
-      <Field label="Email address" name="email" type="email" required autocomplete="email" hint={hint} />
+    <Form submit={t("Email me a link")} onSubmit={request}>
+      <Field label={t("Email address")} name="email" type="email" required autocomplete="email" hint={hint} />
     </Form>
   );
 }
@@ -143,31 +154,34 @@ export function AcceptInvitation({ code }: { code: string }) {
   const { value, placeholder } = useChecked<Invitation>("invitation/check", code);
   if (value === undefined) return <Card>{placeholder}</Card>;
   if (value === null) {
-    const text = "Ask the person who invited you for a new link. If you have already joined, sign in.";
-    return <Notice title="This invitation is used or expired" text={text} />;
+    const text = t("Ask the person who invited you for a new link. If you have already joined, sign in.");
+    return <Notice title={t("This invitation is used or expired")} text={text} />;
   }
-  const title = `Join ${value.team.name}`;
+  const title = t("Join {name}", { name: value.team.name });
   if (value.sso_required)
-    return <Notice title={title} text="This workspace now uses single sign-on instead of invitations." />;
+    return <Notice title={title} text={t("This workspace now uses single sign-on instead of invitations.")} />;
   return (
     <Card title={title}>
       <p class="muted">
-        {value.inviter ? <Name of={value.inviter} /> : "An administrator"} has invited {value.email || "you"}.
+        {tx("{inviter} has invited {email}.", {
+          inviter: value.inviter ? <Name of={value.inviter} /> : t("An administrator"),
+          email: value.email || t("you"),
+        })}
       </p>
       {value.domains?.[0] ? (
         <RequestInvitation code={code} domains={value.domains} />
       ) : (
-        <Form submit="Join" onSubmit={(values) => web("invitation/accept", { ...values, code }).then(proceed)}>
-          <Field label="Full name" name="real_name" autocomplete="name" />
+        <Form submit={t("Join")} onSubmit={(values) => web("invitation/accept", { ...values, code }).then(proceed)}>
+          <Field label={t("Full name")} name="real_name" autocomplete="name" />
           <Field
-            label="User name"
+            label={t("User name")}
             name="name"
             required
             autocomplete="username"
             autocapitalize="none"
-            hint="For signing in and @mentions. No spaces."
+            hint={t("For signing in and @mentions. No spaces.")}
           />
-          <NewPassword label="Password" hint="" />
+          <NewPassword label={t("Password")} hint="" />
         </Form>
       )}
     </Card>
@@ -176,16 +190,16 @@ export function AcceptInvitation({ code }: { code: string }) {
 
 export function VerifyEmail({ code, address }: { code: string; address: string | null }) {
   if (!address) {
-    const text = "No address of this account waits for verification. You can ask for a new link in Settings.";
-    return <Notice title="This link is used or expired" text={text} action="Open Waggle" />;
+    const text = t("No address of this account waits for verification. You can ask for a new link in Settings.");
+    return <Notice title={t("This link is used or expired")} text={text} action={t("Open Waggle")} />;
   }
-  const done = () => display(<Notice title="Your address is verified" text={address} action="Open Waggle" />);
+  const done = () => display(<Notice title={t("Your address is verified")} text={address} action={t("Open Waggle")} />);
   return (
-    <Card title="Verify your email address">
+    <Card title={t("Verify your email address")}>
       <p class="muted">
-        Your sign-in links and notifications will go to <strong>{address}</strong>.
+        {tx("Your sign-in links and notifications will go to {address}.", { address: <strong>{address}</strong> })}
       </p>
-      <Form submit="Verify" onSubmit={() => web("email/confirm", { code }).then(done)} />
+      <Form submit={t("Verify")} onSubmit={() => web("email/confirm", { code }).then(done)} />
     </Card>
   );
 }

@@ -5,6 +5,7 @@ import { explain } from "../state/errors";
 import { RequestError, retrying, session, token, web } from "../state/http";
 import { navigate } from "../state/router";
 import { Field, Form } from "../ui/controls";
+import { t, tx } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { Card, proceed } from "./entrance";
@@ -27,11 +28,12 @@ interface Started {
   account?: string;
 }
 
-const nameOf = (provider: Provider) => provider.label || "single sign-on";
+const nameOf = (provider: Provider) => provider.label || t("single sign-on");
 
 function goToProvider({ url, flow, page }: Started): void {
   const { origin } = new URL(page);
-  if (origin !== location.origin) throw new RequestError("bad_origin", `Single sign-on works only at ${origin}.`);
+  if (origin !== location.origin)
+    throw new RequestError("bad_origin", t("Single sign-on works only at {origin}.", { origin }));
   const back = /^\/(client\/sso|invite|signin)\//.test(location.pathname) ? "/client" : location.href;
   localStorage.setItem(STORAGE_KEY, JSON.stringify({ flow, back }));
   location.assign(url);
@@ -49,8 +51,14 @@ export function SsoButton({ workspace: typed }: { workspace: string }) {
   if (!provider) return null;
   const start = () => web<Started>("sso/start", { workspace }).then(goToProvider);
   return (
-    <Form submit={`Continue with ${nameOf(provider)}`} look={provider.required ? "primary" : ""} onSubmit={start}>
-      {provider.required && <p class="muted">This workspace requires single sign-on. Only owners use a password.</p>}
+    <Form
+      submit={t("Continue with {provider}", { provider: nameOf(provider) })}
+      look={provider.required ? "primary" : ""}
+      onSubmit={start}
+    >
+      {provider.required && (
+        <p class="muted">{t("This workspace requires single sign-on. Only owners use a password.")}</p>
+      )}
     </Form>
   );
 }
@@ -62,15 +70,15 @@ async function finish(workspace: string) {
   // The address no longer shows the code, and names the page at which to continue.
   navigate(back, true);
   if (error) {
-    const reason = /^\w{1,40}$/.test(error) ? error.replaceAll("_", " ") : "unknown reason";
-    throw new RequestError("sso_failed", `The provider did not sign you in: ${reason}.`);
+    const reason = /^\w{1,40}$/.test(error) ? error.replaceAll("_", " ") : t("unknown reason");
+    throw new RequestError("sso_failed", t("The provider did not sign you in: {reason}.", { reason }));
   }
   const answer = await web<{ linked?: boolean }>("sso/finish", { flow, workspace, code, state, iss });
   if (!answer.linked) return void proceed(answer);
   return (
-    <Card title="Your account is linked">
-      <p class="muted">You can now sign in with single sign-on.</p>
-      <Form submit="Continue" onSubmit={async () => location.reload()} />
+    <Card title={t("Your account is linked")}>
+      <p class="muted">{t("You can now sign in with single sign-on.")}</p>
+      <Form submit={t("Continue")} onSubmit={async () => location.reload()} />
     </Card>
   );
 }
@@ -78,15 +86,17 @@ async function finish(workspace: string) {
 async function offerLink(workspace: string, ticket: string) {
   const start = () => web<Started>("sso/start", { workspace, ticket });
   return (
-    <Card title="Link your account">
+    <Card title={t("Link your account")}>
       <p class="muted">
-        This links the account{" "}
-        <strong>
-          <bdi>@{(await start()).account}</bdi>
-        </strong>{" "}
-        to single sign-on. Continue only if it is yours.
+        {tx("This links the account {account} to single sign-on. Continue only if it is yours.", {
+          account: (
+            <strong>
+              <bdi>@{(await start()).account}</bdi>
+            </strong>
+          ),
+        })}
       </p>
-      <Form submit="Continue" onSubmit={() => start().then(goToProvider)} />
+      <Form submit={t("Continue")} onSubmit={() => start().then(goToProvider)} />
     </Card>
   );
 }
@@ -101,12 +111,12 @@ export function SsoReturn() {
       return void goToProvider(await web<Started>("sso/start", { workspace }));
     } catch (error) {
       return (
-        <Card title="Single sign-on did not finish">
+        <Card title={t("Single sign-on did not finish")}>
           <p class="muted" role="alert">
             {explain(error)}
           </p>
           <a class="button primary" href={`/client?team=${workspace}`}>
-            Back
+            {t("Back")}
           </a>
         </Card>
       );
@@ -121,13 +131,19 @@ export function LinkForm({ provider }: { provider: Provider }) {
   useEffect(() => reporting(token(true)), []);
   const link = (values: object) => web<Started>("sso/link", values).then(goToProvider);
   return (
-    <Form submit={`Link to ${nameOf(provider)}`} onSubmit={link}>
+    <Form submit={t("Link to {provider}", { provider: nameOf(provider) })} onSubmit={link}>
       <p class="muted">
-        {provider.required ? "You need this for your next sign-in." : "You can then sign in without a password."}{" "}
-        Whoever runs the provider can then sign in as you too.
+        {provider.required ? t("You need this for your next sign-in.") : t("You can then sign in without a password.")}{" "}
+        {t("Whoever runs the provider can then sign in as you too.")}
       </p>
       {session.value?.needs_current_password && (
-        <Field label="Your Waggle password" name="current" type="password" autocomplete="current-password" required />
+        <Field
+          label={t("Your Waggle password")}
+          name="current"
+          type="password"
+          autocomplete="current-password"
+          required
+        />
       )}
     </Form>
   );
@@ -140,11 +156,17 @@ export function SsoSettings() {
   const { provider, linked } = value;
   const unlink = () => web("sso/unlink").then(reload);
   return (
-    <section class="form" aria-label="Single sign-on">
-      <h3>Single sign-on</h3>
-      {linked ? <p class="muted">Your account is linked to {nameOf(provider)}.</p> : <LinkForm provider={provider} />}
-      {provider.required && <p class="muted">This workspace requires it. Only owners can sign in with a password.</p>}
-      {linked && !provider.required && <Form submit="Unlink" look="" onSubmit={unlink} />}
+    <section class="form" aria-label={t("Single sign-on")}>
+      <h3>{t("Single sign-on")}</h3>
+      {linked ? (
+        <p class="muted">{t("Your account is linked to {provider}.", { provider: nameOf(provider) })}</p>
+      ) : (
+        <LinkForm provider={provider} />
+      )}
+      {provider.required && (
+        <p class="muted">{t("This workspace requires it. Only owners can sign in with a password.")}</p>
+      )}
+      {linked && !provider.required && <Form submit={t("Unlink")} look="" onSubmit={unlink} />}
     </section>
   );
 }

@@ -4,8 +4,8 @@ import { Download } from "lucide";
 import { useState } from "preact/hooks";
 import { web } from "../state/http";
 import { Button, Field, Form } from "../ui/controls";
-import { plural } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { midSentence, t, tn, tx } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
 import { CodeField, CurrentPassword, useAccount } from "./accountFields";
 
@@ -20,7 +20,7 @@ function QrCode({ text }: { text: string }) {
   if (!value) return placeholder;
   const path = value.data.flatMap((row, y) => row.map((isDark, x) => (isDark ? `M${x} ${y}h1v1h-1z` : ""))).join("");
   return (
-    <svg class="qr-code" role="img" aria-label="Picture to scan" viewBox={`0 0 ${value.size} ${value.size}`}>
+    <svg class="qr-code" role="img" aria-label={t("Picture to scan")} viewBox={`0 0 ${value.size} ${value.size}`}>
       <path d={path} />
     </svg>
   );
@@ -28,21 +28,23 @@ function QrCode({ text }: { text: string }) {
 
 export function Enrolment({ offer, onCode }: { offer: Offer; onCode(values: object): Promise<unknown> }) {
   return (
-    <Form submit="Turn on" onSubmit={onCode}>
+    <Form submit={t("Turn on")} onSubmit={onCode}>
       <div class="enrolment">
         <QrCode text={offer.url} />
         <p>
-          Scan this with an authenticator app, <a href={offer.url}>open the app</a> on this device, or enter this key:
-          <code>{offer.secret.replace(/.{4}(?!$)/g, "$& ")}</code>
+          {tx("Scan this with an authenticator app, {link} on this device, or enter this key:{secret}", {
+            link: <a href={offer.url}>{t("open the app")}</a>,
+            secret: <code>{offer.secret.replace(/.{4}(?!$)/g, "$& ")}</code>,
+          })}
         </p>
       </div>
       <Field
-        label="Code"
+        label={t("Code")}
         name="code"
         required
         inputMode="numeric"
         autocomplete="one-time-code"
-        hint="The six digits that the app shows. Your other devices will be signed out."
+        hint={t("The six digits that the app shows. Your other devices will be signed out.")}
       />
     </Form>
   );
@@ -52,25 +54,31 @@ export function RecoveryCodes({ codes, onDone }: { codes: string[]; onDone(): vo
   const file = `data:text/plain,${encodeURIComponent(`${codes.join("\n")}\n`)}`;
   return (
     <div class="form">
-      <p class="callout">If you lose your device, each of these recovery codes works once. They are shown only now.</p>
-      <ul class="recovery-codes" aria-label="Recovery codes">
+      <p class="callout">
+        {t("If you lose your device, each of these recovery codes works once. They are shown only now.")}
+      </p>
+      <ul class="recovery-codes" aria-label={t("Recovery codes")}>
         {codes.map((code) => (
           <li key={code}>{code}</li>
         ))}
       </ul>
       <div class="button-row">
         <a class="button" href={file} download="waggle-recovery-codes.txt">
-          <Icon of={Download} size={16} /> Download
+          <Icon of={Download} size={16} /> {t("Download")}
         </a>
         <Button look="primary" onClick={onDone}>
-          I have saved them
+          {t("I have saved them")}
         </Button>
       </div>
     </div>
   );
 }
 
-const CHANGES = { "recovery-codes": "Get new recovery codes", setup: "Move to another app", disable: "Turn off" };
+const CHANGES = {
+  "recovery-codes": t("Get new recovery codes"),
+  setup: t("Move to another app"),
+  disable: t("Turn off"),
+};
 
 export function TwoFactorSettings() {
   type Step = Partial<Offer> & { recovery_codes?: string[]; change?: [route: string, label: string] };
@@ -83,8 +91,8 @@ export function TwoFactorSettings() {
   if (!value) return placeholder;
   if (!value.two_factor) {
     return (
-      <Form submit="Set up two-factor sign-in" onSubmit={send("setup")}>
-        <p>With two-factor sign-in, every sign-in also needs a code from an authenticator app on your phone.</p>
+      <Form submit={t("Set up two-factor sign-in")} onSubmit={send("setup")}>
+        <p>{t("With two-factor sign-in, every sign-in also needs a code from an authenticator app on your phone.")}</p>
         <CurrentPassword />
       </Form>
     );
@@ -92,9 +100,13 @@ export function TwoFactorSettings() {
   return (
     <div class="form">
       <p>
-        <strong>Two-factor sign-in is on.</strong> You have {plural(value.recovery_codes_left ?? 0, "recovery code")}{" "}
-        left.
-        {value.two_factor_required && " This workspace requires it."}
+        <strong>{t("Two-factor sign-in is on.")}</strong>{" "}
+        {tn(
+          "You have {count} recovery code left.",
+          "You have {count} recovery codes left.",
+          value.recovery_codes_left ?? 0,
+        )}
+        {value.two_factor_required && ` ${t("This workspace requires it.")}`}
       </p>
       <div class="button-row">
         {Object.entries(CHANGES)
@@ -106,8 +118,8 @@ export function TwoFactorSettings() {
           ))}
       </div>
       {change && (
-        <Form key={change[0]} submit="Confirm" onSubmit={send(change[0])}>
-          <p>To {change[1].toLowerCase()}, enter a current code.</p>
+        <Form key={change[0]} submit={t("Confirm")} onSubmit={send(change[0])}>
+          <p>{t("To {change}, enter a current code.", { change: midSentence(change[1]) })}</p>
           <CodeField />
         </Form>
       )}

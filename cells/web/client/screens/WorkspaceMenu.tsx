@@ -3,6 +3,7 @@
 import { Check, ChevronDown, Plus } from "lucide";
 import { retrying, type Session, session, web } from "../state/http";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { Dialog, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
@@ -18,7 +19,7 @@ export const signedInWorkspaces = async (channel?: string) =>
 /** The links lead out of /client, so that the page loads again. They also open in a new tab. */
 export function WorkspaceList({ of }: { of: SignedIn[] }) {
   return (
-    <ul class="workspace-list" aria-label="Your workspaces">
+    <ul class="workspace-list" aria-label={t("Your workspaces")}>
       {[...of]
         .sort((one, other) => one.team.name.localeCompare(other.team.name))
         .map(({ team, user }) => (
@@ -44,10 +45,10 @@ export function WorkspaceList({ of }: { of: SignedIn[] }) {
 function Workspaces() {
   const { value, placeholder } = useLoaded(signedInWorkspaces, []);
   return (
-    <Dialog label="Workspaces">
+    <Dialog label={t("Workspaces")}>
       {value ? <WorkspaceList of={value} /> : placeholder}
       <a class="button" href="/signin">
-        <Icon of={Plus} size={16} /> Sign in to another workspace
+        <Icon of={Plus} size={16} /> {t("Sign in to another workspace")}
       </a>
     </Dialog>
   );
@@ -56,7 +57,7 @@ function Workspaces() {
 export function WorkspaceMenu() {
   return (
     <button type="button" class="workspace-menu" aria-haspopup="dialog" onClick={() => show(<Workspaces />)}>
-      <span class="visually-hidden">Switch workspace:</span>
+      <span class="visually-hidden">{t("Switch workspace:")}</span>
       <bdi>{session.value?.team.name}</bdi>
       <Icon of={ChevronDown} size={16} />
     </button>

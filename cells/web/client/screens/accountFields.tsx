@@ -2,6 +2,7 @@
 
 import { retrying, session, token, web } from "../state/http";
 import { Field } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
 
 const PASSWORD_CHARS_MIN = 8;
@@ -22,10 +23,12 @@ export const useAccount = () => useLoaded(() => retrying(() => token(true).then(
 
 export function CurrentPassword() {
   if (!session.value?.needs_current_password) return null;
-  return <Field label="Current password" name="current" type="password" autocomplete="current-password" required />;
+  return (
+    <Field label={t("Current password")} name="current" type="password" autocomplete="current-password" required />
+  );
 }
 
-export function NewPassword({ label = "New password", hint = "Saving it signs out your other devices." }) {
+export function NewPassword({ label = t("New password"), hint = t("Saving it signs out your other devices.") }) {
   return (
     <Field
       label={label}
@@ -34,7 +37,7 @@ export function NewPassword({ label = "New password", hint = "Saving it signs ou
       autocomplete="new-password"
       required
       minLength={PASSWORD_CHARS_MIN}
-      hint={`At least ${PASSWORD_CHARS_MIN} characters. ${hint}`}
+      hint={t("At least {limit} characters. {hint}", { limit: PASSWORD_CHARS_MIN, hint })}
     />
   );
 }
@@ -42,10 +45,10 @@ export function NewPassword({ label = "New password", hint = "Saving it signs ou
 const focus = (element: HTMLElement | null) => queueMicrotask(() => element?.querySelector("input")?.focus());
 
 export function CodeField() {
-  const hint = "The six digits from your authenticator app, or one of your recovery codes.";
+  const hint = t("The six digits from your authenticator app, or one of your recovery codes.");
   return (
     <div ref={focus}>
-      <Field label="Code" name="code" required autocomplete="one-time-code" autocapitalize="none" hint={hint} />
+      <Field label={t("Code")} name="code" required autocomplete="one-time-code" autocapitalize="none" hint={hint} />
     </div>
   );
 }

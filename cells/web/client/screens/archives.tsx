@@ -5,8 +5,9 @@ import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { retrying, web } from "../state/http";
 import { Button, Form } from "../ui/controls";
-import { dateAndTime, fileSize, plural } from "../ui/format";
+import { dateAndTime, fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
@@ -54,24 +55,25 @@ export function useJobs() {
 }
 
 /** The server names the kinds of objects in the plural. */
-const counted = (count: number, what: string) => plural(count, what.replace(/(?<=ss)es$|s$/, ""), what);
+const counted = (count: number, what: string) =>
+  `${count.toLocaleString()} ${count === 1 ? what.replace(/(?<=ss)es$|s$/, "") : what}`;
 
 function Result({ job, summary }: { job: Job; summary: Summary }) {
   const counts = summary.counts.filter(({ what }) => job.kind !== "personal" || !IMPLIED.includes(what));
   const listed = (field: "new" | "known") =>
     counts.flatMap((count) => (count[field] ? counted(count[field], count.what) : [])).join(", ");
-  const verb = job.kind !== "import" ? "Contains" : job.dry_run ? "Would add" : "Added";
+  const values = { listed: listed("new") || t("nothing") };
+  const added = job.dry_run ? t("Would add {listed}.", values) : t("Added {listed}.", values);
   return (
     <>
       <p role="status">
-        {verb} {listed("new") || "nothing"}. {listed("known") && `Already here: ${listed("known")}.`}
+        {job.kind === "import" ? added : t("Contains {listed}.", values)}{" "}
+        {listed("known") && t("Already here: {listed}.", { listed: listed("known") })}
       </p>
       {summary.skipped.length > 0 && (
         <ul>
           {summary.skipped.map(({ what, why, count }) => (
-            <li key={what + why}>
-              Left out {counted(count, what)}: {why}.
-            </li>
+            <li key={what + why}>{t("Left out {count}: {why}.", { count: counted(count, what), why })}</li>
           ))}
         </ul>
       )}
@@ -84,15 +86,17 @@ function Outcome({ job }: { job: Job }) {
   if (hasStopped(job))
     return (
       <p class="form-error" role="alert">
-        {job.state === "failed" ? `Failed: ${job.error}.` : "Interrupted, because its server stopped."}
-        {job.kind === "import" && !job.dry_run && " What was imported is kept. Run it again to finish."}
+        {job.state === "failed"
+          ? t("Failed: {error}.", { error: job.error })
+          : t("Interrupted, because its server stopped.")}
+        {job.kind === "import" && !job.dry_run && ` ${t("What was imported is kept. Run it again to finish.")}`}
       </p>
     );
   return (
     <div>
-      <progress aria-label="Progress" value={job.percent} max={100} />
+      <progress aria-label={t("Progress")} value={job.percent} max={100} />
       <small>
-        {job.state === "queued" ? "Waiting to start" : [`${job.percent}%`, job.step].filter(Boolean).join(" · ")}
+        {job.state === "queued" ? t("Waiting to start") : [`${job.percent}%`, job.step].filter(Boolean).join(" · ")}
       </small>
     </div>
   );
@@ -108,24 +112,24 @@ export function JobCard(props: { job: Job; title: string; reload(): void; childr
           <strong>{title}</strong>
           <small>
             {job.bytes > 0
-              ? `${fileSize(job.bytes)} · Kept until ${dateAndTime(job.expires_us)}`
-              : `Started ${dateAndTime(job.created_us)}`}
+              ? t("{size} · Kept until {time}", { size: fileSize(job.bytes), time: dateAndTime(job.expires_us) })
+              : t("Started {time}", { time: dateAndTime(job.created_us) })}
           </small>
         </div>
         {job.url && (
           <a class="button small primary" href={job.url} download>
-            <Icon of={Download} size={16} /> Download
+            <Icon of={Download} size={16} /> {t("Download")}
           </a>
         )}
         {children}
         <Button look="small" onClick={() => reporting(web("admin/archives.delete", { id: job.id }).finally(reload))}>
-          {isActive(job) ? "Stop" : "Delete archive"}
+          {isActive(job) ? t("Stop") : t("Delete archive")}
         </Button>
       </header>
       <Outcome job={job} />
       {job.notes.length > 0 && (
         <details>
-          <summary>Details</summary>
+          <summary>{t("Details")}</summary>
           <ul>
             {job.notes.map((note, index) => (
               <li key={index}>{note}</li>
@@ -143,15 +147,16 @@ export function PersonalExport() {
   const job = value.find(({ kind }) => kind === "personal");
   return (
     <Form
-      submit={job ? "Export again" : "Export my data"}
+      submit={job ? t("Export again") : t("Export my data")}
       look={job && ""}
       onSubmit={() => web("admin/export.personal").finally(reload)}
     >
       <p>
-        Get a ZIP file with your profile, settings and files, and the messages that you wrote in the conversations that
-        you can read. Only you can download it, for 24 hours.
+        {t(
+          "Get a ZIP file with your profile, settings and files, and the messages that you wrote in the conversations that you can read. Only you can download it, for 24 hours.",
+        )}
       </p>
-      {job && <JobCard job={job} title="Your data" reload={reload} />}
+      {job && <JobCard job={job} title={t("Your data")} reload={reload} />}
     </Form>
   );
 }

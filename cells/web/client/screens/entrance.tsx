@@ -6,6 +6,7 @@ import { type Session, web } from "../state/http";
 import { address } from "../state/router";
 import { chooseWorkspace } from "../state/tab";
 import { Button, Form } from "../ui/controls";
+import { t, tx } from "../ui/i18n";
 import { useLoaded } from "../ui/states";
 import { CodeField, NewPassword } from "./accountFields";
 import { Enrolment, type Offer, RecoveryCodes } from "./TwoFactor";
@@ -18,7 +19,7 @@ export function Card({ title, children }: { title?: string; children: ComponentC
   return (
     <main class="entrance">
       <div class="brand">
-        <img src="/icon.svg" alt="" width={36} height={36} /> Waggle
+        <img src="/icon.svg" alt="" width={36} height={36} /> {t("Waggle")}
       </div>
       <div class="entrance-card">
         {title && <h1>{title}</h1>}
@@ -30,7 +31,7 @@ export function Card({ title, children }: { title?: string; children: ComponentC
 
 export const BackToSignIn = () => (
   <a class="entrance-link" href="/signin">
-    Back to sign-in
+    {t("Back to sign-in")}
   </a>
 );
 
@@ -47,11 +48,11 @@ const answering = (challenge?: string) => (values: object) =>
 
 function EnterCode({ challenge }: { challenge?: string }) {
   return (
-    <Card title="Enter your code">
-      <Form submit="Verify" onSubmit={answering(challenge)}>
+    <Card title={t("Enter your code")}>
+      <Form submit={t("Verify")} onSubmit={answering(challenge)}>
         <CodeField />
       </Form>
-      <p class="muted">If you have lost both, ask an administrator to reset your two-factor sign-in.</p>
+      <p class="muted">{t("If you have lost both, ask an administrator to reset your two-factor sign-in.")}</p>
       <BackToSignIn />
     </Card>
   );
@@ -60,13 +61,13 @@ function EnterCode({ challenge }: { challenge?: string }) {
 function RequiredSetup({ challenge }: { challenge?: string }) {
   const { value, placeholder } = useLoaded(() => web<Offer>("challenge/setup", { challenge }), []);
   return (
-    <Card title="Set up two-factor sign-in">
-      <p class="muted">This workspace requires it.</p>
+    <Card title={t("Set up two-factor sign-in")}>
+      <p class="muted">{t("This workspace requires it.")}</p>
       {value ? <Enrolment offer={value} onCode={answering(challenge)} /> : placeholder}
       {challenge ? (
         <BackToSignIn />
       ) : (
-        <Form submit="Sign out" look="" onSubmit={() => web("signout").then(() => location.assign("/signin"))} />
+        <Form submit={t("Sign out")} look="" onSubmit={() => web("signout").then(() => location.assign("/signin"))} />
       )}
     </Card>
   );
@@ -74,19 +75,21 @@ function RequiredSetup({ challenge }: { challenge?: string }) {
 
 function ChoosePassword({ of: { has_password, user } }: { of: Session }) {
   return (
-    <Card title={has_password ? "Choose a new password" : "Choose a password"}>
+    <Card title={has_password ? t("Choose a new password") : t("Choose a password")}>
       <p class="muted">
-        You will sign in with it and your user name,{" "}
-        <strong>
-          <bdi>{user.name}</bdi>
-        </strong>
-        .
+        {tx("You will sign in with it and your user name, {name}.", {
+          name: (
+            <strong>
+              <bdi>{user.name}</bdi>
+            </strong>
+          ),
+        })}
       </p>
-      <Form submit="Save password" onSubmit={(values) => web("password", values).then(enter)}>
+      <Form submit={t("Save password")} onSubmit={(values) => web("password", values).then(enter)}>
         <input hidden readOnly autocomplete="username" value={user.name} />
         <NewPassword />
       </Form>
-      <Button onClick={enter}>{has_password ? "Keep my password" : "Not now"}</Button>
+      <Button onClick={enter}>{has_password ? t("Keep my password") : t("Not now")}</Button>
     </Card>
   );
 }
@@ -103,7 +106,7 @@ export function proceed(reply: unknown): void {
   chooseWorkspace(session.team.id);
   if (recovery_codes) {
     display(
-      <Card title="Save your recovery codes">
+      <Card title={t("Save your recovery codes")}>
         <RecoveryCodes codes={recovery_codes} onDone={() => proceed(session)} />
       </Card>,
     );

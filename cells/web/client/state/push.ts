@@ -1,6 +1,7 @@
 // This browser's Web Push subscription, through which the server notifies it while Waggle is closed.
 
 import { signal } from "@preact/signals";
+import { t } from "../ui/i18n";
 import { RequestError, retrying, web } from "./http";
 import { askForNotifications, permission } from "./notifications";
 import { isSavedByAnyone, load, save } from "./storage";
@@ -30,7 +31,7 @@ async function subscribe(key: string): Promise<void> {
     // A subscription for another server key must go first.
     await (await pushManager.getSubscription())?.unsubscribe();
     return pushManager.subscribe(options).catch(() => {
-      throw new RequestError("push_failed", "This browser could not subscribe to its push service.");
+      throw new RequestError("push_failed", t("This browser could not subscribe to its push service."));
     });
   });
   const { endpoint, keys } = subscription.toJSON();
@@ -41,7 +42,7 @@ async function subscribe(key: string): Promise<void> {
 export async function turnPushOn(key: string): Promise<void> {
   await askForNotifications();
   if (permission.peek() !== "granted") {
-    throw new RequestError("push_denied", "Allow notifications for this site in your browser's settings.");
+    throw new RequestError("push_denied", t("Allow notifications for this site in your browser's settings."));
   }
   await subscribe(key);
   setPush(true);

@@ -3,7 +3,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toTs, toUs } from "../state/message";
-import { dayName, fileSize, plural, shortTime } from "../ui/format";
+import { dayName, fileSize, shortTime } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 
 // Daylight saving time began there on 9 March 2025, so that day had 23 hours.
 process.env.TZ = "America/New_York";
@@ -50,7 +51,11 @@ test("a size that rounds up to the next unit is shown in that unit", () => {
 
 test("counts agree with their nouns", () => {
   assert.deepEqual(
-    [plural(0, "member"), plural(1, "reply", "replies"), plural(1200, "reply", "replies")],
-    ["0 members", "1 reply", "1,200 replies"],
+    [0, 1, 1200].map((count) => tn("{count} reply", "{count} replies", count)),
+    ["0 replies", "1 reply", "1,200 replies"],
   );
+});
+
+test("a value that looks like a placeholder stays text", () => {
+  assert.equal(t("{a} and {b}", { a: "{b} $&", b: "x" }), "{b} $& and x");
 });

@@ -1,5 +1,7 @@
 // Times and quantities in the browser's locale.
 
+import { t } from "./i18n";
+
 const DAY_MS = 86_400_000;
 
 /** Creating a format is slow, so each is created on its first use. */
@@ -22,11 +24,11 @@ const dayOf = (us: number) => new Date(us / 1000).setHours(0, 0, 0, 0);
 export function dayName(us: number): string {
   const daysAgo = Math.round((dayOf(Date.now() * 1000) - dayOf(us)) / DAY_MS);
   const isThisYear = new Date(us / 1000).getFullYear() === new Date().getFullYear();
-  return ["Today", "Yesterday"][daysAgo] ?? (isThisYear ? thisYear : otherYear)(us);
+  return [t("Today"), t("Yesterday")][daysAgo] ?? (isThisYear ? thisYear : otherYear)(us);
 }
 
 /** Returns the time for today, and otherwise the date too. */
-export const shortTime = (us: number) => (dayName(us) === "Today" ? timeOfDay(us) : dateAndTime(us));
+export const shortTime = (us: number) => (dayName(us) === t("Today") ? timeOfDay(us) : dateAndTime(us));
 
 export const plural = (count: number, one: string, many = `${one}s`) =>
   `${count.toLocaleString()} ${count === 1 ? one : many}`;
@@ -34,5 +36,5 @@ export const plural = (count: number, one: string, many = `${one}s`) =>
 export function fileSize(bytes: number): string {
   // Each limit is the smallest size that would be rounded to 1000 of the smaller unit.
   const power = [1000, 999_950, 999_950_000].filter((limit) => bytes >= limit).length;
-  return `${Number((bytes / 1000 ** power).toFixed(1))} ${["B", "kB", "MB", "GB"][power]}`;
+  return `${Number((bytes / 1000 ** power).toFixed(1)).toLocaleString()} ${["B", "kB", "MB", "GB"][power]}`;
 }

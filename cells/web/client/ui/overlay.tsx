@@ -7,6 +7,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { explain } from "../state/errors";
 import { Button, IconButton } from "./controls";
 import { Icon } from "./Icon";
+import { t } from "./i18n";
 
 const TOAST_MS = 5000;
 const EDGE_PX = 8;
@@ -47,7 +48,7 @@ export async function copy(text: string, done: string): Promise<void> {
     await navigator.clipboard.writeText(text);
     toast(done);
   } catch {
-    prompt("Copy this:", text);
+    prompt(t("Copy this:"), text);
   }
 }
 
@@ -119,7 +120,7 @@ export function Dialog({ children, ...layer }: LayerProps) {
     <Layer {...layer}>
       <div class="dialog-title">
         <h2 dir="auto">{layer.label}</h2>
-        <IconButton icon={X} label="Close" onClick={layer.onClose ?? closeOverlay} />
+        <IconButton icon={X} label={t("Close")} onClick={layer.onClose ?? closeOverlay} />
       </div>
       <div class="dialog-body">{children}</div>
     </Layer>
@@ -134,7 +135,7 @@ interface Question {
   look?: string;
 }
 
-export function confirmThen({ title, body, yes, no = "Cancel", look = "danger" }: Question, act: () => void): void {
+export function confirmThen({ title, body, yes, no = t("Cancel"), look = "danger" }: Question, act: () => void): void {
   const confirmed = () => {
     closeOverlay();
     act();

@@ -6,6 +6,7 @@ import { useEffect, useState } from "preact/hooks";
 import { explain } from "../state/errors";
 import { Button } from "./controls";
 import { Icon } from "./Icon";
+import { t } from "./i18n";
 
 export function Empty({ icon, title, children }: { icon: IconNode; title: string; children?: ComponentChildren }) {
   return (
@@ -21,16 +22,16 @@ export function Empty({ icon, title, children }: { icon: IconNode; title: string
 
 export function Failure({ error, retry }: { error: unknown; retry(): void }) {
   return (
-    <Empty icon={CloudOff} title="This could not be loaded">
+    <Empty icon={CloudOff} title={t("This could not be loaded")}>
       <p role="alert">{explain(error)}</p>
-      <Button onClick={retry}>Try again</Button>
+      <Button onClick={retry}>{t("Try again")}</Button>
     </Empty>
   );
 }
 
 export function Skeleton() {
   return (
-    <div class="skeleton" role="status" aria-label="Loading">
+    <div class="skeleton" role="status" aria-label={t("Loading")}>
       {[1, 2, 3, 4].map((row) => (
         <div key={row} />
       ))}

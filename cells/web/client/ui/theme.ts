@@ -1,8 +1,10 @@
 // The colour theme, which each device stores for itself.
 
 import { signal } from "@preact/signals";
+import { t } from "./i18n";
 
 export const THEMES = ["System", "Light", "Dark"];
+export const THEME_LABELS: Record<string, string> = { System: t("System"), Light: t("Light"), Dark: t("Dark") };
 const KEY = "waggle:theme";
 
 export const theme = signal("System");

@@ -1,10 +1,9 @@
 // Regions, their cells and their nodes, each with its state and the button that drains it.
 
 import { Globe } from "lucide";
-import { plural } from "../../client/ui/format";
 import { Icon } from "../../client/ui/Icon";
 import type { CellRow, NodeRow, RegionRow, Status } from "../state/api";
-import { count, uptime } from "../state/format";
+import { count, plural, uptime } from "../state/format";
 import { type Reading, rate } from "../state/samples";
 import { MoveButton } from "./Drain";
 import { NodeName, Pill, type Tone } from "./parts";

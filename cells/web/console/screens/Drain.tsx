@@ -3,10 +3,10 @@
 import { useEffect, useState } from "preact/hooks";
 import { explain } from "../../client/state/errors";
 import { Button, Tabs } from "../../client/ui/controls";
-import { plural } from "../../client/ui/format";
 import { closeOverlay, Dialog, show } from "../../client/ui/overlay";
 import { run } from "../state/api";
 import { cluster, refresh } from "../state/cluster";
+import { plural } from "../state/format";
 import { NodeName, Table } from "./parts";
 
 const POLL_MS = 300;

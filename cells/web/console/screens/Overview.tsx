@@ -2,14 +2,13 @@
 
 import { CircleCheck, TriangleAlert } from "lucide";
 import { useState } from "preact/hooks";
-import { plural } from "../../client/ui/format";
 import { Icon } from "../../client/ui/Icon";
 import { Skeleton } from "../../client/ui/states";
 import { Plot } from "../charts/Plot";
 import { SlotMap } from "../charts/SlotMap";
 import type { Status } from "../state/api";
 import { cluster, failures, health } from "../state/cluster";
-import { count, duration } from "../state/format";
+import { count, duration, plural } from "../state/format";
 import { issuesOf } from "../state/remedies";
 import { link } from "../state/router";
 import { ClusterMap } from "./ClusterMap";

@@ -2,11 +2,10 @@
 
 import { ChartNoAxesGantt } from "lucide";
 import { Button, SearchField } from "../../client/ui/controls";
-import { plural } from "../../client/ui/format";
 import { Empty, useLoaded } from "../../client/ui/states";
 import { nodeColor } from "../charts/colors";
 import { run } from "../state/api";
-import { duration, utc } from "../state/format";
+import { duration, plural, utc } from "../state/format";
 import { go, link, path } from "../state/router";
 import { Lookup } from "./Lookup";
 import { Facts, NodeName, Panel } from "./parts";

@@ -28,3 +28,6 @@ export function uptime(ms: number): string {
 
 export const utc = (us: number) => (us > 0 ? new Date(us / 1000).toISOString().slice(0, 19).replace("T", " ") : NONE);
 export const clock = (ms: number) => new Date(ms).toISOString().slice(11, 19);
+
+export const plural = (value: number, one: string, many = `${one}s`): string =>
+  `${value.toLocaleString("en")} ${value === 1 ? one : many}`;
