@@ -8,7 +8,7 @@ import { authorName } from "../messages/MessageRow";
 import { conversation, label } from "../state/conversations";
 import { api, myId } from "../state/http";
 import { fromSlack, type Message, type SlackMessage, toUs } from "../state/message";
-import { navigate, permalink } from "../state/router";
+import { navigate, permalink, type Route } from "../state/router";
 import { Button, SearchField, Tabs } from "../ui/controls";
 import { dateAndTime, plural } from "../ui/format";
 import { closeOverlay } from "../ui/overlay";
@@ -151,7 +151,7 @@ function ResultPages(props: Asked) {
   return <ResultPage key={page} {...props} page={page} onPage={setPage} />;
 }
 
-export function SearchPage({ query }: { query: string }) {
+export function SearchPage({ query = "" }: Route) {
   const [round, setRound] = useState(0);
   const [sort, setSort] = useState<Sort>("Newest");
   const form = useRef<HTMLFormElement>(null);

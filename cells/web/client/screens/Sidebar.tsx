@@ -1,27 +1,13 @@
-import {
-  AtSign,
-  Bell,
-  ChevronDown,
-  Compass,
-  type IconNode,
-  LogOut,
-  Pencil,
-  Plus,
-  Search,
-  Settings,
-  Shield,
-  UserPlus,
-  Users,
-  X,
-} from "lucide";
+import { Bell, ChevronDown, LogOut, Pencil, Plus, Search, Settings, UserPlus, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
+import { capped, PageLinks } from "../navigation/PageLinks";
 import { type Conversation, conversations, isDirect, mentionCount, title, unreadCount } from "../state/conversations";
 import { hasDraft } from "../state/drafts";
 import { myId } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
-import { isAdmin, may, mayOpenAdministration } from "../state/rights";
+import { may } from "../state/rights";
 import { conversationPath, isSidebarOpen, route } from "../state/router";
 import { displayName, user } from "../state/users";
 import { IconButton } from "../ui/controls";
@@ -33,12 +19,9 @@ import { ConversationIcon } from "./ConversationIcon";
 import { CreateChannel } from "./channels";
 import { Invitations } from "./Invitations";
 import { NewMessage } from "./people";
-import { ReportsLink } from "./ReportsLink";
 import { SettingsDialog, signOut } from "./Settings";
 import { Switcher } from "./Switcher";
 import { WorkspaceMenu } from "./WorkspaceMenu";
-
-const COUNT_SHOWN_MAX = 99;
 
 /** Returns the sidebar's conversations in their order: channels, then direct messages. */
 export function listedConversations(): Conversation[] {
@@ -59,7 +42,6 @@ interface LinkProps {
 }
 
 const ConversationLink = memo(({ of, name, unread, mentions, isCurrent }: LinkProps) => {
-  const capped = (count: number) => (count > COUNT_SHOWN_MAX ? `${COUNT_SHOWN_MAX}+` : count);
   const isMentioned = mentions > 0 && !isDirect(of);
   return (
     <li>
@@ -91,19 +73,6 @@ const ConversationLink = memo(({ of, name, unread, mentions, isCurrent }: LinkPr
     </li>
   );
 });
-
-function PageLink({ page, icon, children }: { page: string; icon: IconNode; children: string }) {
-  return (
-    <li>
-      <a href={`/client/${page}`} aria-current={route.value.page === page && "page"}>
-        <span class="conversation-icon">
-          <Icon of={icon} size={16} />
-        </span>
-        {children}
-      </a>
-    </li>
-  );
-}
 
 function Section({ name, list, add }: { name: string; list: Conversation[]; add: ComponentChildren }) {
   const [isOpen, setOpen] = useState(true);
@@ -171,23 +140,7 @@ export function Sidebar() {
         <kbd>{/Mac|iP/.test(navigator.platform) ? "⌘K" : "Ctrl K"}</kbd>
       </button>
       <div class="sidebar-lists">
-        <ul>
-          <PageLink page="mentions" icon={AtSign}>
-            Mentions
-          </PageLink>
-          <PageLink page="browse" icon={Compass}>
-            Browse channels
-          </PageLink>
-          <PageLink page="people" icon={Users}>
-            People
-          </PageLink>
-          {mayOpenAdministration() && (
-            <PageLink page="admin" icon={Shield}>
-              {isAdmin.value ? "Administration" : "Customise"}
-            </PageLink>
-          )}
-          {isAdmin.value && <ReportsLink />}
-        </ul>
+        <PageLinks />
         <Section
           name="Channels"
           list={all.filter((one) => !isDirect(one))}

@@ -2,6 +2,7 @@
 
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import { AppModals } from "../blocks/AppModals";
+import { PAGES } from "../navigation/pages";
 import { notice } from "../state/connection";
 import { conversation, conversations, label, mentionCount, unreadCount } from "../state/conversations";
 import { session } from "../state/http";
@@ -11,9 +12,6 @@ import { load } from "../state/storage";
 import { Overlays, show } from "../ui/overlay";
 import { useAdministration } from "./administration";
 import { ConversationPage } from "./Conversation";
-import { BrowsePage } from "./channels";
-import { PeoplePage } from "./people";
-import { MentionsPage, SearchPage } from "./Search";
 import { listedConversations, Sidebar } from "./Sidebar";
 import { Switcher } from "./Switcher";
 
@@ -55,12 +53,10 @@ function Home() {
 }
 
 function Page() {
-  const { page, channel, query = "" } = route.value;
+  const { page, channel } = route.value;
   if (channel) return <ConversationPage key={channel} {...route.value} channel={channel} />;
-  if (page === "search") return <SearchPage query={query} />;
-  if (page === "mentions") return <MentionsPage />;
-  if (page === "people") return <PeoplePage />;
-  return page === "browse" ? <BrowsePage /> : <Home />;
+  const Shown = PAGES.find(({ name }) => name === page)?.component ?? Home;
+  return <Shown {...route.value} />;
 }
 
 /** Keeps the tab's title current, and holds the texts that change without the user's doing. */

@@ -4,8 +4,9 @@ import { computed, signal } from "@preact/signals";
 import { toTs, toUs } from "./message";
 
 export interface Route {
-  page: "home" | "conversation" | "browse" | "people" | "search" | "mentions" | "admin";
-  /** The page within the administration area. */
+  /** "home", "conversation", "admin", or a name from `navigation/pages.ts`. */
+  page: string;
+  /** The part of the path after the page's name. */
   section?: string;
   channel?: string;
   threadUs?: number;
@@ -26,10 +27,7 @@ export const route = computed((): Route => {
     return { page: "conversation", channel: name, atUs: Number(third.slice(1)) || undefined, threadUs };
   }
   if (top !== "client" || !name) return { page: "home" };
-  if (name === "admin") return { page: name, section: third };
-  if (name === "browse" || name === "people" || name === "search" || name === "mentions") {
-    return { page: name, query: searchParams.get("q") ?? "" };
-  }
+  if (/^[a-z]/.test(name)) return { page: name, section: third, query: searchParams.get("q") ?? "" };
   return { page: "conversation", channel: name, threadUs: (third === "thread" && Number(fourth)) || undefined };
 });
 

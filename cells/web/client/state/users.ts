@@ -16,7 +16,10 @@ export interface SlackUser {
   is_owner?: boolean;
   is_restricted?: boolean;
   profile?: Partial<
-    Record<"real_name" | "display_name" | "title" | "pronouns" | "status_text" | "image_72" | "image_192", string>
+    Record<
+      "real_name" | "display_name" | "title" | "pronouns" | "status_text" | "status_emoji" | "image_72" | "image_192",
+      string
+    >
   >;
 }
 

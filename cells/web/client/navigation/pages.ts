@@ -1,0 +1,40 @@
+// The pages beside conversations. This table gives each its address, sidebar link and entry in the switcher.
+
+import { AtSign, Compass, type IconNode, Search, Users } from "lucide";
+import type { ComponentType } from "preact";
+import { BrowsePage } from "../screens/channels";
+import { PeoplePage } from "../screens/people";
+import { MentionsPage, SearchPage } from "../screens/Search";
+import type { Route } from "../state/router";
+import { t } from "../ui/i18n";
+
+export interface Badge {
+  /** A number that asks for attention. */
+  count?: number;
+  /** A number that only informs. */
+  total?: number;
+  /** Makes the link bold. */
+  isUnread?: boolean;
+}
+
+export interface Page {
+  /** The address is `/client/NAME`. Lower case, which tells it from a conversation's id. */
+  name: string;
+  icon: IconNode;
+  label: string;
+  component: ComponentType<Route>;
+  /** May read signals. */
+  badge?(): Badge;
+  /** Where the sidebar has the link: at the top by default, or under "More" while the page is closed and has no badge. */
+  place?: "more" | "nowhere";
+  /** The letter that opens the page together with Ctrl or ⌘, and Shift. */
+  key?: string;
+}
+
+export const PAGES: Page[] = [
+  { name: "mentions", icon: AtSign, label: t("Mentions"), component: MentionsPage },
+
+  { name: "browse", icon: Compass, label: t("Browse channels"), component: BrowsePage, key: "L" },
+  { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E" },
+  { name: "search", icon: Search, label: t("Search"), component: SearchPage, place: "nowhere" },
+];
