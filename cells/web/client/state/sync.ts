@@ -30,6 +30,7 @@ import { renewPush } from "./push";
 import { ensureSettings, refreshSettings } from "./rights";
 import { applyToThreads } from "./threads";
 import { timelinesOf } from "./timeline";
+import { applyToUsergroups, ensureUsergroups } from "./usergroups";
 import { addPushedUsers, addUsers, isUserInUse, refreshUser, type SlackUser } from "./users";
 
 interface Boot extends Session {
@@ -100,6 +101,7 @@ function userEvent(event: LogEvent): void {
 function workspaceEvent(event: LogEvent): void {
   const { userAdded, userChanged, conversationRenamed: renamed, itemKept, itemDropped } = event;
   applyToWorkspaceSettings(event);
+  applyToUsergroups(event);
   if (userAdded) {
     const { user: id, name, realName, bot, admin } = userAdded;
     addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
@@ -146,6 +148,7 @@ export async function start(): Promise<void> {
     if (state !== "online") return;
     inBackground(refreshOffers());
     inBackground(ensureSettings());
+    inBackground(ensureUsergroups());
     for (const id of undescribedConversations()) inBackground(refreshConversation(id));
     for (const { id } of conversations()) for (const one of timelinesOf(id)) if (one.error) void one.open();
   });
