@@ -13,7 +13,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::UserId;
 use proto::ts;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, ItemRow};
+use proto::v1::{ItemKind, ItemRow, UserRow};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ const CONVERSATION_FIELDS: &str = "id name user is_im is_mpim is_private is_memb
 /// The fields of Slack's user object, and of its profile, that the web client shows.
 const USER_FIELDS: &str = "id name real_name deleted is_bot is_admin is_owner is_restricted profile";
 const PROFILE_FIELDS: &str =
-    "real_name display_name title pronouns status_text status_emoji image_72 image_192";
+    "real_name display_name title pronouns status_text status_emoji status_expiration image_72 image_192";
 
 fn keep_only(fields: &mut Object, names: &str) {
     fields.retain(|field, _| names.split(' ').any(|name| name == field));
@@ -43,6 +43,7 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
     let (entries, _) =
         first_screen::entries(&call.context, &call.me.login, tails[0], ("", usize::MAX)).await?;
     let mut answer = users(call, &entries).await?;
+    answer.insert("starred".into(), starred(call).await?);
     let described: Vec<_> = entries.iter().map(|entry| Box::pin(conversation(call, entry))).collect();
     let conversations: Vec<Object> = stream::iter(described).buffered(CONCURRENT_READS).try_collect().await?;
     let emoji = emoji::list(call).await?.remove("emoji");
@@ -77,16 +78,28 @@ async fn users(call: &Call, entries: &[Entry]) -> ApiResult {
     if listed.more {
         listed.rows = first_screen::people(&call.context, &call.me.login, entries).await?;
     }
-    let mut users = Vec::new();
-    for (id, row) in &listed.rows {
-        let mut user = json::user(call.workspace(), id, row, call.viewer());
-        keep_only(&mut user, USER_FIELDS);
-        if let Some(Value::Object(profile)) = user.get_mut("profile") {
-            keep_only(profile, PROFILE_FIELDS);
-        }
-        users.push(user);
-    }
+    let users: Vec<_> = listed.rows.iter().map(|(id, row)| user(call, id, row)).collect();
     Ok(json::object(json!({ "users": users, "users_complete": !listed.more })))
+}
+
+/// Renders the fields of a user that the web client shows in lists.
+pub(crate) fn user(call: &Call, id: &UserId, row: &UserRow) -> Object {
+    let mut user = json::user(call.workspace(), id, row, call.viewer());
+    keep_only(&mut user, USER_FIELDS);
+    if let Some(Value::Object(profile)) = user.get_mut("profile") {
+        keep_only(profile, PROFILE_FIELDS);
+    }
+    user
+}
+
+/// Returns the ids of the conversations that the caller has starred.
+async fn starred(call: &Call) -> Result<Value, Failure> {
+    let rows = items::all(call, &Context::user(call.workspace(), call.user()), ItemKind::Star).await?;
+    let channel = |(_, row): (String, ItemRow)| match row.what {
+        Some(What::Star(star)) if star.target_us == 0 => Some(star.channel),
+        _ => None,
+    };
+    Ok(rows.into_iter().filter_map(channel).collect())
 }
 
 /// Returns the newest modals that fit in [`MODALS_BYTES_MAX`], oldest first. Apps' abandoned modals add up.

@@ -17,6 +17,7 @@ mod messages;
 mod notifications;
 pub mod overview;
 pub mod passwords;
+mod people;
 pub mod recovery;
 pub mod sessions;
 pub mod two_factor;
@@ -144,6 +145,7 @@ impl Accounts {
                 Ok(answer)
             }
             "password" => Box::pin(passwords::change(self, &caller().await?)).await,
+            "people" => Box::pin(people::list(&caller().await?)).await,
             "sessions/list" => sessions::list(&caller().await?).await,
             "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
             "account" => Box::pin(overview::own_account(&caller().await?)).await,

@@ -250,6 +250,11 @@ impl Directory {
         self.users_with(Key::Handle, &names::fold(handle))
     }
 
+    /// Returns the users with their folded handles, in the order of those, starting at `handle`.
+    pub fn users_from<'a>(&'a self, handle: &str) -> impl Iterator<Item = (&'a str, User<'a>)> + use<'a> {
+        self.entries_from(Key::Handle, handle).map(|(handle, at)| (handle, self.user_at(at)))
+    }
+
     /// Returns the users with this email address, in any case or Unicode form.
     pub fn users_by_email(&self, email: &str) -> Vec<User<'_>> {
         self.users_with(Key::Email, &names::fold(email))

@@ -72,6 +72,16 @@ async fn check_start_sizes(fixture: &SlackFixture, ann: &Login) {
     assert_eq!(boot["conversations"].as_array().unwrap().len(), CHANNELS + DIRECTS);
     let bytes = boot.to_string().len();
     assert!(bytes <= START_BYTES_MAX, "the web client's start has {bytes} bytes");
+
+    let (mut after, mut handles) = (Value::Null, Vec::new());
+    for _ in 0..2 {
+        let people = request("people", json!({ "after": after }), SessionKey::from_cookie(&cookie));
+        let page = Box::pin(accounts.call(context, &people)).await.unwrap().0;
+        handles.extend(page["users"].as_array().unwrap().iter().map(|user| user["name"].to_string()));
+        after = page["next"].clone();
+    }
+    assert_eq!(handles.len(), 200);
+    assert!(handles.is_sorted_by(|a, b| a < b), "{handles:?}");
 }
 
 /// Finds the last user and a channel by every kind of name.
