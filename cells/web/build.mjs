@@ -4,8 +4,8 @@
 //   node build.mjs --check    fails unless dist/ is what the source gives
 //   node build.mjs --tests    compiles the SDK's tests into build/, and the client's into build/client/
 
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { basename } from "node:path";
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import { build } from "esbuild";
 import { gemoji } from "gemoji";
 
@@ -29,10 +29,27 @@ function licenses(inputs) {
     if (!file) throw new Error(`the package ${name} has no licence file`);
     return `==== ${name} ====\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8").trim()}\n`;
   };
-  return [...new Set([...names, "gemoji"])].sort().map(notice).join("\n");
+  return [...new Set([...names, "gemoji", "pdfjs-dist"])].sort().map(notice).join("\n");
 }
 
+const readPdfjs = (path) => readFileSync(`node_modules/pdfjs-dist/${path}`, "utf8");
+const PDFJS_FOLDER = `pdfjs-${JSON.parse(readPdfjs("package.json")).version}/`;
+
+/** Returns PDF.js as it is published, so its files change only with its version. The legacy build has polyfills. */
+function pdfjs() {
+  return Object.entries({
+    "pdf.js": "legacy/build/pdf.min.mjs",
+    "worker.js": "legacy/build/pdf.worker.min.mjs",
+    "openjpeg_nowasm_fallback.js": "wasm/openjpeg_nowasm_fallback.js",
+    "openjpeg-license.txt": "wasm/LICENSE_OPENJPEG",
+    "openjpeg-wrapper-license.txt": "wasm/LICENSE_PDFJS_OPENJPEG",
+  }).map(([name, path]) => [PDFJS_FOLDER + name, readPdfjs(path)]);
+}
+
+const builtNames = () => readdirSync("dist", { recursive: true }).filter((name) => statSync(`dist/${name}`).isFile());
+
 const BUNDLING = {
+  define: { PDFJS_FOLDER: JSON.stringify(`/${PDFJS_FOLDER}`) },
   outdir: "dist",
   bundle: true,
   minify: true,
@@ -76,6 +93,7 @@ async function bundle() {
   });
   return new Map([
     ...client.files,
+    ...pdfjs(),
     ...outputFiles.map((file) => [basename(file.path), file.text]),
     ...readdirSync("client/static").map((name) => [name, readFileSync(`client/static/${name}`, "utf8")]),
     ["console.html", readFileSync("console/console.html", "utf8")],
@@ -93,7 +111,7 @@ if (process.argv[2] === "--tests") {
   await build({ entryPoints: ["client/test/*.test.ts", "client/test/modules.ts"], ...client });
 } else if (process.argv[2] === "--check") {
   const files = await bundle();
-  const present = new Map(readdirSync("dist").map((name) => [name, readFileSync(`dist/${name}`, "utf8")]));
+  const present = new Map(builtNames().map((name) => [name, readFileSync(`dist/${name}`, "utf8")]));
   const names = new Set([...files.keys(), ...present.keys()]);
   const stale = [...names].filter((name) => files.get(name) !== present.get(name));
   if (stale.length > 0) {
@@ -103,6 +121,9 @@ if (process.argv[2] === "--tests") {
 } else {
   const files = await bundle();
   mkdirSync("dist", { recursive: true });
-  for (const name of readdirSync("dist")) if (!files.has(name)) rmSync(`dist/${name}`);
-  for (const [name, text] of files) writeFileSync(`dist/${name}`, text);
+  for (const name of builtNames()) if (!files.has(name)) rmSync(`dist/${name}`);
+  for (const [name, text] of files) {
+    mkdirSync(dirname(`dist/${name}`), { recursive: true });
+    writeFileSync(`dist/${name}`, text);
+  }
 }

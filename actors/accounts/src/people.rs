@@ -24,7 +24,8 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
         } else {
             page(directory, &after)
         };
-        let users: Vec<_> = users.into_iter().map(|(id, row)| crate::first_screen::user(call, id, row)).collect();
+        let users: Vec<_> =
+            users.into_iter().map(|(id, row)| crate::first_screen::user(call, id, row)).collect();
         json::object(json!({ "users": users, "next": next }))
     }))
 }
@@ -32,7 +33,9 @@ pub(crate) async fn list(call: &Call) -> ApiResult {
 /// Returns a page, and the handle after which the next one starts. Handles that differ only in case share a page.
 fn page<'a>(directory: &'a Directory, after: &str) -> (Vec<User<'a>>, Option<&'a str>) {
     let (mut users, mut last) = (Vec::new(), "");
-    for (examined, (handle, user)) in directory.users_from(after).skip_while(|(handle, _)| *handle == after).enumerate() {
+    for (examined, (handle, user)) in
+        directory.users_from(after).skip_while(|(handle, _)| *handle == after).enumerate()
+    {
         if (users.len() >= PAGE_USERS || examined >= EXAMINED_MAX) && handle != last {
             return (users, Some(last));
         }

@@ -5,6 +5,7 @@ import { dropModal, type Modal, modals } from "../state/apps";
 import { explain } from "../state/errors";
 import { api } from "../state/http";
 import { Button } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { Dialog, reporting } from "../ui/overlay";
 import { Blocks } from "./Blocks";
 import { type Json, objects, string, words } from "./json";
@@ -21,7 +22,7 @@ function missingInputs(blocks: unknown, surface: Surface): Json {
     ({ type, optional, block_id }) =>
       type === "input" && !optional && !surface.valuesOf(string(block_id)).some(isFilled),
   );
-  return Object.fromEntries(missing.map(({ block_id }) => [string(block_id), "This field is required."]));
+  return Object.fromEntries(missing.map(({ block_id }) => [string(block_id), t("This field is required.")]));
 }
 
 function AppModal({ modal, isCovered }: { modal: Modal; isCovered: boolean }) {
@@ -63,7 +64,7 @@ function AppModal({ modal, isCovered }: { modal: Modal; isCovered: boolean }) {
           </p>
         )}
         <div class="dialog-actions">
-          <Button onClick={close}>{words(body.close) || (modal.previous ? "Back" : "Cancel")}</Button>
+          <Button onClick={close}>{words(body.close) || (modal.previous ? t("Back") : t("Cancel"))}</Button>
           {body.submit ? (
             <Button type="submit" look="primary" aria-busy={isBusy}>
               {words(body.submit)}

@@ -1,12 +1,21 @@
+import { usePausedUntilMs } from "../state/dnd";
 import { pathOf } from "../state/http";
 import { useIsActive } from "../state/presence";
 import { displayName, user } from "../state/users";
+import { t } from "../ui/i18n";
 
 const HUES = [12, 45, 80, 150, 185, 230, 265, 300, 340];
 
 function PresenceDot({ id }: { id: string }) {
   const isActive = useIsActive(id);
-  return <span class={`presence ${isActive ? "active" : ""}`} role="img" aria-label={isActive ? "online" : "away"} />;
+  if (usePausedUntilMs(id)) {
+    return (
+      <span class="presence paused" role="img" aria-label={t("notifications paused")} title={t("Do not disturb")} />
+    );
+  }
+  return (
+    <span class={`presence ${isActive ? "active" : ""}`} role="img" aria-label={isActive ? t("online") : t("away")} />
+  );
 }
 
 /** A person's picture, or their initial on a colour that follows from their user name. */

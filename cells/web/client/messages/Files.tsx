@@ -1,88 +1,173 @@
-// Previews of a message's files.
+// Previews and viewers of files.
 
 import { Download, FileClock, FileText, FileX, ShieldAlert } from "lucide";
+import type { JSX } from "preact";
+import { RequestError } from "../state/http";
 import type { FileInfo } from "../state/message";
 import { withoutBidiControls } from "../state/users";
 import { fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { Dialog, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
+import { PdfViewer } from "./PdfViewer";
 
 const PREVIEW_WIDTH_MAX = 400;
 const PREVIEW_HEIGHT_MAX = 280;
-const TEXT_BYTES_MAX = 2000;
-const TEXT_LINES_MAX = 6;
+const PREVIEW_BYTES_MAX = 2000;
+const PREVIEW_LINES_MAX = 6;
+/** The part of a text file that the server decodes. */
+const TEXT_BYTES_MAX = 128 * 1024;
+/** PDF.js reserves memory for the whole file. */
+const PDF_BYTES_MAX = 200_000_000;
 const SCAN_NOTES: Record<string, string> = {
-  pending: "Scanning for viruses…",
-  infected: "Quarantined: the virus scanner found malware",
-  unscannable: "Quarantined: encrypted, or too large for the virus scanner",
+  pending: t("Scanning for viruses…"),
+  infected: t("Quarantined: the virus scanner found malware"),
+  unscannable: t("Quarantined: encrypted, or too large for the virus scanner"),
 };
 
-function Picture({ file, name }: { file: FileInfo; name: string }) {
-  const { width = 1, height = 1, thumb, path } = file;
-  const scale = Math.min(1, PREVIEW_WIDTH_MAX / width, PREVIEW_HEIGHT_MAX / height);
-  const source = thumb && file.mimetype !== "image/gif" ? path.replace(/\/([^/]+)$/, `/thumb_${thumb}/$1`) : path;
-  const enlarged = (
-    <Dialog label={name} look="viewer">
-      <img src={path} alt={file.alt || name} />
-      <div class="dialog-actions">
-        <a class="button" href={path} download={name}>
-          <Icon of={Download} size={16} /> Download ({fileSize(file.size)})
-        </a>
-      </div>
-    </Dialog>
+const nameOf = (file: FileInfo): string => withoutBidiControls(file.name);
+const isAvailable = ({ path, scan = "clean" }: FileInfo): boolean => Boolean(path) && scan === "clean";
+
+/** Returns the path of a thumbnail or of the decoded text. */
+const variant = ({ path }: FileInfo, name: string): string => path.replace(/\/([^/]+)$/, `/${name}/$1`);
+
+/** Browsers cannot show HEIC and TIFF. */
+const fullImage = (file: FileInfo): string =>
+  /^image\/(hei[cf]|tiff)$/.test(file.mimetype) ? variant(file, "thumb_1024") : file.path;
+const smallImage = (file: FileInfo): string => (file.thumb ? variant(file, `thumb_${file.thumb}`) : fullImage(file));
+
+function viewerKind({ width, height, mimetype, size }: FileInfo): "image" | "pdf" | "text" | undefined {
+  if (mimetype === "application/pdf") return size <= PDF_BYTES_MAX ? "pdf" : undefined;
+  if (width && height) return "image";
+  return /^text\/|\/json$/.test(mimetype) ? "text" : undefined;
+}
+
+async function readText(file: FileInfo, bytes: number): Promise<string> {
+  const response = await fetch(variant(file, "text"), { headers: { range: `bytes=0-${bytes - 1}` } });
+  // An empty text has no range.
+  if (response.status === 416) return "";
+  if (!response.ok) throw new RequestError(response.status === 404 ? "file_not_found" : "service_unavailable");
+  // As a stream, the decoder leaves out a character that the range has cut.
+  return new TextDecoder().decode(await response.arrayBuffer(), { stream: true });
+}
+
+function TextViewer({ file }: { file: FileInfo }): JSX.Element {
+  // One byte of another encoding takes up to three in UTF-8.
+  const { value, placeholder } = useLoaded(() => readText(file, 3 * TEXT_BYTES_MAX), [file.path]);
+  if (value === undefined) return placeholder;
+  return (
+    <>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the text. */}
+      <pre tabIndex={0}>{value}</pre>
+      {file.size > TEXT_BYTES_MAX && <p class="note">{t("Download the file to see the rest.")}</p>}
+    </>
   );
+}
+
+function showViewer(file: FileInfo): void {
+  const [name, kind] = [nameOf(file), viewerKind(file)];
+  const download = (
+    <a class="button" href={file.path} download={name}>
+      <Icon of={Download} size={16} /> {t("Download ({size})", { size: fileSize(file.size) })}
+    </a>
+  );
+  show(
+    <Dialog label={name} look={kind === "image" ? "viewer" : "document-viewer"}>
+      {kind === "image" && <img src={fullImage(file)} alt={file.alt || name} />}
+      {kind === "text" && <TextViewer file={file} />}
+      {kind === "pdf" ? (
+        <PdfViewer path={file.path}>{download}</PdfViewer>
+      ) : (
+        <div class="dialog-actions">{download}</div>
+      )}
+    </Dialog>,
+  );
+}
+
+function Picture({ file }: { file: FileInfo }): JSX.Element {
+  const { width = 1, height = 1 } = file;
+  const scale = Math.min(1, PREVIEW_WIDTH_MAX / width, PREVIEW_HEIGHT_MAX / height);
   const size = { width: Math.ceil(width * scale), height: Math.ceil(height * scale) };
   return (
-    <button type="button" class="picture" onClick={() => show(enlarged)}>
-      <img src={source} alt={file.alt || name} loading="lazy" {...size} />
+    <button type="button" class="picture" onClick={() => showViewer(file)}>
+      <img
+        src={file.mimetype === "image/gif" ? file.path : smallImage(file)}
+        alt={file.alt || nameOf(file)}
+        loading="lazy"
+        {...size}
+      />
     </button>
   );
 }
 
-function TextPreview({ path }: { path: string }) {
-  const { value } = useLoaded(async () => {
-    const response = await fetch(path, { headers: { range: `bytes=0-${TEXT_BYTES_MAX - 1}` } });
-    return response.ok ? (await response.text()).split("\n", TEXT_LINES_MAX).join("\n") : "";
-  }, [path]);
-  return <pre dir="ltr">{value}</pre>;
+function TextPreview({ file }: { file: FileInfo }): JSX.Element {
+  const { value } = useLoaded(() => readText(file, PREVIEW_BYTES_MAX), [file.path]);
+  return <pre>{value?.split("\n", PREVIEW_LINES_MAX).join("\n")}</pre>;
 }
 
-function SharedFile({ file }: { file: FileInfo }) {
-  const { path, mimetype } = file;
-  const name = withoutBidiControls(file.name);
-  if (!path) {
+function Unavailable({ file }: { file: FileInfo }): JSX.Element {
+  if (!file.path)
     return (
       <div class="file unavailable">
-        <Icon of={FileX} /> This file is not available.
+        <Icon of={FileX} /> {t("This file is not available.")}
       </div>
     );
-  }
-  if (file.scan && file.scan !== "clean") {
-    return (
-      <div class="file unavailable">
-        <Icon of={file.scan === "pending" ? FileClock : ShieldAlert} />
-        <span class="grow">
-          <bdi>{name}</bdi>
-          <small>{SCAN_NOTES[file.scan] ?? "Quarantined"}</small>
-        </span>
-      </div>
-    );
-  }
-  if (file.width && file.height) return <Picture file={file} name={name} />;
   return (
-    <div class="file">
-      <a href={path} download={name}>
+    <div class="file unavailable">
+      <Icon of={file.scan === "pending" ? FileClock : ShieldAlert} />
+      <span class="grow">
+        <bdi>{nameOf(file)}</bdi>
+        <small>{SCAN_NOTES[file.scan ?? ""] ?? t("Quarantined")}</small>
+      </span>
+    </div>
+  );
+}
+
+/** A file's name and size. It opens the file's viewer if there is one, and otherwise downloads the file. */
+export function FileSummary({ file, details = [] }: { file: FileInfo; details?: string[] }): JSX.Element {
+  if (!isAvailable(file)) return <Unavailable file={file} />;
+  const [name, kind] = [nameOf(file), viewerKind(file)];
+  const summary = (
+    <>
+      {kind === "image" ? (
+        <img class="emblem" src={smallImage(file)} alt="" loading="lazy" />
+      ) : (
         <span class="emblem">
           <Icon of={FileText} />
         </span>
-        <span class="grow">
-          <bdi>{name}</bdi>
-          <small>{fileSize(file.size)}</small>
+      )}
+      <span class="grow">
+        <bdi>{name}</bdi>
+        <small>{[...details, fileSize(file.size)].filter(Boolean).join(" · ")}</small>
+      </span>
+    </>
+  );
+  return (
+    <div class="file-summary">
+      {kind && (
+        <button type="button" aria-haspopup="dialog" onClick={() => showViewer(file)}>
+          {summary}
+        </button>
+      )}
+      <a href={file.path} download={name} aria-label={kind && t("Download {name}", { name })}>
+        {!kind && summary}
+        <span class="icon-button">
+          <Icon of={Download} />
         </span>
-        <Icon of={Download} />
       </a>
-      {/^text\/|\/json$/.test(mimetype) && <TextPreview path={path} />}
+    </div>
+  );
+}
+
+function SharedFile({ file }: { file: FileInfo }): JSX.Element {
+  const { path, mimetype } = file;
+  if (!isAvailable(file)) return <Unavailable file={file} />;
+  if (viewerKind(file) === "image") return <Picture file={file} />;
+  return (
+    <div class="file">
+      <FileSummary file={file} />
+      {viewerKind(file) === "text" && <TextPreview file={file} />}
       {/* biome-ignore lint/a11y/useMediaCaption: uploaded files have no captions. */}
       {mimetype.startsWith("video/") && <video src={path} controls preload="none" />}
       {/* biome-ignore lint/a11y/useMediaCaption: uploaded files have no captions. */}
@@ -91,7 +176,7 @@ function SharedFile({ file }: { file: FileInfo }) {
   );
 }
 
-export function Files({ files }: { files: FileInfo[] }) {
+export function Files({ files }: { files: FileInfo[] }): JSX.Element {
   return (
     <div class="files">
       {files.map((file) => (

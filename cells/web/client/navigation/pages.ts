@@ -1,12 +1,14 @@
 // The pages beside conversations. This table gives each its address, sidebar link and entry in the switcher.
 
-import { AtSign, Compass, type IconNode, Search, Users } from "lucide";
+import { AtSign, Compass, Files, type IconNode, LayoutGrid, Search, Users } from "lucide";
 import type { ComponentType } from "preact";
 import { BrowsePage } from "../screens/channels";
 import { PeoplePage } from "../screens/people";
 import { MentionsPage, SearchPage } from "../screens/Search";
 import type { Route } from "../state/router";
 import { t } from "../ui/i18n";
+import { AppsPage } from "./AppsPage";
+import { FilesPage } from "./FilesPage";
 
 export interface Badge {
   /** A number that asks for attention. */
@@ -35,6 +37,8 @@ export const PAGES: Page[] = [
   { name: "mentions", icon: AtSign, label: t("Mentions"), component: MentionsPage },
 
   { name: "browse", icon: Compass, label: t("Browse channels"), component: BrowsePage, key: "L" },
-  { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E" },
-  { name: "search", icon: Search, label: t("Search"), component: SearchPage, place: "nowhere" },
+  { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E", place: "more" },
+  { name: "files", icon: Files, label: t("Files"), component: FilesPage, place: "more" },
+  { name: "apps", icon: LayoutGrid, label: t("Apps"), component: AppsPage, place: "more" },
+  { name: "search", icon: Search, label: t("Search"), component: SearchPage, key: "F", place: "nowhere" },
 ];

@@ -1,6 +1,6 @@
 // A conversation with its thread pane.
 
-import { Hash, Pin, Search, Upload, UserPlus, Users, X } from "lucide";
+import { Hash, Upload, UserPlus, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { attachFiles, Composer } from "../composer/Composer";
@@ -14,7 +14,6 @@ import {
   label,
   markRead,
   refreshConversation,
-  title,
   unreadCount,
 } from "../state/conversations";
 import { api, myId } from "../state/http";
@@ -27,12 +26,13 @@ import { markThread } from "../state/threads";
 import { type Timeline, timeline } from "../state/timeline";
 import { InlineMrkdwn } from "../text/Mrkdwn";
 import { Button, IconButton } from "../ui/controls";
-import { plural } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t, tx } from "../ui/i18n";
 import { reporting, show } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
+import { Header } from "./ConversationHeader";
 import { ConversationIcon } from "./ConversationIcon";
-import { addPeople, Details } from "./Details";
+import { addPeople } from "./Details";
 import { Invitations } from "./Invitations";
 import { FollowButton } from "./NotificationSettings";
 import { PageHeader } from "./PageHeader";
@@ -57,50 +57,10 @@ function DropZone({ list, isEnabled, children }: { list: Timeline; isEnabled: bo
       {children}
       {isOver && (
         <div class="drop-hint">
-          <Icon of={Upload} size={32} /> Drop files to attach them
+          <Icon of={Upload} size={32} /> {t("Drop files to attach them")}
         </div>
       )}
     </div>
-  );
-}
-
-function Header({ of }: { of: Conversation }) {
-  conversationChanges.track();
-  const pinned = pins.value[of.id]?.length ?? 0;
-  const members = of.info?.num_members ?? 0;
-  const search = `/client/search${isDirect(of) ? "" : `?q=${encodeURIComponent(`in:${title(of)} `)}`}`;
-  return (
-    <PageHeader>
-      <h1>
-        <button type="button" onClick={() => show(<Details of={of} first="About" />)}>
-          <ConversationIcon of={of} size={22} /> <bdi>{title(of)}</bdi>
-        </button>
-      </h1>
-      <p class="topic grow">
-        <bdi>
-          <InlineMrkdwn text={of.info?.topic?.value ?? ""} />
-        </bdi>
-      </p>
-      {!of.info?.is_im && (
-        <Button
-          look="quiet"
-          icon={Users}
-          aria-label={plural(members, "member")}
-          onClick={() => show(<Details of={of} first="Members" />)}
-        >
-          {members}
-        </Button>
-      )}
-      <Button
-        look="quiet"
-        icon={Pin}
-        aria-label={`${pinned} pinned`}
-        onClick={() => show(<Details of={of} first="Pinned" />)}
-      >
-        {pinned || ""}
-      </Button>
-      <IconButton icon={Search} label="Search" onClick={() => navigate(search)} />
-    </PageHeader>
   );
 }
 
@@ -108,31 +68,32 @@ function Introduction({ of }: { of: Conversation }) {
   conversationChanges.track();
   const direct =
     of.others[0] === myId()
-      ? "This space is yours, for notes and drafts."
-      : "This is the start of your conversation. Nobody else can read it.";
+      ? t("This space is yours, for notes and drafts.")
+      : t("This is the start of your conversation. Nobody else can read it.");
   return (
     <div class="introduction">
       <span class={of.info?.is_im ? undefined : "emblem"}>
         <ConversationIcon of={of} size={of.info?.is_im ? 56 : 30} />
       </span>
-      <h2>
-        {isDirect(of) ? "" : "Welcome to "}
-        <bdi>{label(of)}</bdi>
-      </h2>
+      <h2>{isDirect(of) ? <bdi>{label(of)}</bdi> : tx("Welcome to {name}", { name: <bdi>{label(of)}</bdi> })}</h2>
       <p class="muted" dir="auto">
-        {isDirect(of) ? direct : <InlineMrkdwn text={of.info?.purpose?.value || "This is the start of the channel."} />}
+        {isDirect(of) ? (
+          direct
+        ) : (
+          <InlineMrkdwn text={of.info?.purpose?.value || t("This is the start of the channel.")} />
+        )}
       </p>
       {!isDirect(of) &&
         canWrite(of) &&
         (of.info?.is_general ? (
           may("invite") && (
             <Button icon={UserPlus} onClick={() => show(<Invitations />)}>
-              Invite a colleague
+              {t("Invite a colleague")}
             </Button>
           )
         ) : (
           <Button icon={UserPlus} onClick={() => reporting(addPeople(of))}>
-            Add people
+            {t("Add people")}
           </Button>
         ))}
     </div>
@@ -143,12 +104,12 @@ function ReadOnlyBar({ of: { id: channel, info } }: { of: Conversation }) {
   const unarchive = () => api("conversations.unarchive", { channel }).then(() => refreshConversation(channel));
   return (
     <div class="read-only">
-      <p>{info?.is_archived ? "This channel is archived." : "You are not a member of this channel."}</p>
+      <p>{info?.is_archived ? t("This channel is archived.") : t("You are not a member of this channel.")}</p>
       {info?.is_archived
-        ? may("archive_channels") && <Button onClick={() => reporting(unarchive())}>Unarchive</Button>
+        ? may("archive_channels") && <Button onClick={() => reporting(unarchive())}>{t("Unarchive")}</Button>
         : !info?.is_private && (
             <Button look="primary" onClick={() => reporting(client().send("join", { channel }))}>
-              Join channel
+              {t("Join channel")}
             </Button>
           )}
     </div>
@@ -161,7 +122,9 @@ function MessageBox({ of, list, label }: { of: Conversation; list: Timeline; lab
   if (mayPost(of, list.threadUs > 0)) return <Composer timeline={list} label={label} canBroadcast={mayPost(of)} />;
   return (
     <div class="read-only">
-      <p>Only certain people can post in this channel. {mayPost(of, true) && "You can reply in threads."}</p>
+      <p>
+        {t("Only certain people can post in this channel.")} {mayPost(of, true) && t("You can reply in threads.")}
+      </p>
     </div>
   );
 }
@@ -206,14 +169,18 @@ function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) 
       <MessageList
         key={visit.current}
         timeline={list}
-        label="Messages"
+        label={t("Messages")}
         canAct={canWrite(of)}
         targetUs={visit.current}
         unreadAfterUs={line.current}
         introduction={<Introduction of={of} />}
         onCaughtUp={onCaughtUp}
       />
-      {canWrite(of) ? <MessageBox of={of} list={list} label={`Message ${label(of)}`} /> : <ReadOnlyBar of={of} />}
+      {canWrite(of) ? (
+        <MessageBox of={of} list={list} label={t("Message {name}", { name: label(of) })} />
+      ) : (
+        <ReadOnlyBar of={of} />
+      )}
     </DropZone>
   );
 }
@@ -239,27 +206,27 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   return (
     <aside
       class="thread"
-      aria-label="Thread"
+      aria-label={t("Thread")}
       onKeyDown={(event) => event.key === "Escape" && !event.defaultPrevented && close()}
     >
       <DropZone list={list} isEnabled={canWrite(of) && mayPost(of, true)}>
         <header class="page-header">
-          <h2>Thread</h2>
+          <h2>{t("Thread")}</h2>
           <p class="grow muted">
             <bdi>{label(of)}</bdi>
           </p>
           {of.isMember && <FollowButton channel={of.id} threadUs={threadUs} />}
-          <IconButton icon={X} label="Close thread" onClick={close} />
+          <IconButton icon={X} label={t("Close thread")} onClick={close} />
         </header>
         <MessageList
           key={targetUs}
           timeline={list}
-          label="Replies"
+          label={t("Replies")}
           canAct={canWrite(of)}
           targetUs={targetUs}
           onCaughtUp={onCaughtUp}
         />
-        {canWrite(of) && <MessageBox of={of} list={list} label="Reply" />}
+        {canWrite(of) && <MessageBox of={of} list={list} label={t("Reply")} />}
       </DropZone>
     </aside>
   );
@@ -275,11 +242,11 @@ export function ConversationPage({ channel, threadUs, atUs }: Route & { channel:
     return (
       <div class="pane">
         <PageHeader>
-          <h1>Conversation</h1>
+          <h1>{t("Conversation")}</h1>
         </PageHeader>
         {hasLoaded ? (
-          <Empty icon={Hash} title="This conversation is no longer available">
-            <p>It was deleted, or you are no longer in it.</p>
+          <Empty icon={Hash} title={t("This conversation is no longer available")}>
+            <p>{t("It was deleted, or you are no longer in it.")}</p>
           </Empty>
         ) : (
           placeholder

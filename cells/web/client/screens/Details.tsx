@@ -12,6 +12,7 @@ import { displayName } from "../state/users";
 import { unescaped } from "../text/markup";
 import { ranked } from "../ui/choices";
 import { Button, Field, Form, SearchField, Tabs } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { closeOverlay, confirmThen, Dialog, reporting, show } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { channelName } from "./channels";
@@ -19,7 +20,8 @@ import { ConversationNotifications } from "./NotificationSettings";
 import { PEOPLE_SHOWN_MAX, PeoplePicker, PersonRow } from "./people";
 import { MessageCard } from "./Search";
 
-type Tab = "About" | "Members" | "Pinned" | "Notifications";
+const TABS = { About: t("About"), Members: t("Members"), Pinned: t("Pinned"), Notifications: t("Notifications") };
+type Tab = keyof typeof TABS;
 
 const membersOf = (channel: string) => apiList<string>("conversations.members", "members", { channel });
 
@@ -28,8 +30,8 @@ export async function addPeople(of: Conversation): Promise<void> {
     api("conversations.invite", { channel: of.id, users: users.join() }).then(closeOverlay);
   show(
     <PeoplePicker
-      title={`Add people to ${label(of)}`}
-      submit="Add"
+      title={t("Add people to {name}", { name: label(of) })}
+      submit={t("Add")}
       excluded={await membersOf(of.id)}
       onSubmit={invite}
     />,
@@ -37,7 +39,7 @@ export async function addPeople(of: Conversation): Promise<void> {
 }
 
 const lockedUnless = (isAllowed: boolean) =>
-  isAllowed ? {} : { readOnly: true, hint: "Ask an administrator to change this." };
+  isAllowed ? {} : { readOnly: true, hint: t("Ask an administrator to change this.") };
 
 function About({ of }: { of: Conversation }) {
   const { id: channel, info } = of;
@@ -49,8 +51,10 @@ function About({ of }: { of: Conversation }) {
     closeOverlay();
   };
   const leave = () => {
-    const body = info?.is_private ? "You will need an invitation to come back." : "You can join again at any time.";
-    confirmThen({ title: `Leave ${label(of)}?`, body, yes: "Leave" }, () =>
+    const body = info?.is_private
+      ? t("You will need an invitation to come back.")
+      : t("You can join again at any time.");
+    confirmThen({ title: t("Leave {name}?", { name: label(of) }), body, yes: t("Leave") }, () =>
       reporting(
         client()
           .send("leave", { channel })
@@ -60,23 +64,33 @@ function About({ of }: { of: Conversation }) {
   };
   const archive = () =>
     confirmThen(
-      { title: `Archive ${label(of)}?`, body: "Its messages stay readable, but nobody can post.", yes: "Archive" },
+      {
+        title: t("Archive {name}?", { name: label(of) }),
+        body: t("Its messages stay readable, but nobody can post."),
+        yes: t("Archive"),
+      },
       () => reporting(api("conversations.archive", { channel })),
     );
   return (
     <>
-      <Form submit="Save" onSubmit={save}>
+      <Form submit={t("Save")} onSubmit={save}>
         <Field
-          label="Name"
+          label={t("Name")}
           name="name"
           defaultValue={info?.name}
           required
           maxLength={80}
           {...lockedUnless(may("rename_channels"))}
         />
-        <Field label="Topic" name="topic" defaultValue={before.topic} maxLength={250} {...lockedUnless(mayPost(of))} />
         <Field
-          label="Description"
+          label={t("Topic")}
+          name="topic"
+          defaultValue={before.topic}
+          maxLength={250}
+          {...lockedUnless(mayPost(of))}
+        />
+        <Field
+          label={t("Description")}
           name="purpose"
           defaultValue={before.purpose}
           maxLength={250}
@@ -86,11 +100,11 @@ function About({ of }: { of: Conversation }) {
       {!info?.is_general && (
         <div class="dialog-footer">
           <Button look="small" onClick={leave}>
-            Leave channel
+            {t("Leave channel")}
           </Button>
           {may("archive_channels") && (
             <Button look="small" onClick={archive}>
-              Archive channel
+              {t("Archive channel")}
             </Button>
           )}
         </div>
@@ -109,10 +123,10 @@ function Members({ of }: { of: Conversation }) {
   return (
     <>
       <div class="toolbar">
-        <SearchField label="Find members" onText={setQuery} />
+        <SearchField label={t("Find members")} onText={setQuery} />
         {canChange && (
           <Button icon={UserPlus} onClick={() => reporting(addPeople(of))}>
-            Add people
+            {t("Add people")}
           </Button>
         )}
       </div>
@@ -120,8 +134,12 @@ function Members({ of }: { of: Conversation }) {
         {found.map((id) => (
           <PersonRow key={id} id={id}>
             {canChange && may("remove_members") && id !== myId() && !of.info?.is_general && (
-              <Button look="small" aria-label={`Remove ${displayName(id)}`} onClick={() => remove(id)}>
-                Remove
+              <Button
+                look="small"
+                aria-label={t("Remove {name}", { name: displayName(id) })}
+                onClick={() => remove(id)}
+              >
+                {t("Remove")}
               </Button>
             )}
           </PersonRow>
@@ -137,8 +155,8 @@ function Pinned({ channel }: { channel: string }) {
   if (!list) return placeholder;
   if (list.length === 0) {
     return (
-      <Empty icon={Pin} title="Nothing is pinned">
-        <p>Pin a message from its menu to keep it here for everyone.</p>
+      <Empty icon={Pin} title={t("Nothing is pinned")}>
+        <p>{t("Pin a message from its menu to keep it here for everyone.")}</p>
       </Empty>
     );
   }
@@ -159,7 +177,7 @@ export function Details({ of, first }: { of: Conversation; first: Tab }) {
   const [tab, setTab] = useState(names.includes(first) ? first : "Members");
   return (
     <Dialog label={label(of)} look="tall">
-      <Tabs names={names} current={tab} onSelect={setTab} />
+      <Tabs names={names} labels={TABS} current={tab} onSelect={setTab} />
       {tab === "About" && <About of={of} />}
       {tab === "Members" && <Members of={of} />}
       {tab === "Pinned" && <Pinned channel={of.id} />}

@@ -1,7 +1,7 @@
 import { Menu } from "lucide";
 import type { ComponentChildren } from "preact";
-import { conversations, mentionCount } from "../state/conversations";
 import { isSidebarOpen } from "../state/router";
+import { mentionTotal } from "../state/sidebar";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 
@@ -16,7 +16,7 @@ export function PageHeader({
   const open = () => {
     isSidebarOpen.value = true;
   };
-  const look = conversations().some(mentionCount) ? "narrow-only dotted" : "narrow-only";
+  const look = mentionTotal.value ? "narrow-only dotted" : "narrow-only";
   return (
     <header class="page-header">
       <IconButton class={look} icon={Menu} label={menu} onClick={open} />

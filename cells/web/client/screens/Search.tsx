@@ -8,9 +8,10 @@ import { authorName } from "../messages/MessageRow";
 import { conversation, label } from "../state/conversations";
 import { api, myId } from "../state/http";
 import { fromSlack, type Message, type SlackMessage, toUs } from "../state/message";
-import { navigate, permalink, type Route } from "../state/router";
+import { address, navigate, permalink, type Route } from "../state/router";
 import { Button, SearchField, Tabs } from "../ui/controls";
-import { dateAndTime, plural } from "../ui/format";
+import { dateAndTime } from "../ui/format";
+import { t, tn, tx } from "../ui/i18n";
 import { closeOverlay } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { PageHeader } from "./PageHeader";
@@ -19,7 +20,8 @@ const PAGE_RESULTS = 20;
 const HIGHLIGHTS_MAX = 500;
 /** A match in a message's text, between the server's two marks. */
 const MARKED = /\ue000([^\ue001]*)\ue001/g;
-const SORTS = { Newest: "timestamp", "Most relevant": "score" } as const;
+const SORTS = { timestamp: t("Newest"), score: t("Most relevant") };
+const EXAMPLES = ["in:general", "from:ada", "with:ada", "has:file", "after:yesterday", "-word", "start*", '"a phrase"'];
 type Sort = keyof typeof SORTS;
 
 interface Results {
@@ -62,7 +64,7 @@ export function MessageCard({ channel, message, place }: { channel: string; mess
             {dateAndTime(message.us)}
           </span>
           <a class="text-button" href={permalink(channel, message.us, message.threadUs)} onClick={closeOverlay}>
-            View
+            {t("View")}
           </a>
         </div>
         <MessageBody channel={channel} message={message} />
@@ -104,7 +106,7 @@ interface Asked {
 function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: number; onPage(page: number): void }) {
   const root = useRef<HTMLDivElement>(null);
   const tz_offset = -60 * new Date().getTimezoneOffset();
-  const args = { query, page, count: PAGE_RESULTS, sort: SORTS[sort], highlight: true, tz_offset };
+  const args = { query, page, count: PAGE_RESULTS, sort, highlight: true, tz_offset };
   const { value, placeholder } = useLoaded(() => readPage(args), []);
   useLayoutEffect(() => void (root.current && value && highlight(root.current, query, value.messages)));
   if (!value) return placeholder;
@@ -119,16 +121,17 @@ function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: n
       ))}
       {total > 0 ? (
         <p class="note" role="status">
-          {partial && "At least "}
-          {plural(total, "message")}
+          {partial
+            ? tn("At least {count} message", "At least {count} messages", total)
+            : tn("{count} message", "{count} messages", total)}
         </p>
       ) : isMentions ? (
-        <Empty icon={AtSign} title="No mentions yet">
-          <p>Messages that mention you will be listed here.</p>
+        <Empty icon={AtSign} title={t("No mentions yet")}>
+          <p>{t("Messages that mention you will be listed here.")}</p>
         </Empty>
       ) : (
-        <Empty icon={SearchX} title="No messages match">
-          <p>Try fewer or different words.</p>
+        <Empty icon={SearchX} title={t("No messages match")}>
+          <p>{t("Try fewer or different words.")}</p>
         </Empty>
       )}
       {matches.map((match) => {
@@ -139,8 +142,8 @@ function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: n
         return <MessageCard key={match.permalink} channel={match.channel.id} message={message} place={place} />;
       })}
       <div class="dialog-actions">
-        {page > 1 && <Button onClick={() => onPage(page - 1)}>Previous</Button>}
-        {page * PAGE_RESULTS < total && <Button onClick={() => onPage(page + 1)}>Next</Button>}
+        {page > 1 && <Button onClick={() => onPage(page - 1)}>{t("Previous")}</Button>}
+        {page * PAGE_RESULTS < total && <Button onClick={() => onPage(page + 1)}>{t("Next")}</Button>}
       </div>
     </div>
   );
@@ -153,13 +156,13 @@ function ResultPages(props: Asked) {
 
 export function SearchPage({ query = "" }: Route) {
   const [round, setRound] = useState(0);
-  const [sort, setSort] = useState<Sort>("Newest");
+  const [sort, setSort] = useState<Sort>("timestamp");
   const form = useRef<HTMLFormElement>(null);
   useLayoutEffect(() => {
     const input = form.current?.querySelector("input");
     if (input) input.value = query;
-    if (!query) input?.focus();
-  }, [query]);
+    input?.focus();
+  }, [address.value]);
   const submit = (event: Event) => {
     event.preventDefault();
     setRound(round + 1);
@@ -168,23 +171,23 @@ export function SearchPage({ query = "" }: Route) {
   return (
     <div class="pane">
       <PageHeader>
-        <h1>Search</h1>
+        <h1>{t("Search")}</h1>
       </PageHeader>
       <div class="page">
         <form ref={form} onSubmit={submit}>
-          <SearchField label="Search messages" enterkeyhint="search" />
+          <SearchField label={t("Search messages")} enterkeyhint="search" />
         </form>
         {query.trim() ? (
           <>
-            <Tabs names={Object.keys(SORTS) as Sort[]} current={sort} onSelect={setSort} />
+            <Tabs names={Object.keys(SORTS) as Sort[]} labels={SORTS} current={sort} onSelect={setSort} />
             <ResultPages key={`${round}/${sort}/${query}`} query={query} sort={sort} />
           </>
         ) : (
-          <Empty icon={Search} title="Search your conversations">
+          <Empty icon={Search} title={t("Search your conversations")}>
             <p class="prose">
-              Narrow a search with <code>in:general</code>, <code>from:ada</code>, <code>with:ada</code>,{" "}
-              <code>has:file</code>, <code>after:yesterday</code>, <code>-word</code>, <code>start*</code> or{" "}
-              <code>"an exact phrase"</code>.
+              {tx("Narrow a search with these: {examples}", {
+                examples: EXAMPLES.map((one) => [<code key={one}>{one}</code>, " "]),
+              })}
             </p>
           </Empty>
         )}
@@ -197,10 +200,10 @@ export function MentionsPage() {
   return (
     <div class="pane">
       <PageHeader>
-        <h1>Mentions</h1>
+        <h1>{t("Mentions")}</h1>
       </PageHeader>
       <div class="page">
-        <ResultPages query={`<@${myId()}>`} sort="Newest" isMentions />
+        <ResultPages query={`<@${myId()}>`} sort="timestamp" isMentions />
       </div>
     </div>
   );

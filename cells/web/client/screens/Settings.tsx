@@ -3,6 +3,7 @@
 import { Monitor, Smartphone } from "lucide";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
+import { SelectField } from "../navigation/SelectField";
 import { client } from "../state/connection";
 import { api, isSigningOut, myId, session, token, web } from "../state/http";
 import { askForNotifications, permission } from "../state/notifications";
@@ -12,9 +13,10 @@ import { refreshUser, user } from "../state/users";
 import { Button, Field, Form, Tabs } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { LANGUAGES, language, setLanguage, t } from "../ui/i18n";
 import { closeOverlay, Dialog, reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
-import { setTheme, THEMES, theme } from "../ui/theme";
+import { setTheme, THEME_LABELS, THEMES, theme } from "../ui/theme";
 import { CurrentPassword, NewPassword } from "./accountFields";
 import { PersonalExport } from "./archives";
 import { EmailSettings } from "./EmailSettings";
@@ -23,9 +25,16 @@ import { SsoSettings } from "./SingleSignOn";
 import { TwoFactorSettings } from "./TwoFactor";
 
 const PERMISSIONS: Record<string, string> = {
-  granted: "On while Waggle is open in a tab. Choose the messages under Notifications.",
-  denied: "Blocked. Allow notifications for this site in your browser's settings.",
-  unsupported: "This browser does not offer them for this site.",
+  granted: t("On while Waggle is open in a tab. Choose the messages under Notifications."),
+  denied: t("Blocked. Allow notifications for this site in your browser's settings."),
+  unsupported: t("This browser does not offer them for this site."),
+};
+
+const METHODS: Record<string, string> = {
+  sso: t("single sign-on"),
+  link: t("link"),
+  password: t("password"),
+  invitation: t("invitation"),
 };
 
 /** Ends the session, and removes the drafts that this browser has stored for it. */
@@ -56,17 +65,16 @@ function Profile() {
     if (body.has("image")) changePhoto("users.setPhoto", body);
   };
   return (
-    <Form submit="Save" onSubmit={(values) => api("users.profile.set", { profile: values }).then(closeOverlay)}>
+    <Form submit={t("Save")} onSubmit={(values) => api("users.profile.set", { profile: values }).then(closeOverlay)}>
       <div class="toolbar">
         <Avatar id={myId()} size={64} />
-        <input ref={picker} type="file" accept="image/png,image/jpeg,image/gif" hidden onChange={picked} />
-        <Button onClick={() => picker.current?.click()}>Upload picture</Button>
-        {profile.image_72 && <Button onClick={() => changePhoto("users.deletePhoto")}>Remove</Button>}
+        <input ref={picker} type="file" accept="image/*,.heic" hidden onChange={picked} />
+        <Button onClick={() => picker.current?.click()}>{t("Upload picture")}</Button>
+        {profile.image_72 && <Button onClick={() => changePhoto("users.deletePhoto")}>{t("Remove")}</Button>}
       </div>
-      <Field label="Full name" name="real_name" defaultValue={profile.real_name} autocomplete="name" />
-      <Field label="Display name" name="display_name" defaultValue={profile.display_name} />
-      <Field label="Title" name="title" defaultValue={profile.title} />
-      <Field label="Status" name="status_text" defaultValue={profile.status_text} maxLength={100} />
+      <Field label={t("Full name")} name="real_name" defaultValue={profile.real_name} autocomplete="name" />
+      <Field label={t("Display name")} name="display_name" defaultValue={profile.display_name} />
+      <Field label={t("Title")} name="title" defaultValue={profile.title} />
     </Form>
   );
 }
@@ -75,17 +83,19 @@ function Preferences() {
   return (
     <div class="form">
       <fieldset>
-        <legend>Theme</legend>
+        <legend>{t("Theme")}</legend>
         {THEMES.map((name) => (
           <label key={name} class="toggle">
-            <input type="radio" name="theme" checked={theme.value === name} onChange={() => setTheme(name)} /> {name}
+            <input type="radio" name="theme" checked={theme.value === name} onChange={() => setTheme(name)} />{" "}
+            {THEME_LABELS[name]}
           </label>
         ))}
       </fieldset>
+      <SelectField label={t("Language")} options={Object.entries(LANGUAGES)} value={language} onSelect={setLanguage} />
       <div class="field">
-        <strong>Desktop notifications</strong>
+        <strong>{t("Desktop notifications")}</strong>
         <p class="muted">
-          {PERMISSIONS[permission.value] ?? <Button onClick={askForNotifications}>Turn on notifications</Button>}
+          {PERMISSIONS[permission.value] ?? <Button onClick={askForNotifications}>{t("Turn on notifications")}</Button>}
         </p>
       </div>
     </div>
@@ -99,11 +109,11 @@ function Password() {
   const save = async ({ password, current }: Record<string, string>) => {
     await web("password", { password, current });
     closeOverlay();
-    toast("Your password is saved.");
+    toast(t("Your password is saved."));
   };
   return (
-    <Form submit="Save password" onSubmit={save}>
-      {!has_password && <p class="callout">You have no password yet. Set one to sign in without a link.</p>}
+    <Form submit={t("Save password")} onSubmit={save}>
+      {!has_password && <p class="callout">{t("You have no password yet. Set one to sign in without a link.")}</p>}
       <input hidden readOnly autocomplete="username" value={user(myId())?.name} />
       <CurrentPassword />
       <NewPassword />
@@ -123,7 +133,8 @@ function deviceName(agent: string): string {
     Windows: "Windows",
     Linux: "Linux",
   });
-  return [browser ?? "A browser", system].filter(Boolean).join(" on ");
+  const name = browser ?? t("A browser");
+  return system ? t("{browser} on {system}", { browser: name, system }) : name;
 }
 
 function Sessions() {
@@ -131,7 +142,7 @@ function Sessions() {
   const { value, placeholder, reload } = useLoaded(() => web<{ sessions: Listed[] }>("sessions/list"), []);
   if (!value) return placeholder;
   return (
-    <ul class="list" aria-label="Sessions">
+    <ul class="list" aria-label={t("Sessions")}>
       {value.sessions.map(({ id, current, created_us, method, user_agent }) => (
         <li key={id}>
           <span class="emblem">
@@ -139,17 +150,17 @@ function Sessions() {
           </span>
           <span class="grow">
             <strong>
-              {deviceName(user_agent)} {current && <span class="tag">This device</span>}
+              {deviceName(user_agent)} {current && <span class="tag">{t("This device")}</span>}
             </strong>
             <small>
-              Signed in by {method === "sso" ? "single sign-on" : method}, {dateAndTime(created_us)}
+              {t("Signed in by {method}, {time}", { method: METHODS[method] ?? method, time: dateAndTime(created_us) })}
             </small>
           </span>
           <Button
             look="small"
             onClick={() => (current ? signOut() : reporting(web("sessions/revoke", { id }).then(reload)))}
           >
-            {current ? "Sign out" : "Revoke"}
+            {current ? t("Sign out") : t("Revoke")}
           </Button>
         </li>
       ))}
@@ -168,13 +179,23 @@ const PAGES = {
   Data: PersonalExport,
 };
 type Name = keyof typeof PAGES;
+const LABELS: Record<Name, string> = {
+  Profile: t("Profile"),
+  Preferences: t("Preferences"),
+  Notifications: t("Notifications"),
+  Email: t("Email"),
+  Password: t("Password"),
+  "Two-factor": t("Two-factor"),
+  Sessions: t("Sessions"),
+  Data: t("Data"),
+};
 
 export function SettingsDialog({ initial = "Profile" }: { initial?: Name }) {
   const [name, setName] = useState(initial);
   const Page = PAGES[name];
   return (
-    <Dialog label="Settings" look="tall settings-dialog">
-      <Tabs names={Object.keys(PAGES) as Name[]} current={name} onSelect={setName} />
+    <Dialog label={t("Settings")} look="tall settings-dialog">
+      <Tabs names={Object.keys(PAGES) as Name[]} labels={LABELS} current={name} onSelect={setName} />
       <Page />
       {name === "Password" && <SsoSettings />}
     </Dialog>

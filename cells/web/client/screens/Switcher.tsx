@@ -3,19 +3,16 @@
 import { Search } from "lucide";
 import { useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
-import {
-  type Conversation,
-  conversations,
-  findChannels,
-  mentionCount,
-  title,
-  unreadCount,
-} from "../state/conversations";
+import { PAGES, type Page } from "../navigation/pages";
+import { UserStatus } from "../navigation/UserStatus";
+import { type Conversation, conversations, findChannels, title, unreadCount } from "../state/conversations";
 import { conversationPath, navigate } from "../state/router";
+import { attention } from "../state/sidebar";
 import { activeUsers, displayName, type SlackUser, searchWords } from "../state/users";
 import { type Choice, ranked, useChoices } from "../ui/choices";
 import { SearchField } from "../ui/controls";
 import { Icon } from "../ui/Icon";
+import { t, tx } from "../ui/i18n";
 import { closeOverlay, Layer, reporting } from "../ui/overlay";
 import { ConversationIcon } from "./ConversationIcon";
 import { openDirect } from "./people";
@@ -32,7 +29,9 @@ function conversationChoice(one: Conversation): Choice & { words: string } {
     <>
       <ConversationIcon of={one} />
       <bdi>{title(one)}</bdi>
-      <span class="detail">{one.isMember ? (unreadCount(one) ? `${unreadCount(one)} unread` : "") : "Not joined"}</span>
+      <span class="detail">
+        {one.isMember ? (unreadCount(one) ? t("{count} unread", { count: unreadCount(one) }) : "") : t("Not joined")}
+      </span>
     </>
   );
   return { key: one.id, words: title(one), content, pick: () => go(conversationPath(one.id)) };
@@ -43,10 +42,23 @@ function personChoice(person: SlackUser): Choice & { words: string } {
     <>
       <Avatar id={person.id} size={20} />
       <bdi>{displayName(person.id)}</bdi>
+      <UserStatus id={person.id} />
       <bdi class="detail">@{person.name}</bdi>
     </>
   );
   return { key: person.id, words: searchWords(person), content, pick: () => reporting(openDirect([person.id])) };
+}
+
+function pageChoice({ name, icon, label }: Page): Choice & { words: string } {
+  const content = (
+    <>
+      <span class="conversation-icon">
+        <Icon of={icon} size={16} />
+      </span>
+      {label}
+    </>
+  );
+  return { key: `page:${name}`, words: label, content, pick: () => go(`/client/${name}`) };
 }
 
 export function Switcher() {
@@ -54,11 +66,12 @@ export function Switcher() {
   const typed = query.replace(/^[#@]/, "");
   findChannels(typed);
   const weight = (one: Conversation) =>
-    Number(one.isMember) + Math.sign(unreadCount(one)) + Math.sign(mentionCount(one));
+    Number(one.isMember) + Math.sign(attention(one).unread) + Math.sign(attention(one).mentions);
   const known = conversations()
     .filter((one) => !one.info?.is_archived && !(query && one.info?.is_im))
     .sort((a, b) => weight(b) - weight(a));
   const candidates = [...known.map(conversationChoice), ...(query ? activeUsers(typed).map(personChoice) : [])];
+  if (typed === query) candidates.push(...PAGES.map(pageChoice));
   const choices: Choice[] = ranked(candidates, typed, ({ words }) => words, RESULTS_MAX);
   if (query.trim()) {
     const content = (
@@ -66,20 +79,18 @@ export function Switcher() {
         <span class="conversation-icon">
           <Icon of={Search} size={16} />
         </span>
-        <span class="grow">
-          Search messages for “<bdi>{query}</bdi>”
-        </span>
+        <span class="grow">{tx("Search messages for “{query}”", { query: <bdi>{query}</bdi> })}</span>
       </>
     );
     choices.push({ key: "search", content, pick: () => go(`/client/search?q=${encodeURIComponent(query)}`) });
   }
-  const { list, aria, onKey } = useChoices("Results", choices, query);
+  const { list, aria, onKey } = useChoices(t("Results"), choices, query);
   return (
-    <Layer label="Quick switcher" look="switcher">
-      <SearchField label="Jump to a conversation, or search" onText={setQuery} onKeyDown={onKey} {...aria} />
+    <Layer label={t("Quick switcher")} look="switcher">
+      <SearchField label={t("Jump to a conversation, or search")} onText={setQuery} onKeyDown={onKey} {...aria} />
       {list}
       <p class="keys">
-        <kbd>↑</kbd> <kbd>↓</kbd> to move <kbd>Enter</kbd> to open <kbd>Esc</kbd> to close
+        <kbd>↑</kbd> <kbd>↓</kbd> {t("to move")} <kbd>Enter</kbd> {t("to open")} <kbd>Esc</kbd> {t("to close")}
       </p>
     </Layer>
   );

@@ -2,45 +2,20 @@
 
 import { useEffect, useLayoutEffect } from "preact/hooks";
 import { AppModals } from "../blocks/AppModals";
+import { focusContent, focusRegion, onGlobalKey } from "../navigation/keyboard";
 import { PAGES } from "../navigation/pages";
 import { notice } from "../state/connection";
-import { conversation, conversations, label, mentionCount, unreadCount } from "../state/conversations";
+import { conversation, label } from "../state/conversations";
 import { session } from "../state/http";
 import { announcement } from "../state/notifications";
 import { conversationPath, isSidebarOpen, navigate, route } from "../state/router";
+import { hasUnread, listedConversations, mentionTotal } from "../state/sidebar";
 import { load } from "../state/storage";
-import { Overlays, show } from "../ui/overlay";
+import { t } from "../ui/i18n";
+import { Overlays } from "../ui/overlay";
 import { useAdministration } from "./administration";
 import { ConversationPage } from "./Conversation";
-import { listedConversations, Sidebar } from "./Sidebar";
-import { Switcher } from "./Switcher";
-
-/** Moves to the next or previous conversation in the sidebar, or to the next one with unread messages. */
-function stepConversation(step: number, onlyUnread: boolean): void {
-  const { channel } = route.peek();
-  const all = listedConversations().filter((one) => !onlyUnread || unreadCount(one) > 0 || one.id === channel);
-  const next = all.at((all.findIndex(({ id }) => id === channel) + step) % all.length);
-  if (next) navigate(conversationPath(next.id));
-}
-
-/** Moves the focus to the next of the sidebar, the message lists and the composers. */
-function stepRegion(step: number): void {
-  const selector = ".sidebar .jump, .message-list > section, .composer textarea, .page input";
-  const all = [...document.querySelectorAll<HTMLElement>(selector)].filter((one) => one.offsetParent);
-  const current = all.findIndex((one) =>
-    one.closest(".sidebar, section, .composer, .page")?.contains(document.activeElement),
-  );
-  all.at((current + step) % all.length)?.focus();
-}
-
-function onGlobalKey(event: KeyboardEvent): void {
-  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-  if ((event.ctrlKey || event.metaKey) && event.key.toLowerCase() === "k") show(<Switcher />);
-  else if (event.altKey && step) stepConversation(step, event.shiftKey);
-  else if (event.key === "F6") stepRegion(event.shiftKey ? -1 : 1);
-  else return;
-  event.preventDefault();
-}
+import { Sidebar } from "./Sidebar";
 
 function Home() {
   useLayoutEffect(() => {
@@ -62,10 +37,12 @@ function Page() {
 /** Keeps the tab's title current, and holds the texts that change without the user's doing. */
 function Status() {
   const current = conversation(route.value.channel ?? "");
-  const mentions = conversations().reduce((sum, one) => sum + mentionCount(one), 0);
-  const prefix = mentions ? `(${mentions}) ` : conversations().some(unreadCount) ? "• " : "";
+  const page = PAGES.find(({ name }) => name === route.value.page);
+  const mentions = mentionTotal.value;
+  const prefix = mentions ? `(${mentions}) ` : hasUnread.value ? "• " : "";
   const title =
-    prefix + [current?.info && label(current), session.value?.team.name, "Waggle"].filter(Boolean).join(" – ");
+    prefix +
+    [current?.info ? label(current) : page?.label, session.value?.team.name, "Waggle"].filter(Boolean).join(" – ");
   useEffect(() => {
     document.title = title;
   }, [title]);
@@ -73,11 +50,11 @@ function Status() {
     <>
       <div role="status">
         {notice.value === "reconnecting" && (
-          <p class="notice">Reconnecting… Your messages will be sent when you are back.</p>
+          <p class="notice">{t("Reconnecting… Your messages will be sent when you are back.")}</p>
         )}
-        {notice.value === "closed" && <p class="notice">The connection has ended. Reload the page.</p>}
+        {notice.value === "closed" && <p class="notice">{t("The connection has ended. Reload the page.")}</p>}
       </div>
-      <div class="visually-hidden" role="log" aria-label="New messages">
+      <div class="visually-hidden" role="log" aria-label={t("New messages")}>
         {announcement}
       </div>
     </>
@@ -90,8 +67,18 @@ export function Workspace() {
     addEventListener("keydown", onGlobalKey);
     return () => removeEventListener("keydown", onGlobalKey);
   }, []);
+  // The control that opened a page or the sidebar may be gone. A conversation focuses its message box itself.
+  useEffect(() => {
+    const isLost =
+      !(document.activeElement as HTMLElement | null)?.offsetParent && !document.querySelector("dialog[open]");
+    if (isSidebarOpen.value) focusRegion(document.querySelector<HTMLElement>(".sidebar"));
+    else if (isLost && !route.value.channel) focusRegion(document.querySelector<HTMLElement>("main h1"));
+  }, [route.value, isSidebarOpen.value]);
   return (
     <div class={`shell ${isSidebarOpen.value ? "sidebar-open" : ""}`}>
+      <button type="button" class="button primary skip-link" onClick={focusContent}>
+        {t("Skip to the content")}
+      </button>
       {administration.sidebar ?? <Sidebar />}
       <main>
         {administration.page ?? <Page />}

@@ -17,7 +17,7 @@ import { conversationPath, navigate } from "../state/router";
 import { plainText } from "../text/markup";
 import { ranked } from "../ui/choices";
 import { Button, Field, Form, SearchField } from "../ui/controls";
-import { plural } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { closeOverlay, Dialog, reporting, show } from "../ui/overlay";
 import { Empty, useLoaded } from "../ui/states";
 import { ConversationIcon } from "./ConversationIcon";
@@ -31,20 +31,21 @@ export function ChannelFields() {
   return (
     <>
       <Field
-        label="Name"
+        label={t("Name")}
         name="name"
         required
         autofocus
         maxLength={80}
         autocomplete="off"
-        placeholder="launch-plans"
-        hint="Channels work best with one topic each."
+        placeholder={t("launch-plans")}
+        hint={t("Channels work best with one topic each.")}
       />
-      <Field label="Description (optional)" name="purpose" maxLength={250} autocomplete="off" />
+      <Field label={t("Description (optional)")} name="purpose" maxLength={250} autocomplete="off" />
       <label class="toggle">
         <input type="checkbox" name="secret" />
         <div>
-          Private<small>Only people who are added can find and read it.</small>
+          {t("Private")}
+          <small>{t("Only people who are added can find and read it.")}</small>
         </div>
       </label>
     </>
@@ -61,8 +62,8 @@ export function CreateChannel() {
     if (purpose) reporting(api("conversations.setPurpose", { channel: channel.id, purpose }));
   };
   return (
-    <Dialog label="Create a channel">
-      <Form submit="Create" onSubmit={create}>
+    <Dialog label={t("Create a channel")}>
+      <Form submit={t("Create")} onSubmit={create}>
         <ChannelFields />
       </Form>
     </Dialog>
@@ -85,23 +86,23 @@ export function BrowsePage() {
           </span>
           <a class="grow" href={conversationPath(one.id)}>
             <strong>
-              <bdi>{title(one)}</bdi> {one.info?.is_archived && <span class="tag">Archived</span>}
+              <bdi>{title(one)}</bdi> {one.info?.is_archived && <span class="tag">{t("Archived")}</span>}
             </strong>
             <small>
-              {plural(one.info?.num_members ?? 0, "member")}{" "}
+              {tn("{count} member", "{count} members", one.info?.num_members ?? 0)}{" "}
               {one.info?.purpose?.value && <bdi>· {plainText(one.info.purpose.value)}</bdi>}
             </small>
           </a>
           {one.isMember ? (
-            <span class="joined">Joined</span>
+            <span class="joined">{t("Joined")}</span>
           ) : (
             !one.info?.is_archived && (
               <Button
                 look="small"
-                aria-label={`Join ${title(one)}`}
+                aria-label={t("Join {name}", { name: title(one) })}
                 onClick={() => reporting(client().send("join", { channel: one.id }))}
               >
-                Join
+                {t("Join")}
               </Button>
             )
           )}
@@ -112,22 +113,22 @@ export function BrowsePage() {
   return (
     <div class="pane">
       <PageHeader>
-        <h1 class="grow">Channels</h1>
+        <h1 class="grow">{t("Channels")}</h1>
         {may("create_channels") && (
           <Button look="primary" icon={Plus} onClick={() => show(<CreateChannel />)}>
-            Create channel
+            {t("Create channel")}
           </Button>
         )}
       </PageHeader>
       <div class="page">
-        <SearchField label="Find channels" onText={setQuery} />
+        <SearchField label={t("Find channels")} onText={setQuery} />
         {value ? list : placeholder}
         {value && found.length === 0 && (
-          <Empty icon={Compass} title="No channel matches">
-            <p>Try other words, or create the channel.</p>
+          <Empty icon={Compass} title={t("No channel matches")}>
+            <p>{t("Try other words, or create the channel.")}</p>
           </Empty>
         )}
-        {found.length === CHANNELS_SHOWN_MAX && <p class="note">Type a name to find more channels.</p>}
+        {found.length === CHANNELS_SHOWN_MAX && <p class="note">{t("Type a name to find more channels.")}</p>}
       </div>
     </div>
   );

@@ -1,9 +1,11 @@
 // The directory, profile cards, and dialogs for choosing people.
 
 import { MessageSquare, UserPlus, Users, X } from "lucide";
-import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import type { ComponentChildren, JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
+import { Paged } from "../navigation/Paged";
+import { LocalTime, PauseText, StatusText } from "../navigation/UserStatus";
 import { client } from "../state/connection";
 import { conversations } from "../state/conversations";
 import { myId } from "../state/http";
@@ -12,8 +14,9 @@ import { conversationPath, navigate } from "../state/router";
 import {
   activeUsers,
   displayName,
-  knowsAllUsers,
+  listPeople,
   RESULTS_MAX,
+  refreshUser,
   type SlackUser,
   searchWords,
   user,
@@ -21,6 +24,7 @@ import {
 import { ranked, useChoices } from "../ui/choices";
 import { Button, Form, SearchField } from "../ui/controls";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { closeOverlay, Dialog, Layer, reporting, show } from "../ui/overlay";
 import { Empty } from "../ui/states";
 import { Invitations } from "./Invitations";
@@ -29,32 +33,39 @@ import { PageHeader } from "./PageHeader";
 /** The people in one list. Searching finds the others. */
 export const PEOPLE_SHOWN_MAX = 200;
 const CHOICES_MAX = 6;
+/** The server reports this for a user without a time zone. */
+const UNSET_ZONE = t("Etc/UTC");
+
+/** Returns the id of the direct conversation with these people, which is created if necessary. */
+export async function directChannel(users: string[]): Promise<string> {
+  const known = conversations().find(({ info, others }) => info?.is_im && users.join() === others.join());
+  return known?.id ?? (await client().send("open", { users })).channel;
+}
 
 export async function openDirect(users: string[]): Promise<void> {
-  const known = conversations().find(({ info, others }) => info?.is_im && users.join() === others.join());
-  const channel = known?.id ?? (await client().send("open", { users })).channel;
+  const channel = await directChannel(users);
   closeOverlay();
   navigate(conversationPath(channel));
 }
 
 function ProfileCard({ id, anchor }: { id: string; anchor: Element }) {
   const found = user(id);
-  const { title, pronouns, status_text: status } = found?.profile ?? {};
+  const { title, pronouns } = found?.profile ?? {};
+  // This fetches the time zone. The card works without it.
+  useEffect(() => void refreshUser(id).catch(() => {}), [id]);
   return (
     <Layer label={displayName(id)} anchor={anchor} look="profile-card">
       <Avatar id={id} size={72} withPresence />
       <h2 dir="auto">{displayName(id)}</h2>
       <p class="muted">
-        <bdi>@{found?.name}</bdi> {pronouns && <bdi>· {pronouns}</bdi>} {found?.deleted && "· deactivated"}
+        <bdi>@{found?.name}</bdi> {pronouns && <bdi>· {pronouns}</bdi>} {found?.deleted && `· ${t("deactivated")}`}
       </p>
       {title && <p dir="auto">{title}</p>}
-      {status && (
-        <p dir="auto" class="status">
-          {status}
-        </p>
-      )}
+      <StatusText id={id} withExpiry />
+      <PauseText id={id} />
+      {found?.tz && found.tz !== UNSET_ZONE && <LocalTime zone={found.tz} />}
       <Button icon={MessageSquare} onClick={() => reporting(openDirect([id]))}>
-        Message
+        {t("Message")}
       </Button>
     </Layer>
   );
@@ -64,17 +75,34 @@ export function showProfile(event: Event, id: string): void {
   if (user(id)) show(<ProfileCard id={id} anchor={event.currentTarget as Element} />);
 }
 
-const roleTag = (of?: SlackUser) => (of?.is_owner ? "Owner" : of?.is_admin ? "Admin" : of?.is_restricted && "Guest");
+const roleTag = (of?: SlackUser) =>
+  of?.is_owner ? t("Owner") : of?.is_admin ? t("Admin") : of?.is_restricted && t("Guest");
 
-export function PersonRow({ id, children }: { id: string; children?: ComponentChildren }) {
+interface PersonRowProps {
+  id: string;
+  /** Whether the name opens the profile card, which would replace an open dialog. */
+  withProfile?: boolean;
+  children?: ComponentChildren;
+}
+
+export function PersonRow({ id, withProfile, children }: PersonRowProps): JSX.Element {
+  const name = <bdi>{displayName(id)}</bdi>;
   const found = user(id);
-  const tag = found?.is_bot ? "App" : id === myId() ? "You" : roleTag(found);
+  const tag = found?.is_bot ? t("App") : id === myId() ? t("You") : roleTag(found);
   return (
     <li>
       <Avatar id={id} withPresence />
       <span class="grow">
         <strong>
-          <bdi>{displayName(id)}</bdi> {tag && <span class="tag">{tag}</span>}
+          {withProfile ? (
+            <button type="button" class="person-name" onClick={(event) => showProfile(event, id)}>
+              {name}
+            </button>
+          ) : (
+            name
+          )}{" "}
+          {tag && <span class="tag">{tag}</span>}
+          <StatusText id={id} />
         </strong>
         <small>
           <bdi>{[`@${found?.name ?? ""}`, found?.profile?.title].filter(Boolean).join(" · ")}</bdi>
@@ -119,7 +147,7 @@ export function PeopleField({ initial = [], excluded = [], isOptional }: PeopleF
       setQuery("");
     },
   }));
-  const { list, aria, onKey } = useChoices("People", choices, query);
+  const { list, aria, onKey } = useChoices(t("People"), choices, query);
   return (
     <>
       {chosen.length > 0 && (
@@ -128,7 +156,7 @@ export function PeopleField({ initial = [], excluded = [], isOptional }: PeopleF
             <button
               key={id}
               type="button"
-              aria-label={`Remove ${displayName(id)}`}
+              aria-label={t("Remove {name}", { name: displayName(id) })}
               onClick={() => setChosen(chosen.filter((other) => other !== id))}
             >
               <Avatar id={id} size={20} /> <bdi>{displayName(id)}</bdi> <Icon of={X} size={14} />
@@ -137,14 +165,14 @@ export function PeopleField({ initial = [], excluded = [], isOptional }: PeopleF
         </div>
       )}
       <SearchField
-        label="Find people"
+        label={t("Find people")}
         autofocus={!isOptional}
         value={query}
         onText={setQuery}
         onKeyDown={onKey}
         {...aria}
       />
-      {list || (isWanting && <p class="note">There is nobody to add. Invite people to the workspace first.</p>)}
+      {list || (isWanting && <p class="note">{t("There is nobody to add. Invite people to the workspace first.")}</p>)}
       <input type="hidden" name="users" value={chosen.join()} />
     </>
   );
@@ -161,44 +189,61 @@ export function PeoplePicker({ title, submit, excluded, onSubmit }: PickerProps)
 }
 
 export function NewMessage() {
-  return <PeoplePicker title="New direct message" submit="Start conversation" onSubmit={openDirect} />;
+  return <PeoplePicker title={t("New direct message")} submit={t("Start conversation")} onSubmit={openDirect} />;
 }
 
-export function PeoplePage() {
+function DirectoryRow({ id }: { id: string }): JSX.Element | null {
+  if (user(id)?.deleted) return null;
+  return (
+    <PersonRow id={id} withProfile>
+      <Button
+        look="small"
+        aria-label={t("Message {name}", { name: displayName(id) })}
+        onClick={() => reporting(openDirect([id]))}
+      >
+        {t("Message")}
+      </Button>
+    </PersonRow>
+  );
+}
+
+function Matches({ query }: { query: string }): JSX.Element {
+  const found = ranked(activeUsers(query, RESULTS_MAX), query, searchWords, RESULTS_MAX);
+  return (
+    <>
+      {found.length === 0 && (
+        <Empty icon={Users} title={t("Nobody has that name")}>
+          <p>{t("Check the spelling, or invite them.")}</p>
+        </Empty>
+      )}
+      <ul class="list">
+        {found.map(({ id }) => (
+          <DirectoryRow key={id} id={id} />
+        ))}
+      </ul>
+      {found.length === RESULTS_MAX && <p class="note">{t("Type more of the name to find other people.")}</p>}
+    </>
+  );
+}
+
+export function PeoplePage(): JSX.Element {
   const [query, setQuery] = useState("");
-  const found = ranked(activeUsers(query, RESULTS_MAX), query, searchWords, PEOPLE_SHOWN_MAX);
   return (
     <div class="pane">
       <PageHeader>
-        <h1 class="grow">People</h1>
+        <h1 class="grow">{t("People")}</h1>
         {may("invite") && (
           <Button look="primary" icon={UserPlus} onClick={() => show(<Invitations />)}>
-            Invite people
+            {t("Invite people")}
           </Button>
         )}
       </PageHeader>
       <div class="page">
-        <SearchField label="Find people" onText={setQuery} />
-        {found.length === 0 && (
-          <Empty icon={Users} title="Nobody has that name">
-            <p>Check the spelling, or invite them.</p>
-          </Empty>
-        )}
-        <ul class="list">
-          {found.map(({ id }) => (
-            <PersonRow key={id} id={id}>
-              <Button
-                look="small"
-                aria-label={`Message ${displayName(id)}`}
-                onClick={() => reporting(openDirect([id]))}
-              >
-                Message
-              </Button>
-            </PersonRow>
-          ))}
-        </ul>
-        {found.length >= (knowsAllUsers() ? PEOPLE_SHOWN_MAX : RESULTS_MAX) && (
-          <p class="note">Type a name to find more people.</p>
+        <SearchField label={t("Find people")} onText={setQuery} />
+        {query.trim() ? (
+          <Matches query={query} />
+        ) : (
+          <Paged load={(after) => listPeople({ after })} row={(id) => <DirectoryRow key={id} id={id} />} empty={null} />
         )}
       </div>
     </div>

@@ -21,6 +21,7 @@ import {
 import { customEmoji, refreshCustomEmoji } from "./emoji";
 import { adoptSession, myId, retrying, type Session, session, web } from "./http";
 import { fromEvent } from "./message";
+import { startNavigation } from "./navigation";
 import { notify } from "./notifications";
 import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
@@ -38,6 +39,7 @@ interface Boot extends Session {
   conversations: SlackConversation[];
   users: SlackUser[];
   users_complete: boolean;
+  starred?: string[];
   emoji: Record<string, string>;
   views: { id: string; type: string; previous_view_id?: string }[];
 }
@@ -144,6 +146,7 @@ export async function start(): Promise<void> {
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);
   reportActivity(client);
+  startNavigation(client, boot);
   client.on("state", (state) => {
     if (state !== "online") return;
     inBackground(refreshOffers());

@@ -1,9 +1,10 @@
 // The workspace's people. A large workspace's are pushed ahead of messages, or fetched when they are needed.
 
 import type { User } from "@waggle/client";
+import { t } from "../ui/i18n";
 import { Changes } from "./changes";
 import { onlineClient } from "./connection";
-import { api } from "./http";
+import { api, retrying, web } from "./http";
 import { completer } from "./queries";
 
 export interface SlackUser {
@@ -15,7 +16,9 @@ export interface SlackUser {
   is_admin?: boolean;
   is_owner?: boolean;
   is_restricted?: boolean;
-  profile?: Partial<
+  /** The IANA time zone. Lists of users leave it out. */
+  tz?: string;
+  profile?: { status_expiration?: number } & Partial<
     Record<
       "real_name" | "display_name" | "title" | "pronouns" | "status_text" | "status_emoji" | "image_72" | "image_192",
       string
@@ -50,12 +53,13 @@ export async function refreshUser(id: string): Promise<void> {
 }
 
 function fromNative({ id, name, realName, displayName, deactivated, bot, profile = {}, ...role }: User): SlackUser {
-  const { title, pronouns, statusText, photoUrl } = profile;
+  const { title, pronouns, statusText, statusEmoji, statusUntilUs = 0, photoUrl, tz } = profile;
+  const status = { status_text: statusText, status_emoji: statusEmoji, status_expiration: Number(statusUntilUs) / 1e6 };
   const real_name = realName || name;
   const images = photoUrl ? { image_72: `${photoUrl}/72.png`, image_192: `${photoUrl}/192.png` } : {};
-  const details = { real_name, display_name: displayName, title, pronouns, status_text: statusText, ...images };
+  const details = { real_name, display_name: displayName, title, pronouns, ...status, ...images };
   const roles = { is_admin: role.admin, is_owner: role.owner, is_restricted: role.guest };
-  return { id, name, real_name, deleted: deactivated, is_bot: bot, ...roles, profile: details };
+  return { id, name, real_name, tz, deleted: deactivated, is_bot: bot, ...roles, profile: details };
 }
 
 export const addPushedUsers = (pushed: User[]) => addUsers(pushed.map(fromNative));
@@ -96,13 +100,23 @@ export function displayName(id: string): string {
   if (!id || id === SYSTEM_USER) return "Waggle";
   const found = user(id);
   const name = found?.profile?.display_name || found?.profile?.real_name || found?.real_name || "";
-  return withoutBidiControls(name).trim() || found?.name || "Unknown user";
+  return withoutBidiControls(name).trim() || found?.name || t("Unknown user");
 }
 
 const findUsers = completer("users", (found) => addFoundUsers(found.users));
 
 /** Returns whether every user of the workspace is known. */
 export const knowsAllUsers = () => isComplete;
+
+/** Returns the ids of a page of the workspace's active users, or those of its apps. */
+export async function listPeople(args: {
+  after?: string;
+  apps?: boolean;
+}): Promise<{ entries: string[]; next?: string }> {
+  const page = await retrying(() => web<{ users: SlackUser[]; next?: string }>("people", args));
+  addUsers(page.users.filter(({ id }) => !users.has(id)));
+  return { entries: page.users.map(({ id }) => id).filter((id) => id !== SYSTEM_USER), next: page.next };
+}
 
 /** Returns the known active users by name. In a large workspace, it also fetches those that match `query`. */
 export function activeUsers(query?: string, limit = MATCHES_DEFAULT): SlackUser[] {

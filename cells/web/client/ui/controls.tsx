@@ -98,6 +98,8 @@ export function Form({ submit, look = "primary", onSubmit, children }: FormProps
 
 export function Tabs<Name extends string>(props: {
   names: Name[];
+  /** The texts to show in place of the names. */
+  labels?: Record<Name, string>;
   current: Name;
   onSelect(name: NoInfer<Name>): void;
 }) {
@@ -105,7 +107,7 @@ export function Tabs<Name extends string>(props: {
     <div class="tabs">
       {props.names.map((name) => (
         <button key={name} type="button" aria-pressed={name === props.current} onClick={() => props.onSelect(name)}>
-          {name}
+          {props.labels?.[name] ?? name}
         </button>
       ))}
     </div>

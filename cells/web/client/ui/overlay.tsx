@@ -79,6 +79,8 @@ interface LayerProps {
   children: ComponentChildren;
 }
 
+const overflows = (dialog: HTMLElement): boolean => dialog.getBoundingClientRect().bottom > innerHeight;
+
 function place(dialog: HTMLElement, anchor: DOMRect): void {
   const { offsetWidth: width, offsetHeight: height } = dialog;
   const below = anchor.bottom + 4;
@@ -96,7 +98,13 @@ export function Layer({ label, look = "", anchor, onClose = closeOverlay, childr
     const rectangle = anchor?.getBoundingClientRect();
     dialog?.showModal();
     if (dialog && rectangle) place(dialog, rectangle);
-    return () => dialog?.close();
+    // Content that arrives later must not push a popover off the screen.
+    const observer = new ResizeObserver(() => dialog && rectangle && overflows(dialog) && place(dialog, rectangle));
+    if (dialog) observer.observe(dialog);
+    return () => {
+      observer.disconnect();
+      dialog?.close();
+    };
   }, [anchor]);
   return (
     <dialog
@@ -171,6 +179,15 @@ export interface MenuItem {
   act(): void;
 }
 
+function onMenuKey(event: KeyboardEvent): void {
+  const all = [...(event.currentTarget as Element).querySelectorAll("button")];
+  const at = all.indexOf(event.target as HTMLButtonElement);
+  const next = { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: -1 }[event.key];
+  if (next === undefined) return;
+  event.preventDefault();
+  all.at(next % all.length)?.focus();
+}
+
 /** Opens a menu next to the control that received an event. */
 export function showMenu(event: Event, label: string, items: (MenuItem | false | undefined)[]): void {
   const entry = (item: MenuItem) => (
@@ -189,7 +206,7 @@ export function showMenu(event: Event, label: string, items: (MenuItem | false |
   );
   show(
     <Layer label={label} anchor={event.currentTarget as Element}>
-      <div class="menu" role="menu" onKeyDown={(key) => moveFocus(key, "button", { ArrowDown: 1, ArrowUp: -1 })}>
+      <div class="menu" role="menu" onKeyDown={onMenuKey}>
         {items.map((item) => item && entry(item))}
       </div>
     </Layer>,

@@ -141,7 +141,9 @@ export interface User {
   owner?: boolean;
   guest?: boolean;
   deactivated?: boolean;
-  profile?: Partial<Record<"title" | "phone" | "pronouns" | "photoUrl" | "statusText" | "statusEmoji" | "tz", string>>;
+  profile?: Partial<
+    Record<"title" | "phone" | "pronouns" | "photoUrl" | "statusText" | "statusEmoji" | "statusUntilUs" | "tz", string>
+  >;
 }
 
 export interface Channel {

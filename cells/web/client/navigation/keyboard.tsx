@@ -1,0 +1,87 @@
+// The keys that move through the frame. `Shortcuts.tsx` lists them for the user.
+
+import { Switcher } from "../screens/Switcher";
+import { conversationPath, navigate, route } from "../state/router";
+import { attention, listedConversations } from "../state/sidebar";
+import { show } from "../ui/overlay";
+import { PAGES } from "./pages";
+import { Shortcuts } from "./Shortcuts";
+
+const PAGE_ROWS = 10;
+/** The parts of the screen, each with the elements that take its focus, best first. */
+const REGIONS: Record<string, string[]> = {
+  ".sidebar": ["[aria-current=page]", ".jump", "a"],
+  ".message-list": [":scope > section"],
+  ".composer": ["textarea, [contenteditable=true]"],
+  ".read-only:has(button)": ["button"],
+  ".page": ["input, select, button, a"],
+};
+
+const visible = (scope: ParentNode, selector: string): HTMLElement[] =>
+  [...scope.querySelectorAll<HTMLElement>(selector)].filter(
+    (one) => one.offsetParent && getComputedStyle(one).visibility === "visible",
+  );
+
+/** Focuses the best element of a part of the screen, or else the part itself. */
+export function focusRegion(region: HTMLElement | null | undefined): void {
+  if (!region) return;
+  const [, selectors = []] = Object.entries(REGIONS).find(([name]) => region.matches(name)) ?? [];
+  let target: HTMLElement | undefined;
+  for (const selector of selectors) target ??= visible(region, selector)[0];
+  if (!target) region.tabIndex = -1;
+  (target ?? region).focus();
+}
+
+export const focusContent = (): void => focusRegion(visible(document, ".message-list, .page")[0]);
+
+function stepRegion(step: number): void {
+  const all = visible(document, Object.keys(REGIONS).join());
+  const focused = document.activeElement ?? document.body;
+  // The last part that starts before the focus. A header lies between two parts.
+  const at = all.findLastIndex(
+    (one) => one === focused || one.compareDocumentPosition(focused) & Node.DOCUMENT_POSITION_FOLLOWING,
+  );
+  focusRegion(all.at((step < 0 && !all[at]?.contains(focused) ? at : at + step) % all.length));
+}
+
+/** Moves to the next or previous conversation in the sidebar, or to the next one with unread messages. */
+function stepConversation(step: number, onlyUnread: boolean): void {
+  const { channel } = route.peek();
+  const all = listedConversations().filter(
+    (one) => !onlyUnread || one.id === channel || Object.values(attention(one)).some(Boolean),
+  );
+  const next = all.at(Math.max(-1, all.findIndex(({ id }) => id === channel) + step) % all.length);
+  if (next) navigate(conversationPath(next.id));
+}
+
+export function onGlobalKey(event: KeyboardEvent): void {
+  const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+  const command = (event.ctrlKey || event.metaKey) && !event.altKey ? event.key.toUpperCase() : "";
+  const page = event.shiftKey && !event.defaultPrevented && PAGES.find(({ key }) => key === command);
+  if (command === "K") show(<Switcher />);
+  else if (document.querySelector("dialog[open]")) return;
+  else if (command === "/") show(<Shortcuts />);
+  else if (page) navigate(`/client/${page.name}`);
+  else if (event.altKey && step) stepConversation(step, event.shiftKey);
+  else if (event.key === "F6") stepRegion(event.shiftKey ? -1 : 1);
+  else return;
+  event.preventDefault();
+}
+
+/** Moves the focus among the sidebar's entries. Tab skips all conversations but the current one. */
+export function onSidebarKey(event: KeyboardEvent): void {
+  if (event.altKey || event.ctrlKey || event.metaKey) return;
+  const selector = ".jump, .sidebar-lists :is(a, .sidebar-action, [aria-expanded])";
+  const all = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>(selector)];
+  const entry = (event.target as Element).closest("li, .section-title") ?? (event.target as Element);
+  const at = all.findIndex((one) => entry.contains(one));
+  const step = { ArrowDown: 1, ArrowUp: -1, PageDown: PAGE_ROWS, PageUp: -PAGE_ROWS, Home: -Infinity, End: Infinity }[
+    event.key
+  ];
+  if (at < 0 || !(step || /^\S$/u.test(event.key))) return;
+  event.preventDefault();
+  const matches = (one: HTMLElement): boolean =>
+    one.textContent.trim().toLowerCase().startsWith(event.key.toLowerCase());
+  if (step) all[Math.max(0, Math.min(at + step, all.length - 1))]?.focus();
+  else [...all.slice(at + 1), ...all].find(matches)?.focus();
+}
