@@ -6,13 +6,14 @@ import { join } from "node:path";
 import { WebSocket } from "ws";
 import type { Server, Untyped } from "./server";
 
-export async function startApp(server: Server, name: string) {
+export async function startApp(server: Server, name: string, events: string[] = []) {
   const manifest = join(server.directory, `${name}.json`);
   const features = {
     bot_user: { display_name: name },
     slash_commands: [{ command: `/${name}`, description: "Start a deployment" }],
   };
-  const settings = { socket_mode_enabled: true, interactivity: { is_enabled: true } };
+  const subscriptions = events.length > 0 && { event_subscriptions: { bot_events: events } };
+  const settings = { socket_mode_enabled: true, interactivity: { is_enabled: true }, ...subscriptions };
   writeFileSync(manifest, JSON.stringify({ display_information: { name }, features, settings }));
   const lines = (await server.admin("app", "create", "--manifest", manifest)).split("\n");
   const environment = Object.fromEntries(lines.map((line) => line.split("=")));
@@ -22,13 +23,13 @@ export async function startApp(server: Server, name: string) {
   const envelopes = on(socket, "message");
   await envelopes.next();
 
-  /** Returns the payload of the next interaction, after acknowledging it with the answer. */
+  /** Returns the payload of the next interaction or listed event, after acknowledging it with the answer. */
   async function next(answer?: object): Promise<Untyped> {
     for (;;) {
       const { type, envelope_id, payload } = JSON.parse(String((await envelopes.next()).value[0]));
       const isInteraction = type !== "events_api";
       socket.send(JSON.stringify({ envelope_id, payload: isInteraction ? answer : undefined }));
-      if (isInteraction) return payload;
+      if (isInteraction || events.includes(payload.event.type)) return payload;
     }
   }
   return { id, name, token, next, close: () => socket.terminate() };

@@ -96,11 +96,11 @@ function Pages({ opened, children }: { opened: Opened; children: ComponentChildr
   const page = Math.min(count, Math.floor(position + Math.min(0.9, size.height / pitch / 2)) + 1);
   return (
     <>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the pages. */}
       <section
         ref={scroller}
         class="pdf-pages"
         aria-label={t("Pages")}
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the pages.
         tabIndex={0}
         onScroll={(event) => setPosition(event.currentTarget.scrollTop / pitch)}
       >
