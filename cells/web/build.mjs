@@ -50,6 +50,7 @@ const builtNames = () => readdirSync("dist", { recursive: true }).filter((name) 
 
 const BUNDLING = {
   define: { PDFJS_FOLDER: JSON.stringify(`/${PDFJS_FOLDER}`) },
+  external: [`/${PDFJS_FOLDER}*`],
   outdir: "dist",
   bundle: true,
   minify: true,

@@ -43,7 +43,9 @@ function pdf(pages: number) {
     table += `${String(body.length).padStart(10, "0")} 00000 n \n`;
     body += `${index + 1} 0 obj\n${object}\nendobj\n`;
   }
-  return Buffer.from(`${body}${table}trailer\n<</Size ${objects.length + 1}/Root 1 0 R>>\nstartxref\n${body.length}\n%%EOF`);
+  return Buffer.from(
+    `${body}${table}trailer\n<</Size ${objects.length + 1}/Root 1 0 R>>\nstartxref\n${body.length}\n%%EOF`,
+  );
 }
 
 test("stars, sections, muting and closing agree on two devices", async ({ visit, server }) => {
@@ -138,11 +140,14 @@ test("the file browser filters, pages and previews", async ({ visit, server }) =
     const body = new FormData();
     for (const [field, value] of Object.entries({ token: bob.token, channels })) body.set(field, value);
     body.set("file", new Blob([new Uint8Array(content)]), name);
-    expect(await (await fetch(`${server.url}/api/files.upload`, { method: "POST", body })).json()).toMatchObject({ ok: true });
+    expect(await (await fetch(`${server.url}/api/files.upload`, { method: "POST", body })).json()).toMatchObject({
+      ok: true,
+    });
   };
   const page = await visit(path, { as: ada });
   const other = await server.channel("papers", bob, ada);
-  const secret = (await server.api(bob, "conversations.create", { name: "secret-papers", is_private: true })).channel.id;
+  const secret = (await server.api(bob, "conversations.create", { name: "secret-papers", is_private: true })).channel
+    .id;
   await Promise.all(Array.from({ length: 28 }, (_, n) => upload(other, `note-${n}.txt`, Buffer.from("a note"))));
   await upload(secret, "secret.pdf", pdf(1));
   await upload(channel, "chart.png", (await picture(page, "")).buffer);
@@ -174,7 +179,12 @@ test("the file browser filters, pages and previews", async ({ visit, server }) =
   await page.keyboard.press("Escape");
   await button(page, /^handbook/).click();
   const canvases = page.getByRole("dialog").locator("canvas");
-  const corner = (canvas: HTMLCanvasElement) => canvas.getContext("2d")?.getImageData(5, 5, 1, 100).data.filter((_, at) => at % 396 === 0).join();
+  const corner = (canvas: HTMLCanvasElement) =>
+    canvas
+      .getContext("2d")
+      ?.getImageData(5, 5, 1, 100)
+      .data.filter((_, at) => at % 396 === 0)
+      .join();
   await expect.poll(() => canvases.first().evaluate(corner)).toBe("0,255");
   await inspect(page, "pdf");
   await page.keyboard.press("End");
@@ -220,7 +230,12 @@ test("the keyboard alone works a sidebar of 500 channels and pages through peopl
   try {
     const numbers = (length: number) => Array.from({ length }, (_, n) => String(n).padStart(3, "0"));
     const people = numbers(120).map((n) => ({ id: `U0PERSON${n}`, name: `p${n}`, deleted: n === "007" }));
-    const channels = numbers(500).map((n) => ({ id: `C00TOPIC${n}`, name: `topic-${n}`, created: 1, members: ["U0PERSON000"] }));
+    const channels = numbers(500).map((n) => ({
+      id: `C00TOPIC${n}`,
+      name: `topic-${n}`,
+      created: 1,
+      members: ["U0PERSON000"],
+    }));
     const archive = join(server.directory, "archive");
     mkdirSync(archive);
     writeFileSync(join(archive, "users.json"), JSON.stringify(people));
