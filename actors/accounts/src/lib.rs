@@ -4,10 +4,12 @@
 //! All state is in `Credential` items of the user and workspace logs, so it is the same on every node and survives
 //! restarts. The HTTP layer owns cookies and origin checks, and passes each request to [`Accounts::call`].
 
+mod absent_members;
 mod admission;
 pub mod allowance;
 mod attempts;
 pub mod credentials;
+mod drafts;
 mod email;
 mod first_screen;
 mod hasher;
@@ -148,6 +150,10 @@ impl Accounts {
             "people" => Box::pin(people::list(&caller().await?)).await,
             "sessions/list" => sessions::list(&caller().await?).await,
             "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
+            "drafts/list" => Box::pin(drafts::list(&caller().await?)).await,
+            "drafts/save" => Box::pin(drafts::save(&caller().await?)).await,
+            "scheduled/update" => Box::pin(actors_api::chat::scheduled::update(&caller().await?)).await,
+            "members/absent" => Box::pin(absent_members::list(&caller().await?)).await,
             "account" => Box::pin(overview::own_account(&caller().await?)).await,
             "email/change" => Box::pin(email::change(self, &caller().await?)).await,
             "email/confirm" => Box::pin(email::confirm(&caller().await?)).await,

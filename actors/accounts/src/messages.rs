@@ -64,6 +64,8 @@ fn of_others(code: &str) -> &'static str {
         }
         "note_too_long" => "The note must have at most 200 characters.",
         "too_many_invitations" => "Too many invitations are open. Withdraw some first.",
+        "draft_too_long" => "The draft is too long to save on the server. Shorten it.",
+        "too_many_drafts" => "The draft was not saved on the server. Send or delete another draft first.",
         "session_not_found" => "This session has already ended.",
         "invitation_not_found" => "This invitation is no longer open.",
         "push_disabled" => "This server does not send push notifications.",

@@ -34,6 +34,16 @@ pub async fn post_message(call: &Call) -> ApiResult {
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(done.us), "message": message })))
 }
 
+/// Returns the `blocks` of a file share as JSON text if they are all rich text. Other blocks are ignored.
+pub(crate) fn rich_text_argument(call: &Call) -> Result<String, Failure> {
+    let Ok(Some(Value::Array(blocks))) = args::json(&call.args, "blocks") else { return Ok(String::new()) };
+    if blocks.iter().any(|block| block["type"] != "rich_text") {
+        return Ok(String::new());
+    }
+    Ok(draft::list_argument(&call.args, &draft::BLOCKS, call.context.config.json_bytes_max)?
+        .unwrap_or_default())
+}
+
 /// `chat.meMessage`: posts a `/me` message.
 pub async fn me_message(call: &Call) -> ApiResult {
     let content = Content { me: true, ..Draft::read(call).await?.content(call)? };

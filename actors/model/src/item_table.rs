@@ -1,6 +1,7 @@
 //! The items that a log stores by id alongside its messages: pins, bookmarks, emoji and so on. The rules are the same
 //! for all kinds of logs. Pure: an item that is not cached is requested from the caller.
 
+mod drafts;
 mod files;
 
 use crate::aggregate::{Decision, EventDraft, EventEffects, MissingRow};
@@ -8,6 +9,7 @@ use crate::command::{Command, Operation};
 use crate::row_cache::RowCache;
 use actors_store::ViewWrite;
 use actors_store::row_keys::kind_of;
+pub use drafts::DRAFT_PREFIX;
 use prost::Message;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
@@ -113,6 +115,9 @@ impl ItemTable {
         };
         match (&*command.verb, existing) {
             (Operation::Keep { id, item, when }, existing) => {
+                if let Some(decision) = drafts::decide(id, item, existing.as_ref()) {
+                    return decision;
+                }
                 let merged = files::merged(command, item, existing.as_ref());
                 decide_put(id, merged.as_ref().unwrap_or(item), *when, existing.as_ref())
             }

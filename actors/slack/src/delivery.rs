@@ -2,6 +2,7 @@
 
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::EventContext;
+use actors_model::item_table::DRAFT_PREFIX;
 use actors_model::login::Login;
 use actors_store::LogId;
 use actors_store::row_keys::kind_of;
@@ -103,9 +104,10 @@ fn redact_credential(event: &mut Event) {
     }
 }
 
-/// Removes what the file pipeline knows about other users' files.
+/// Removes what the file pipeline knows about other users' files, and all of a draft but its id.
 fn redact_file(kept: &mut v1::ItemKept) {
     match kept.item.as_mut().and_then(|item| item.what.as_mut()) {
+        Some(v1::item_row::What::FileRecord(_)) if kept.id.starts_with(DRAFT_PREFIX) => kept.item = None,
         Some(v1::item_row::What::FileRecord(_)) => *kept = v1::ItemKept::default(),
         Some(v1::item_row::What::KeptFile(v1::KeptFile { file: Some(file), .. })) => {
             file.stored_under.clear()

@@ -31,6 +31,57 @@ const PAGE_MAX: usize = 100;
 /// `chat.scheduleMessage`.
 pub async fn schedule(call: &Call) -> ApiResult {
     let content = Draft::read(call).await?.content(call)?;
+    let post_at_us = post_time(call)?;
+    let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
+    let reply_broadcast = args::flag(&call.args, "reply_broadcast", false)?;
+    let conversation = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?;
+    access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
+    let channel = conversation.id;
+    check_capacity(call, &channel, post_at_us, None).await?;
+    // Open the author's conversation with themselves, which receives a notice if posting fails.
+    create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
+    let id = call.context.mint('Q');
+    let message = delayed_message_json(call, &content);
+    let content = Some(content);
+    let scheduled =
+        Scheduled { channel: channel.to_string(), post_at_us, content, thread_us, reply_broadcast };
+    store(call, id.clone(), scheduled, PutCondition::Absent).await?;
+    Ok(json::object(json!({
+        "channel": channel.as_str(),
+        "scheduled_message_id": id,
+        "post_at": post_at_us / 1_000_000,
+        "message": message,
+    })))
+}
+
+/// Changes the `text` and `blocks` or the `post_at` of the scheduled message `id`, for the web client. `post_at` may be
+/// `now`. The change fails once the message has been posted, so it is never posted twice.
+pub async fn update(call: &Call) -> ApiResult {
+    let id = args::required(&call.args, "id")?;
+    let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Scheduled, &id).await?;
+    let Some(What::Scheduled(mut message)) = row.what else { return Err(Failure::named(UNKNOWN)) };
+    let mut content = message.content.take().unwrap_or_default();
+    if args::text(&call.args, "text").is_some() {
+        content.blocks.clear();
+        content = Box::pin(Draft::read(call)).await?.merge_over(call, Some(content))?;
+    }
+    let conversation = access::writable_conversation(call, &message.channel).await?;
+    access::check_post(call, &conversation, message.thread_us != 0 && !message.reply_broadcast, &content)
+        .await?;
+    match args::text(&call.args, "post_at").as_deref() {
+        None => {}
+        Some("now") => message.post_at_us = call.context.host.now_us(),
+        Some(_) => {
+            message.post_at_us = post_time(call)?;
+            check_capacity(call, &conversation.id, message.post_at_us, Some(&id)).await?;
+        }
+    }
+    message.content = Some(content);
+    store(call, id, message, PutCondition::Present).await?;
+    Ok(Object::new())
+}
+
+fn post_time(call: &Call) -> Result<Micros, Failure> {
     let post_at_us = args::time(&call.args, "post_at", "invalid_time")?.unwrap_or(0);
     let now = call.context.host.now_us();
     if post_at_us <= now {
@@ -39,32 +90,14 @@ pub async fn schedule(call: &Call) -> ApiResult {
     if post_at_us > now + AHEAD_MAX_US {
         return Err(Failure::named("time_too_far"));
     }
-    let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
-    let reply_broadcast = args::flag(&call.args, "reply_broadcast", false)?;
-    let conversation = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?;
-    access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
-    let channel = conversation.id;
-    check_capacity(call, &channel, post_at_us).await?;
-    // Open the author's conversation with themselves, which receives a notice if posting fails.
-    create_conversation::open_direct(&call.context, &call.me.login, &[]).await?;
-    let id = call.context.mint('Q');
-    let message = delayed_message_json(call, &content);
-    let content = Some(content);
-    let scheduled =
-        Scheduled { channel: channel.to_string(), post_at_us, content, thread_us, reply_broadcast };
-    let kept = ITEM_ERRORS
-        .put(call, user_log(call), (id.clone(), What::Scheduled(scheduled)), PutCondition::Absent)
-        .await;
-    kept.map_err(|failure| match failure.code.as_ref() {
-        "item_too_large" => Failure::named("msg_too_long"),
-        _ => failure,
-    })?;
-    Ok(json::object(json!({
-        "channel": channel.as_str(),
-        "scheduled_message_id": id,
-        "post_at": post_at_us / 1_000_000,
-        "message": message,
-    })))
+    Ok(post_at_us)
+}
+
+async fn store(call: &Call, id: String, message: Scheduled, when: PutCondition) -> Result<(), Failure> {
+    match Box::pin(ITEM_ERRORS.put(call, user_log(call), (id, What::Scheduled(message)), when)).await {
+        Err(failure) if failure.code == "item_too_large" => Err(Failure::named("msg_too_long")),
+        kept => kept.map(drop),
+    }
 }
 
 /// `chat.deleteScheduledMessage`: works until the message is posted.
@@ -100,13 +133,20 @@ pub async fn list(call: &Call) -> ApiResult {
         ItemPage::read(call, (&user_log(call), ItemKind::Scheduled), ("scheduled", limit), time).await?;
     let shape = |(id, row): (String, ItemRow)| {
         let message = message_of(&row)?;
-        Some(json!({
+        let mut shape = json!({
             "id": id,
             "channel_id": message.channel,
             "post_at": message.post_at_us / 1_000_000,
             "date_created": row.created_us / 1_000_000,
             "text": message.content.as_ref().map_or("", |content| &content.text),
-        }))
+        });
+        if let Some(content) = message.content.as_ref().filter(|content| !content.blocks.is_empty()) {
+            shape["blocks"] = call.stored_json().field(&content.blocks).unwrap_or_default();
+        }
+        if message.thread_us != 0 {
+            shape["thread_ts"] = proto::ts::format(message.thread_us).into();
+        }
+        Some(shape)
     };
     let messages = found.rows.into_values().filter_map(shape).collect();
     Ok(call.listing("scheduled_messages", messages, json!({ "response_metadata": page::next(found.next) })))
@@ -125,12 +165,20 @@ fn message_of(row: &ItemRow) -> Option<&Scheduled> {
 
 /// Fails if another message would exceed the total limit or the limit per time window. Two concurrent calls may both
 /// pass.
-async fn check_capacity(call: &Call, channel: &ConversationId, post_at_us: Micros) -> Result<(), Failure> {
+async fn check_capacity(
+    call: &Call,
+    channel: &ConversationId,
+    post_at_us: Micros,
+    replaced: Option<&str>,
+) -> Result<(), Failure> {
     let is_near = |message: &Scheduled| {
         message.channel == channel.as_str() && message.post_at_us.abs_diff(post_at_us) < WINDOW_US
     };
     let (mut total, mut in_window) = (0, 0);
-    let count = |_, row: ItemRow| {
+    let count = |id: String, row: ItemRow| {
+        if replaced == Some(id.as_str()) {
+            return;
+        }
         total += 1;
         in_window += usize::from(message_of(&row).is_some_and(is_near));
     };

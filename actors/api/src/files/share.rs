@@ -77,7 +77,8 @@ async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Re
         return Err(Failure::named("msg_too_long"));
     }
     let text = markup::escaped(&markup::linked(&text, call.context.config.text_chars_max));
-    let mut content = Content { text, ..rtm::author(&call.me.login) };
+    let blocks = crate::chat::rich_text_argument(call)?;
+    let mut content = Content { text, blocks, ..rtm::author(&call.me.login) };
     for conversation in &to {
         access::check_post(call, conversation, thread_us != 0, &content).await?;
     }
