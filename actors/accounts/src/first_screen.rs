@@ -43,7 +43,7 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
     let (entries, _) =
         first_screen::entries(&call.context, &call.me.login, tails[0], ("", usize::MAX)).await?;
     let mut answer = users(call, &entries).await?;
-    answer.insert("starred".into(), starred(call).await?);
+    answer.extend(stars(call).await?);
     let described: Vec<_> = entries.iter().map(|entry| Box::pin(conversation(call, entry))).collect();
     let conversations: Vec<Object> = stream::iter(described).buffered(CONCURRENT_READS).try_collect().await?;
     let emoji = emoji::list(call).await?.remove("emoji");
@@ -92,14 +92,16 @@ pub(crate) fn user(call: &Call, id: &UserId, row: &UserRow) -> Object {
     user
 }
 
-/// Returns the ids of the conversations that the caller has starred.
-async fn starred(call: &Call) -> Result<Value, Failure> {
-    let rows = items::all(call, &Context::user(call.workspace(), call.user()), ItemKind::Star).await?;
-    let channel = |(_, row): (String, ItemRow)| match row.what {
-        Some(What::Star(star)) if star.target_us == 0 => Some(star.channel),
-        _ => None,
-    };
-    Ok(rows.into_iter().filter_map(channel).collect())
+/// Returns the caller's `starred` conversations, and their `saved` messages as `CHANNEL:MICROSECONDS`.
+async fn stars(call: &Call) -> Result<Object, Failure> {
+    let (mut starred, mut saved) = (Vec::new(), Vec::new());
+    for (id, row) in items::all(call, &Context::user(call.workspace(), call.user()), ItemKind::Star).await? {
+        match row.what {
+            Some(What::Star(star)) if star.target_us == 0 => starred.push(star.channel),
+            _ => saved.push(id),
+        }
+    }
+    Ok(json::object(json!({ "starred": starred, "saved": saved })))
 }
 
 /// Returns the newest modals that fit in [`MODALS_BYTES_MAX`], oldest first. Apps' abandoned modals add up.

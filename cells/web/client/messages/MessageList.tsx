@@ -1,21 +1,25 @@
 // The scrolling list of a conversation or thread. Only the rows near the viewport are in the document.
 
-import { ArrowDown } from "lucide";
+import { ArrowDown, Check } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { Receipts } from "../inbox/Receipts";
+import { myId } from "../state/http";
 import { pending, pendingIn } from "../state/pending";
 import type { Timeline } from "../state/timeline";
 import { Button } from "../ui/controls";
-import { dayName, plural } from "../ui/format";
+import { dayName } from "../ui/format";
+import { t, tn } from "../ui/i18n";
 import { memo } from "../ui/memo";
 import { Failure, Skeleton } from "../ui/states";
-import { canEdit, editing } from "./actions";
+import { editing } from "./actions";
+import { onMessageKey, useRowFocus } from "./keys";
 import { MessageRow } from "./MessageRow";
 import { type Row, rowsOf } from "./rows";
 import { useVirtualList } from "./useVirtualList";
 
 /** The next page is requested when the viewport is this close to an end of the window. */
-const PREFETCH_ROWS = 15;
+const PREFETCH_ROWS = 20;
 const AT_END_PX = 4;
 
 interface ListProps {
@@ -28,6 +32,8 @@ interface ListProps {
   introduction?: ComponentChildren;
   /** Called while the newest message is on screen. */
   onCaughtUp?(): void;
+  /** Present while the user keeps messages unread. */
+  onMarkRead?(): void;
 }
 
 const StableRow = memo(MessageRow);
@@ -45,35 +51,17 @@ function RowContent({ row, timeline, canAct, targetUs, introduction }: ListProps
       )}
       {row.startsUnread && (
         <div class="divider unread">
-          <span>New messages</span>
+          <span>{t("New messages")}</span>
         </div>
       )}
       <StableRow {...{ timeline, message, isContinued, canAct }} isTarget={message.us === targetUs} />
       {replyCount && (
         <div class="divider replies">
-          <span>{plural(replyCount, "reply", "replies")}</span>
+          <span>{tn("{count} reply", "{count} replies", replyCount)}</span>
         </div>
       )}
     </>
   );
-}
-
-/** Arrow keys move between messages, and E edits one. Tab reaches the focused message's actions. */
-function onListKey(event: KeyboardEvent, timeline: Timeline): void {
-  const [list, target] = [event.currentTarget as HTMLElement, event.target as HTMLElement];
-  if ((target !== list && !target.matches("article")) || event.altKey || event.ctrlKey || event.metaKey) return;
-  const all = [...list.querySelectorAll("article")];
-  const step = { ArrowUp: -1, ArrowDown: 1 }[event.key];
-  const message = timeline.find(Number(target.dataset.us));
-  if (step) {
-    const lastVisible = () =>
-      all.findLast((one) => one.getBoundingClientRect().top < list.getBoundingClientRect().bottom);
-    const next = target === list ? lastVisible() : all[all.indexOf(target) + step];
-    next?.focus({ preventScroll: true });
-    next?.scrollIntoView({ block: "nearest" });
-  } else if (event.key === "e" && message && canEdit(message)) editing.value = { timeline, us: message.us };
-  else return;
-  event.preventDefault();
 }
 
 /** Keeps the list at its end while the reader is there, however its content or its box changes. */
@@ -113,7 +101,7 @@ function RetryButton({ timeline }: { timeline: Timeline }) {
   };
   return (
     <Button look="floating" onClick={retry}>
-      More messages could not be loaded. Try again
+      {t("More messages could not be loaded. Try again")}
     </Button>
   );
 }
@@ -129,7 +117,15 @@ function LoadedList(props: ListProps) {
     rows.findIndex((row) => (targetUs ? (row.message?.us ?? 0) >= targetUs : row.startsUnread)),
   );
   const { scroller, isAtEnd, follow, onScroll, stick } = useFollowing(timeline, start < 0 && !timeline.hasNewer);
-  const virtualizer = useVirtualList(scroller, rows, start < 0 ? rows.length : start);
+  const focus = useRowFocus(scroller, rows, timeline, onScroll);
+  const virtualizer = useVirtualList(scroller, rows, start < 0 ? rows.length : start, focus.index);
+  const lastOwn = useMemo(
+    () =>
+      timeline.threadUs || timeline.hasNewer
+        ? undefined
+        : rows.findLast(({ message }) => message?.kind === "plain" && message.user === myId())?.message,
+    [rows],
+  );
   const items = virtualizer.getVirtualItems();
   const toEnd = () => {
     if (timeline.hasNewer) return void timeline.open();
@@ -154,8 +150,9 @@ function LoadedList(props: ListProps) {
     if (index >= 0) virtualizer.scrollToIndex(index);
   }, [editing.value]);
   useEffect(() => {
-    if (items[0] && items[0].index < PREFETCH_ROWS) void timeline.extend("older");
-    if ((items.at(-1)?.index ?? 0) >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
+    const { startIndex = 0, endIndex = 0 } = virtualizer.range ?? {};
+    if (items[0] && startIndex < PREFETCH_ROWS) void timeline.extend("older");
+    if (endIndex >= rows.length - PREFETCH_ROWS) void timeline.extend("newer");
     if (isAtEnd && !timeline.hasNewer) props.onCaughtUp?.();
   });
   const isAway = !isAtEnd && (timeline.hasNewer || (virtualizer.range?.endIndex ?? Infinity) < rows.length - 1);
@@ -167,22 +164,33 @@ function LoadedList(props: ListProps) {
         tabIndex={0}
         aria-label={props.label}
         onScroll={onScroll}
-        onKeyDown={(event) => onListKey(event, timeline)}
+        onFocusIn={focus.onFocusIn}
+        onKeyDown={(event) => focus.onKey(event) || onMessageKey(event, timeline, props.canAct)}
       >
-        <div class={timeline.hasOlder ? "has-older" : undefined} style={{ height: `${virtualizer.getTotalSize()}px` }}>
+        <div
+          class={timeline.hasOlder ? "has-older" : undefined}
+          data-loading={t("Loading earlier messages…")}
+          style={{ height: `${virtualizer.getTotalSize()}px` }}
+        >
           {items.map(({ key, index, start: top }) => (
             <div key={key} class="row" data-index={index} ref={virtualizer.measureElement} style={{ top: `${top}px` }}>
               {rows[index] && <RowContent {...props} row={rows[index]} />}
+              {lastOwn && rows[index]?.message === lastOwn && <Receipts channel={timeline.channel} us={lastOwn.us} />}
             </div>
           ))}
         </div>
       </section>
+      {props.onMarkRead && (
+        <Button look="floating at-top" icon={Check} onClick={props.onMarkRead}>
+          {t("Mark as read")}
+        </Button>
+      )}
       {timeline.error ? (
         <RetryButton timeline={timeline} />
       ) : (
         isAway && (
           <Button look="floating" icon={ArrowDown} onClick={toEnd}>
-            Jump to latest
+            {t("Jump to latest")}
           </Button>
         )
       )}
@@ -195,6 +203,9 @@ export function MessageList(props: ListProps) {
   timeline.changes.track();
   // A target is scrolled to once. A window that replaces the one around it starts at its end.
   const first = useRef<number | undefined>(undefined);
+  // Such a window shows the line above new messages only once that has moved.
+  const shown = useRef(0);
+  const firstLine = useRef(props.unreadAfterUs);
   if (!timeline.isLoaded) {
     return (
       <div class="message-list">
@@ -204,12 +215,14 @@ export function MessageList(props: ListProps) {
   }
   first.current ??= timeline.generation;
   const isFirst = first.current === timeline.generation;
+  if (shown.current !== timeline.generation) firstLine.current = props.unreadAfterUs;
+  shown.current = timeline.generation;
   return (
     <LoadedList
       key={timeline.generation}
       {...props}
       targetUs={isFirst ? targetUs : undefined}
-      unreadAfterUs={isFirst ? props.unreadAfterUs : undefined}
+      unreadAfterUs={isFirst || props.unreadAfterUs !== firstLine.current ? props.unreadAfterUs : undefined}
     />
   );
 }

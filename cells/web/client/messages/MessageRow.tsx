@@ -18,7 +18,7 @@ import { dateAndTime, shortTime, timeOfDay } from "../ui/format";
 import { Icon } from "../ui/Icon";
 import { Avatar } from "./Avatar";
 import { editing, MessageActions } from "./actions";
-import { Reactions, SendFailure, ThreadSummary } from "./footers";
+import { Reactions, SavedFlag, SendFailure, ThreadSummary } from "./footers";
 import { MessageBody } from "./MessageBody";
 
 interface MessageRowProps {
@@ -133,6 +133,7 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
         ) : (
           <MessageBody channel={channel} message={message} />
         )}
+        <SavedFlag channel={channel} message={message} />
         <Reactions channel={channel} message={message} />
         {!timeline.threadUs && <ThreadSummary channel={channel} message={message} />}
         <SendFailure message={message} />

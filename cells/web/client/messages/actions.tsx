@@ -2,23 +2,11 @@
 
 import { signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
-import {
-  Copy,
-  Ellipsis,
-  EyeOff,
-  FileX,
-  Flag,
-  Link,
-  MessageSquareText,
-  Pencil,
-  Pin,
-  SmilePlus,
-  Trash,
-  Zap,
-} from "lucide";
+import { Copy, Ellipsis, FileX, Flag, Link, MessageSquareText, Pencil, Pin, SmilePlus, Trash, Zap } from "lucide";
+import { inboxItems } from "../inbox/menu";
 import { shortcuts } from "../state/apps";
 import { client } from "../state/connection";
-import { ensureConversation, markUnreadAfter } from "../state/conversations";
+import { ensureConversation } from "../state/conversations";
 import { api, myId } from "../state/http";
 import { type FileInfo, type Message, toTs } from "../state/message";
 import { isPinned } from "../state/pins";
@@ -93,7 +81,6 @@ function showMore(event: Event, { timeline, message, canAct }: ActionsProps): vo
   const { channel } = timeline;
   const { us } = message;
   const pinned = isPinned(channel, us);
-  const previous = timeline.messages.findLast((other) => other.us < us && other.kind !== "ephemeral");
   const context = { channel_id: channel, message_ts: toTs(us) };
   const link = location.origin + permalink(channel, us, message.threadUs);
   const edit = () => {
@@ -103,13 +90,7 @@ function showMore(event: Event, { timeline, message, canAct }: ActionsProps): vo
     canAct && canEdit(message) && { label: "Edit message", icon: Pencil, act: edit },
     { label: "Copy link", icon: Link, act: () => copy(link, "Link copied") },
     { label: "Copy text", icon: Copy, act: () => copy(plainText(message.text), "Text copied") },
-    canAct &&
-      previous &&
-      !timeline.threadUs && {
-        label: "Mark unread",
-        icon: EyeOff,
-        act: () => reporting(markUnreadAfter(ensureConversation(channel), previous.us)),
-      },
+    ...inboxItems(timeline, message),
     canAct &&
       mayPost(ensureConversation(channel)) && {
         label: pinned ? "Unpin" : "Pin to conversation",
@@ -130,7 +111,9 @@ export function MessageActions(props: ActionsProps) {
   const { channel } = timeline;
   const react = (name: string) => toggleReaction(channel, message, name);
   const reply = () => navigate(conversationPath(channel, message.threadUs ?? message.us));
-  const more = <IconButton icon={Ellipsis} label="More actions" onClick={(event) => showMore(event, props)} />;
+  const more = (
+    <IconButton icon={Ellipsis} data-key="." label="More actions" onClick={(event) => showMore(event, props)} />
+  );
   if (!canAct) return <div class="message-actions">{more}</div>;
   return (
     <div class="message-actions">
@@ -145,7 +128,7 @@ export function MessageActions(props: ActionsProps) {
           {char}
         </button>
       ))}
-      <IconButton icon={SmilePlus} label="Add reaction" onClick={(event) => pickEmoji(event, react)} />
+      <IconButton icon={SmilePlus} data-key="r" label="Add reaction" onClick={(event) => pickEmoji(event, react)} />
       {!timeline.threadUs && <IconButton icon={MessageSquareText} label="Reply in thread" onClick={reply} />}
       {more}
     </div>

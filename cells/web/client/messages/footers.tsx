@@ -1,14 +1,18 @@
 // What follows a message: its reactions, its thread summary, or why it was not sent.
 
-import { SmilePlus } from "lucide";
+import { Bookmark, SmilePlus } from "lucide";
+import type { JSX } from "preact";
 import { myId } from "../state/http";
+import { isThreadUnread } from "../state/inbox";
+import { isSaved } from "../state/later";
 import type { Message } from "../state/message";
 import { discardPending, retryPending } from "../state/pending";
 import { conversationPath } from "../state/router";
 import { displayName } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
-import { plural, shortTime } from "../ui/format";
+import { shortTime } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t, tn } from "../ui/i18n";
 import { Avatar } from "./Avatar";
 import { toggleReaction } from "./actions";
 import { pickEmoji } from "./EmojiPicker";
@@ -21,6 +25,22 @@ interface Props {
   message: Message;
 }
 
+let listFormat: Intl.ListFormat | undefined;
+
+export function names(users: string[]): string {
+  listFormat ??= new Intl.ListFormat();
+  return listFormat.format(users.map(displayName));
+}
+
+export function SavedFlag({ channel, message }: Props): JSX.Element | null {
+  if (!isSaved(channel, message.us)) return null;
+  return (
+    <p class="saved-flag">
+      <Icon of={Bookmark} size={13} /> {t("Saved for later")}
+    </p>
+  );
+}
+
 export function Reactions({ channel, message }: Props) {
   if (!message.reactions?.length) return null;
   const react = (name: string) => toggleReaction(channel, message, name);
@@ -31,14 +51,19 @@ export function Reactions({ channel, message }: Props) {
           key={name}
           type="button"
           aria-pressed={users.includes(myId())}
-          aria-label={`${name}, ${plural(count, "reaction")}`}
-          title={`${users.slice(0, NAMES_MAX).map(displayName).join(", ")} reacted with :${name}:`}
+          aria-label={tn("{name}, {count} reaction", "{name}, {count} reactions", count, { name })}
+          title={t("{people} reacted with :{name}:", { people: names(users.slice(0, NAMES_MAX)), name })}
           onClick={() => react(name)}
         >
           <EmojiGlyph name={name} /> {count}
         </button>
       ))}
-      <button type="button" class="add" aria-label="Add another reaction" onClick={(event) => pickEmoji(event, react)}>
+      <button
+        type="button"
+        class="add"
+        aria-label={t("Add another reaction")}
+        onClick={(event) => pickEmoji(event, react)}
+      >
         <Icon of={SmilePlus} size={16} />
       </button>
     </div>
@@ -52,8 +77,9 @@ export function ThreadSummary({ channel, message: { us, replies } }: Props) {
       {replies.users.slice(0, FACES_MAX).map((id) => (
         <Avatar key={id} id={id} size={22} />
       ))}
-      <strong>{plural(replies.count, "reply", "replies")}</strong>
-      <span class="muted">Last reply {shortTime(replies.latestUs)}</span>
+      <strong>{tn("{count} reply", "{count} replies", replies.count)}</strong>
+      {isThreadUnread(channel, us) && <span class="new-count">{t("New")}</span>}
+      <span class="muted">{t("Last reply {time}", { time: shortTime(replies.latestUs) })}</span>
     </a>
   );
 }
@@ -64,10 +90,10 @@ export function SendFailure({ message: { key = "", failure } }: { message: Messa
     <p class="send-failure" role="alert">
       {failure}
       <button type="button" class="text-button" onClick={() => retryPending(key)}>
-        Try again
+        {t("Try again")}
       </button>
       <button type="button" class="text-button" onClick={() => discardPending(key)}>
-        Discard
+        {t("Discard")}
       </button>
     </p>
   );

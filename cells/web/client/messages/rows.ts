@@ -25,8 +25,9 @@ function continues(previous: Message, message: Message): boolean {
 export function rowsOf(timeline: Timeline, pending: Message[], unreadAfterUs: number | undefined): Row[] {
   const { hasOlder, hasNewer, threadUs } = timeline;
   const messages = hasNewer ? timeline.messages : [...timeline.messages, ...pending];
+  // "Mark unread" puts the mark just before its message, which may be the user's own.
   const isUnread = ({ us, kind, user }: Message) =>
-    us > (unreadAfterUs ?? Infinity) && kind === "plain" && user !== myId();
+    us > (unreadAfterUs ?? Infinity) && kind === "plain" && (user !== myId() || us - 1 === unreadAfterUs);
   const firstUnread = messages.find(isUnread);
   let nextDayUs = 0;
   const rows = messages.map((message, index): Row => {

@@ -12,11 +12,11 @@ import { PAGES, type Page } from "./pages";
 
 const COUNT_SHOWN_MAX = 99;
 
-export const capped = (count: number): string =>
-  count > COUNT_SHOWN_MAX ? `${COUNT_SHOWN_MAX.toLocaleString()}+` : count.toLocaleString();
+export const capped = (count: number, max = COUNT_SHOWN_MAX): string =>
+  count > max ? `${max.toLocaleString()}+` : count.toLocaleString();
 
 function PageLink({ page }: { page: Omit<Page, "component"> }): JSX.Element | null {
-  const { count = 0, total = 0, isUnread } = page.badge?.() ?? {};
+  const { count = 0, total = 0, isUnread, max } = page.badge?.() ?? {};
   const isCurrent = route.value.page === page.name;
   if (page.place === "more" && !(isCurrent || count || total || isUnread)) return null;
   return (
@@ -32,8 +32,8 @@ function PageLink({ page }: { page: Omit<Page, "component"> }): JSX.Element | nu
         <span class="grow">{page.label}</span>
         {total > 0 && <span class="count">{capped(total)}</span>}
         {count > 0 && (
-          <span class="badge" role="img" aria-label={t("{count} unread", { count })}>
-            {capped(count)}
+          <span class="badge" role="img" aria-label={t("{count} unread", { count: capped(count, max) })}>
+            {capped(count, max)}
           </span>
         )}
       </a>

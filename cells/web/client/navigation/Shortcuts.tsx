@@ -44,8 +44,16 @@ const groups = (): [string, Shortcut[]][] => [
     t("Messages"),
     [
       ["↑/↓", t("Previous or next message")],
-      ["Tab", t("Reach the actions of a message")],
+      ["Home/End", t("Oldest loaded or newest message")],
+      ["←/→", t("Reach the actions of a message")],
+      ["T", t("Reply in thread")],
+      ["R", t("Add reaction")],
       ["E", t("Edit message")],
+      ["A", t("Save for later")],
+      ["M", t("Remind me")],
+      ["U", t("Mark unread")],
+      ["Delete", t("Delete message")],
+      [".", t("More actions")],
     ],
   ],
   [

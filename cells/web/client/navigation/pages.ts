@@ -1,11 +1,28 @@
 // The pages beside conversations. This table gives each its address, sidebar link and entry in the switcher.
 
-import { AtSign, Compass, Files, type IconNode, LayoutGrid, Search, Users } from "lucide";
+import {
+  Bell,
+  Bookmark,
+  Compass,
+  Files,
+  type IconNode,
+  Inbox,
+  LayoutGrid,
+  MessagesSquare,
+  Search,
+  Users,
+} from "lucide";
 import type { ComponentType } from "preact";
+import { ActivityPage } from "../inbox/ActivityPage";
+import { LaterPage } from "../inbox/LaterPage";
+import { ThreadsPage } from "../inbox/ThreadsPage";
+import { UnreadsPage } from "../inbox/UnreadsPage";
 import { BrowsePage } from "../screens/channels";
 import { PeoplePage } from "../screens/people";
-import { MentionsPage, SearchPage } from "../screens/Search";
+import { SearchPage } from "../screens/Search";
+import { activityBadge, threadsBadge } from "../state/inbox";
 import type { Route } from "../state/router";
+import { hasUnread } from "../state/sidebar";
 import { t } from "../ui/i18n";
 import { AppsPage } from "./AppsPage";
 import { FilesPage } from "./FilesPage";
@@ -13,6 +30,8 @@ import { FilesPage } from "./FilesPage";
 export interface Badge {
   /** A number that asks for attention. */
   count?: number;
+  /** The largest `count` that is exact. */
+  max?: number;
   /** A number that only informs. */
   total?: number;
   /** Makes the link bold. */
@@ -34,7 +53,17 @@ export interface Page {
 }
 
 export const PAGES: Page[] = [
-  { name: "mentions", icon: AtSign, label: t("Mentions"), component: MentionsPage },
+  {
+    name: "unreads",
+    icon: Inbox,
+    label: t("Unreads"),
+    component: UnreadsPage,
+    key: "A",
+    badge: () => ({ isUnread: hasUnread.value }),
+  },
+  { name: "threads", icon: MessagesSquare, label: t("Threads"), component: ThreadsPage, key: "Y", badge: threadsBadge },
+  { name: "activity", icon: Bell, label: t("Activity"), component: ActivityPage, key: "M", badge: activityBadge },
+  { name: "later", icon: Bookmark, label: t("Later"), component: LaterPage },
 
   { name: "browse", icon: Compass, label: t("Browse channels"), component: BrowsePage, key: "L" },
   { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E", place: "more" },

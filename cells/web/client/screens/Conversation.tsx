@@ -4,6 +4,7 @@ import { Hash, Upload, UserPlus, X } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { attachFiles, Composer } from "../composer/Composer";
+import { useChannelReading, useThreadReading } from "../inbox/reading";
 import { MessageList } from "../messages/MessageList";
 import { client } from "../state/connection";
 import {
@@ -12,17 +13,14 @@ import {
   conversationChanges,
   isDirect,
   label,
-  markRead,
   refreshConversation,
   unreadCount,
 } from "../state/conversations";
 import { api, myId } from "../state/http";
-import { isAttended } from "../state/notifications";
 import { loadPins, pins } from "../state/pins";
 import { may, mayPost } from "../state/rights";
-import { conversationPath, isSidebarOpen, navigate, type Route } from "../state/router";
+import { conversationPath, navigate, type Route } from "../state/router";
 import { save } from "../state/storage";
-import { markThread } from "../state/threads";
 import { type Timeline, timeline } from "../state/timeline";
 import { InlineMrkdwn } from "../text/Mrkdwn";
 import { Button, IconButton } from "../ui/controls";
@@ -143,24 +141,11 @@ function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) 
   conversationChanges.track();
   const list = timeline(of.id);
   useMemo(() => prepare(list, of, targetUs), [targetUs]);
-  // The line stays where it first appeared until the user leaves, or marks another message unread.
-  const line = useRef<number | undefined>(undefined);
-  const isReading = isAttended.value && !isSidebarOpen.value;
-  const isFirst = useRef(true);
-  if (of.isKeptUnread) line.current = of.readUs;
-  else if (unreadCount(of) > 0 && (isFirst.current || !isReading || !list.isFollowing)) line.current ??= of.readUs;
-  isFirst.current = false;
+  const reading = useChannelReading(of, list);
   useEffect(() => {
     save("last-conversation", of.id);
     if (!pins.value[of.id] || !of.isMember) loadPins(of.id).catch(() => {});
-    return () => {
-      of.isKeptUnread = false;
-    };
   }, []);
-  const onCaughtUp = () => {
-    const newest = list.messages.findLast(({ kind }) => kind !== "ephemeral");
-    if (newest && isReading && !of.isKeptUnread) markRead(of, newest.us);
-  };
   const visit = useRef(targetUs);
   visit.current = targetUs ?? visit.current;
   return (
@@ -172,9 +157,8 @@ function ChannelPane({ of, targetUs }: { of: Conversation; targetUs?: number }) 
         label={t("Messages")}
         canAct={canWrite(of)}
         targetUs={visit.current}
-        unreadAfterUs={line.current}
         introduction={<Introduction of={of} />}
-        onCaughtUp={onCaughtUp}
+        {...reading}
       />
       {canWrite(of) ? (
         <MessageBox of={of} list={list} label={t("Message {name}", { name: label(of) })} />
@@ -189,14 +173,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
   conversationChanges.track();
   const list = timeline(of.id, threadUs);
   useMemo(() => prepare(list, of, targetUs), [targetUs]);
-  const markedUs = useRef(threadUs);
-  const isReading = isAttended.value && !isSidebarOpen.value;
-  const onCaughtUp = () => {
-    const newest = list.messages.findLast(({ kind, user }) => kind === "plain" && user !== myId());
-    if (!newest || newest.us <= markedUs.current || !isReading || !of.isMember) return;
-    markedUs.current = newest.us;
-    markThread(of.id, threadUs, newest.us).catch(() => {});
-  };
+  const reading = useThreadReading(of, list);
   const close = () => {
     navigate(conversationPath(of.id));
     requestAnimationFrame(() =>
@@ -224,7 +201,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
           label={t("Replies")}
           canAct={canWrite(of)}
           targetUs={targetUs}
-          onCaughtUp={onCaughtUp}
+          {...reading}
         />
         {canWrite(of) && <MessageBox of={of} list={list} label={t("Reply")} />}
       </DropZone>
@@ -235,7 +212,7 @@ function ThreadPane({ of, threadUs, targetUs }: { of: Conversation; threadUs: nu
 export function ConversationPage({ channel, threadUs, atUs }: Route & { channel: string }) {
   const of = conversation(channel);
   const { value: hasLoaded, placeholder } = useLoaded(
-    async () => (of?.info && of.isMember) || refreshConversation(channel),
+    async () => (of?.info && of.isMember && !of.isOutdated) || refreshConversation(channel),
     [],
   );
   if (!of?.info)

@@ -1,5 +1,6 @@
 import { Menu } from "lucide";
 import type { ComponentChildren } from "preact";
+import { hasInboxNews } from "../state/inbox";
 import { isSidebarOpen } from "../state/router";
 import { mentionTotal } from "../state/sidebar";
 import { IconButton } from "../ui/controls";
@@ -16,7 +17,7 @@ export function PageHeader({
   const open = () => {
     isSidebarOpen.value = true;
   };
-  const look = mentionTotal.value ? "narrow-only dotted" : "narrow-only";
+  const look = mentionTotal.value || hasInboxNews.value ? "narrow-only dotted" : "narrow-only";
   return (
     <header class="page-header">
       <IconButton class={look} icon={Menu} label={menu} onClick={open} />

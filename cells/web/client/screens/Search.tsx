@@ -1,12 +1,12 @@
-// The search page, and the list of the user's mentions, which is a fixed search.
+// The search page.
 
-import { AtSign, Search, SearchX } from "lucide";
+import { Search, SearchX } from "lucide";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Avatar } from "../messages/Avatar";
 import { MessageBody } from "../messages/MessageBody";
 import { authorName } from "../messages/MessageRow";
 import { conversation, label } from "../state/conversations";
-import { api, myId } from "../state/http";
+import { api } from "../state/http";
 import { fromSlack, type Message, type SlackMessage, toUs } from "../state/message";
 import { address, navigate, permalink, type Route } from "../state/router";
 import { Button, SearchField, Tabs } from "../ui/controls";
@@ -100,10 +100,9 @@ function highlight(root: HTMLElement, query: string, results: Results): void {
 interface Asked {
   query: string;
   sort: Sort;
-  isMentions?: boolean;
 }
 
-function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: number; onPage(page: number): void }) {
+function ResultPage({ query, sort, page, onPage }: Asked & { page: number; onPage(page: number): void }) {
   const root = useRef<HTMLDivElement>(null);
   const tz_offset = -60 * new Date().getTimezoneOffset();
   const args = { query, page, count: PAGE_RESULTS, sort, highlight: true, tz_offset };
@@ -125,10 +124,6 @@ function ResultPage({ query, sort, isMentions, page, onPage }: Asked & { page: n
             ? tn("At least {count} message", "At least {count} messages", total)
             : tn("{count} message", "{count} messages", total)}
         </p>
-      ) : isMentions ? (
-        <Empty icon={AtSign} title={t("No mentions yet")}>
-          <p>{t("Messages that mention you will be listed here.")}</p>
-        </Empty>
       ) : (
         <Empty icon={SearchX} title={t("No messages match")}>
           <p>{t("Try fewer or different words.")}</p>
@@ -191,19 +186,6 @@ export function SearchPage({ query = "" }: Route) {
             </p>
           </Empty>
         )}
-      </div>
-    </div>
-  );
-}
-
-export function MentionsPage() {
-  return (
-    <div class="pane">
-      <PageHeader>
-        <h1>{t("Mentions")}</h1>
-      </PageHeader>
-      <div class="page">
-        <ResultPages query={`<@${myId()}>`} sort="timestamp" isMentions />
       </div>
     </div>
   );

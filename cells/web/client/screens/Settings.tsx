@@ -2,6 +2,7 @@
 
 import { Monitor, Smartphone } from "lucide";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { ReceiptsSetting } from "../inbox/Receipts";
 import { Avatar } from "../messages/Avatar";
 import { SelectField } from "../navigation/SelectField";
 import { client } from "../state/connection";
@@ -92,6 +93,7 @@ function Preferences() {
         ))}
       </fieldset>
       <SelectField label={t("Language")} options={Object.entries(LANGUAGES)} value={language} onSelect={setLanguage} />
+      <ReceiptsSetting />
       <div class="field">
         <strong>{t("Desktop notifications")}</strong>
         <p class="muted">

@@ -7,6 +7,7 @@ import { PAGES } from "../navigation/pages";
 import { notice } from "../state/connection";
 import { conversation, label } from "../state/conversations";
 import { session } from "../state/http";
+import { hasInboxNews } from "../state/inbox";
 import { announcement } from "../state/notifications";
 import { conversationPath, isSidebarOpen, navigate, route } from "../state/router";
 import { hasUnread, listedConversations, mentionTotal } from "../state/sidebar";
@@ -39,7 +40,7 @@ function Status() {
   const current = conversation(route.value.channel ?? "");
   const page = PAGES.find(({ name }) => name === route.value.page);
   const mentions = mentionTotal.value;
-  const prefix = mentions ? `(${mentions}) ` : hasUnread.value ? "• " : "";
+  const prefix = mentions ? `(${mentions}) ` : hasUnread.value || hasInboxNews.value ? "• " : "";
   const title =
     prefix +
     [current?.info ? label(current) : page?.label, session.value?.team.name, "Waggle"].filter(Boolean).join(" – ");

@@ -1,4 +1,4 @@
-import { signal } from "@preact/signals";
+import { batch, signal } from "@preact/signals";
 
 /** The time between two renderings. It doubles while changes keep coming, which leaves time for the user's input. */
 const INTERVAL_MIN_MS = 50;
@@ -10,6 +10,9 @@ export class Changes {
   private timer?: ReturnType<typeof setTimeout>;
   private isDirty = false;
 
+  /** `alongside` runs with each notification. */
+  constructor(private readonly alongside?: () => void) {}
+
   /** Subscribes the calling component, and returns a number that differs after each notification. */
   track(): number {
     return this.version.value;
@@ -18,7 +21,10 @@ export class Changes {
   /** Notifies at once. This is for the user's own actions. */
   now(): void {
     this.isDirty = false;
-    this.version.value = this.version.peek() + 1;
+    batch(() => {
+      this.version.value = this.version.peek() + 1;
+      this.alongside?.();
+    });
   }
 
   /** Notifies at once, unless that has just happened. */

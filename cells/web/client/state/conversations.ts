@@ -1,15 +1,21 @@
 // The conversations that the user belongs to or has looked at, with their read state.
 
+import { type Signal, signal } from "@preact/signals";
 import { type Channel, type LogEvent, newKey } from "@waggle/client";
 import { Changes } from "./changes";
 import { client } from "./connection";
 import { api, apiList, myId } from "./http";
+import { toTs } from "./message";
 import { completer } from "./queries";
+import { refresher } from "./refresher";
+import { route } from "./router";
 import { displayName } from "./users";
 
 const MARK_INTERVAL_MS = 500;
 const MENTIONS_MAX = 1000;
 const MATCHES_MAX = 20;
+const RECENT_POSTS_MAX = 100;
+const CHANNELS_PER_CALL = 100;
 
 /** Who may post in a channel. */
 export interface Posting {
@@ -40,6 +46,7 @@ export interface SlackConversation {
   seq?: number;
   countable?: number;
   broadcast?: number;
+  latest_us?: number;
   read_us?: number;
   read_countable?: number;
   read_broadcast?: number;
@@ -51,6 +58,8 @@ interface Counts {
   countable: number;
   broadcast: number;
 }
+
+const UNCOUNTED: Counts = { countable: 0, broadcast: 0 };
 
 export interface Conversation {
   id: string;
@@ -66,10 +75,49 @@ export interface Conversation {
   mentions: number[];
   /** Whether the user has marked it unread, which holds until they leave it. */
   isKeptUnread?: boolean;
+  /** Whether its members have changed since `info` was fetched. */
+  isOutdated?: boolean;
+  /** The time of the newest known event. */
+  latestUs: number;
+  /** The time of the user's own last message, if that has moved `read` beyond `readUs`. */
+  ownUs?: number;
+  /** The position up to which the server has left deleted messages out of the counts. */
+  countedSeq: number;
+  /** What each of the last received posts adds to the counts, by its time. */
+  recent: Map<number, Counts>;
+  /** Increases when the counts change. */
+  version: Signal<number>;
 }
 
 const all = new Map<string, Conversation>();
+/** Changes of names, details and membership. Counts notify only the readers of their own conversation. */
 export const conversationChanges = new Changes();
+const withCounts = new Set<Conversation>();
+const changedCounts = new Set<Conversation>();
+const countChanges = new Changes(() => {
+  for (const { version } of changedCounts) version.value = version.peek() + 1;
+  changedCounts.clear();
+});
+
+const hasCounts = ({ head = UNCOUNTED, read, mentions }: Conversation): boolean =>
+  head.countable > read.countable || head.broadcast > read.broadcast || mentions.length > 0;
+
+function countsChanged(one: Conversation): void {
+  if (hasCounts(one)) withCounts.add(one);
+  else withCounts.delete(one);
+  changedCounts.add(one);
+  countChanges.soon();
+}
+
+/** Subscribes the calling component to a conversation's counts and read mark. */
+export const trackCounts = (one: Conversation): number => conversationChanges.track() + one.version.value;
+
+/** Returns the conversations with unread messages or mentions, without visiting the others. */
+export function unreadConversations(): Conversation[] {
+  conversationChanges.track();
+  countChanges.track();
+  return [...withCounts].filter((one) => one.info && one.isMember);
+}
 
 export function conversation(id: string): Conversation | undefined {
   conversationChanges.track();
@@ -84,23 +132,69 @@ export function conversations(): Conversation[] {
 export function ensureConversation(id: string): Conversation {
   let found = all.get(id);
   if (!found) {
-    found = { id, isMember: false, others: [], read: { countable: 0, broadcast: 0 }, readUs: 0, mentions: [] };
+    found = {
+      id,
+      isMember: false,
+      others: [],
+      read: UNCOUNTED,
+      readUs: 0,
+      mentions: [],
+      latestUs: 0,
+      countedSeq: 0,
+      recent: new Map(),
+      version: signal(0),
+    };
     all.set(id, found);
   }
   return found;
 }
 
+function adoptCounts(one: Conversation, counts: SlackConversation, withHead: boolean): void {
+  if (withHead) {
+    one.head = { countable: counts.countable ?? 0, broadcast: counts.broadcast ?? 0 };
+    one.latestUs = Math.max(one.latestUs, counts.latest_us ?? 0);
+  }
+  one.read = { countable: counts.read_countable ?? 0, broadcast: counts.read_broadcast ?? 0 };
+  one.readUs = counts.read_us ?? 0;
+  one.ownUs = 0;
+  one.mentions = counts.mentions ?? [];
+  one.countedSeq = counts.seq ?? 0;
+  countsChanged(one);
+}
+
+/** The conversations whose counts the events alone do not give, each with a ticket that a later change replaces. */
+const uncertain = new Map<string, object>();
+
+export const fetchUncertainCounts = refresher(async () => {
+  const asked = new Map([...uncertain].slice(0, CHANNELS_PER_CALL));
+  if (asked.size === 0) return;
+  const args = { channels: [...asked.keys()].join() };
+  const { channels } = await api<{ channels: SlackConversation[] }>("conversations.counts", args);
+  for (const [id, ticket] of asked) if (uncertain.get(id) === ticket) uncertain.delete(id);
+  for (const counts of channels) {
+    const one = all.get(counts.id);
+    // An older mark means that this tab's own is still on its way.
+    if (!one?.isMember || uncertain.has(one.id) || (counts.read_us ?? 0) < one.readUs) continue;
+    adoptCounts(one, counts, counts.seq === client().cursor(one.id));
+  }
+  if (uncertain.size > 0) fetchUncertainCounts();
+});
+
+/** Asks the server for a conversation's counts. */
+export function recount(id: string): void {
+  uncertain.set(id, {});
+  fetchUncertainCounts();
+}
+
 export function addConversation(info: SlackConversation): Conversation {
   const one = ensureConversation(info.id);
   one.info = info;
+  one.isOutdated = false;
   if (info.is_im) one.others = [info.user || myId()];
   else if (info.members) one.others = info.members.filter((id) => id !== myId());
   if (info.seq !== undefined) {
     one.isMember = true;
-    one.head = { countable: info.countable ?? 0, broadcast: info.broadcast ?? 0 };
-    one.read = { countable: info.read_countable ?? 0, broadcast: info.read_broadcast ?? 0 };
-    one.readUs = info.read_us ?? 0;
-    one.mentions = info.mentions ?? [];
+    adoptCounts(one, info, true);
   }
   conversationChanges.soon();
   return one;
@@ -117,6 +211,7 @@ export async function refreshConversation(id: string): Promise<Conversation> {
 
 /** Forgets a conversation that is deleted, or that the user may no longer see. */
 export function forgetConversation(id: string): void {
+  withCounts.delete(ensureConversation(id));
   all.delete(id);
   conversationChanges.soon();
 }
@@ -131,38 +226,70 @@ export function title(one: Conversation): string {
 /** The title as used in a sentence. */
 export const label = (one: Conversation) => (isDirect(one) ? title(one) : `#${title(one)}`);
 
-export function unreadCount({ head, read, isMember }: Conversation): number {
-  conversationChanges.track();
+export function unreadCount(one: Conversation): number {
+  trackCounts(one);
+  const { head, read, isMember } = one;
   return head && isMember ? Math.max(0, head.countable - read.countable) : 0;
 }
 
 export function mentionCount(one: Conversation): number {
-  conversationChanges.track();
+  trackCounts(one);
   if (!one.isMember) return 0;
   const everyone = Math.max(0, (one.head?.broadcast ?? 0) - one.read.broadcast);
   return isDirect(one) ? Math.max(unreadCount(one), one.mentions.length) : one.mentions.length + everyone;
 }
 
+function remember(one: Conversation, us: number, added: Counts): void {
+  one.recent.set(us, added);
+  if (one.recent.size > RECENT_POSTS_MAX) one.recent.delete(one.recent.keys().next().value ?? 0);
+  // The mention is in another log, so it may have arrived first.
+  if (!added.countable) one.mentions = one.mentions.filter((other) => other !== us);
+}
+
+/** Running counts never decrease, so a deleted message is counted as read. */
+function discount(one: Conversation, us: number, seq: number): void {
+  const added = one.recent.get(us);
+  remember(one, us, UNCOUNTED);
+  if (us <= Math.max(one.readUs, one.ownUs ?? 0) || seq <= one.countedSeq || !hasCounts(one)) return;
+  if (!added || uncertain.has(one.id)) recount(one.id);
+  if (added)
+    one.read = { countable: one.read.countable + added.countable, broadcast: one.read.broadcast + added.broadcast };
+}
+
+function applyToCounts(one: Conversation, event: LogEvent): void {
+  const { posted, deleted, edited } = event;
+  const us = Number(event.us);
+  const head = { countable: Number(event.countable ?? 0), broadcast: Number(event.broadcast ?? 0) };
+  const isShown = Boolean(posted && (!posted.threadUs || posted.replyBroadcast));
+  if (!one.head) one.read = { ...head, countable: head.countable - Number(isShown) };
+  const broadcast = Number(head.broadcast > (one.head ?? head).broadcast);
+  one.head = head;
+  one.latestUs = Math.max(one.latestUs, us);
+  if (posted) remember(one, us, isShown && !event.past ? { countable: 1, broadcast } : UNCOUNTED);
+  if (isShown && event.sender === myId() && us > one.readUs)
+    Object.assign(one, { read: head, ownUs: us, isKeptUnread: false });
+  if (deleted) discount(one, Number(deleted.targetUs), Number(event.seq));
+  if (edited && one.mentions.includes(Number(edited.targetUs))) recount(one.id);
+  countsChanged(one);
+}
+
 /** Updates the counts and details of a conversation from one of its events. */
 export function applyToConversation(id: string, event: LogEvent): void {
   const one = ensureConversation(id);
-  const head = { countable: Number(event.countable ?? 0), broadcast: Number(event.broadcast ?? 0) };
-  const { posted, renamed, topicSet, purposeSet, archived, unarchived, deleted, joined, left } = event;
-  if (!one.head) one.read = { ...head, countable: head.countable - (posted ? 1 : 0) };
-  const isShown = posted && (!posted.threadUs || posted.replyBroadcast);
-  if (isShown && event.sender === myId()) one.read = head;
-  one.head = head;
-  if (deleted) one.mentions = one.mentions.filter((us) => us !== Number(deleted.targetUs));
+  applyToCounts(one, event);
+  const { posted, renamed, topicSet, purposeSet, archived, unarchived, joined, left } = event;
   const { info } = one;
-  if (info) {
-    if (renamed) info.name = renamed.name;
-    if (topicSet) info.topic = { value: topicSet.topic ?? "" };
-    if (purposeSet) info.purpose = { value: purposeSet.purpose ?? "" };
-    if (archived || unarchived) info.is_archived = Boolean(archived);
-    if (posted) info.is_open = true;
-    if (joined || left || (event.itemKept ?? event.itemDropped)?.id === "posting") refreshSoon(id);
-  }
-  conversationChanges.soon();
+  if (!info) return;
+  const reopens = posted && info.is_open === false;
+  if (renamed) info.name = renamed.name;
+  if (topicSet) info.topic = { value: topicSet.topic ?? "" };
+  if (purposeSet) info.purpose = { value: purposeSet.purpose ?? "" };
+  if (archived || unarchived) info.is_archived = Boolean(archived);
+  if (reopens) info.is_open = true;
+  if (renamed || topicSet || purposeSet || archived || unarchived || reopens) conversationChanges.soon();
+  if (joined || left) one.isOutdated = true;
+  const showsMembers = isDirect(one) || route.peek().channel === id;
+  if ((one.isOutdated && showsMembers) || (event.itemKept ?? event.itemDropped)?.id === "posting") refreshSoon(id);
 }
 
 const refreshing = new Set<string>();
@@ -177,10 +304,14 @@ function refreshSoon(id: string): void {
   }, MARK_INTERVAL_MS);
 }
 
+/** Counts a mention, unless its message is read, deleted or only in a thread. */
 export function mentioned(id: string, us: number): void {
   const one = ensureConversation(id);
-  if (us > one.readUs && !one.mentions.includes(us)) one.mentions = [...one.mentions, us].slice(-MENTIONS_MAX);
-  conversationChanges.soon();
+  const added = one.recent.get(us);
+  if (us <= one.readUs || one.mentions.includes(us) || added?.countable === 0) return;
+  one.mentions = [...one.mentions, us].slice(-MENTIONS_MAX);
+  if ((!added && us <= one.latestUs) || uncertain.has(id)) recount(id);
+  countsChanged(one);
 }
 
 /** The keys of this tab's marks. Their events are older than what the tab shows. */
@@ -193,7 +324,11 @@ export function marked({ key, marked }: LogEvent): void {
   one.read = { countable: Number(marked.countable ?? 0), broadcast: Number(marked.broadcast ?? 0) };
   one.readUs = Number(marked.targetUs);
   one.mentions = one.mentions.filter((us) => us > one.readUs);
-  conversationChanges.soon();
+  one.ownUs = 0;
+  one.countedSeq = 0;
+  // The mark's counts include deleted messages, and a mark that moves back makes mentions unread again.
+  if (hasCounts(one) || uncertain.has(one.id)) recount(one.id);
+  countsChanged(one);
 }
 
 function sendMark(one: Conversation): void {
@@ -207,12 +342,11 @@ function sendMark(one: Conversation): void {
 }
 
 /** Marks everything as read, given the newest message. Other devices hear of it at most twice a second. */
-export function markRead(one: Conversation, newestUs: number): void {
-  const us = Math.max(newestUs, ...one.mentions);
+export function markRead(one: Conversation, us: number): void {
   if (!one.isMember || !one.head || (us <= one.readUs && unreadCount(one) + mentionCount(one) === 0)) return;
   one.read = one.head;
   one.mentions = [];
-  conversationChanges.soon();
+  countsChanged(one);
   if (us <= one.readUs) return;
   one.readUs = us;
   if (unsentMarks.has(one.id)) return;
@@ -220,14 +354,30 @@ export function markRead(one: Conversation, newestUs: number): void {
   sendMark(one);
   setTimeout(() => {
     unsentMarks.delete(one.id);
-    if (one.readUs > us) sendMark(one);
+    if (one.readUs > us && !one.isKeptUnread) sendMark(one);
   }, MARK_INTERVAL_MS);
 }
 
-/** Moves the read mark back to a message. */
-export function markUnreadAfter(one: Conversation, targetUs: number): Promise<unknown> {
-  one.isKeptUnread = true;
-  return client().send("mark", { channel: one.id, targetUs });
+/** Stops or resumes marking the open conversation as read. */
+export function keepUnread(one: Conversation, isKept: boolean): void {
+  one.isKeptUnread = isKept && route.peek().channel === one.id;
+  countsChanged(one);
+}
+
+/** Makes a message the first unread one. */
+export async function markUnread(one: Conversation, us: number): Promise<void> {
+  keepUnread(one, true);
+  await api("conversations.markUnread", { channel: one.id, ts: toTs(us) }).catch((error) => {
+    keepUnread(one, false);
+    throw error;
+  });
+}
+
+/** Marks conversations as read. Messages that are newer than all that this page has received stay unread. */
+export async function markAllRead(list: Conversation[]): Promise<void> {
+  const ts = toTs(Math.max(...list.map(({ latestUs }) => latestUs)));
+  const ids = list.map(({ id }) => id);
+  while (ids.length > 0) await api("conversations.markAll", { channels: ids.splice(0, CHANNELS_PER_CALL).join(), ts });
 }
 
 /** Returns the ids of the user's conversations whose details could not be fetched yet. */

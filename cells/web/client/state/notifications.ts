@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { plainText } from "../text/markup";
+import { t } from "../ui/i18n";
 import { type Conversation, isDirect, label } from "./conversations";
 import { myId } from "./http";
 import type { Message } from "./message";
@@ -13,6 +14,7 @@ import { displayName } from "./users";
 const BODY_CHARS_MAX = 200;
 /** A burst of messages, such as after a reconnection, notifies once per conversation in this time. */
 const QUIET_MS = 1000;
+const NAMED_MAX = 500;
 const ANNOUNCED_MS = 2000;
 
 const isSupported = typeof Notification !== "undefined";
@@ -22,6 +24,22 @@ export const isAttended = signal(document.hasFocus());
 export const announcement = signal("");
 let announcementTimer: ReturnType<typeof setTimeout> | undefined;
 const lastMs = new Map<string, number>();
+
+/** A message and the server's note that it names the user are in two logs. This holds whichever came first. */
+const named = new Map<string, Message | true>();
+
+function hold(key: string, first: Message | true): void {
+  named.set(key, first);
+  if (named.size > NAMED_MAX) named.delete(named.keys().next().value ?? "");
+}
+
+/** Notifies of a message in which only the server has found the user: in a block, an attachment or a group. */
+export function notifyOfMention(conversation: Conversation, us: number): void {
+  const key = `${conversation.id}/${us}`;
+  const first = named.get(key);
+  hold(key, true);
+  if (first && first !== true) notify(conversation, first);
+}
 
 export function trackAttention(): void {
   for (const name of ["focus", "blur", "visibilitychange"]) {
@@ -37,17 +55,18 @@ export async function askForNotifications(): Promise<void> {
 }
 
 /** Applies the user's settings. The result is `thread` if the message notifies only the followers of its thread. */
-function isWanted(conversation: Conversation, { text, threadUs, isBroadcast }: Message): boolean | "thread" {
+function isWanted(conversation: Conversation, { us, text, threadUs, isBroadcast }: Message): boolean | "thread" {
   const { desktop, muted, suppress_at_channel } = channelPrefs(conversation.id);
   const { global_desktop, threads_everything } = globalPrefs.peek();
   const level = desktop ?? global_desktop;
   if (muted || level === "nothing") return false;
   const isInChannel = !threadUs || isBroadcast;
-  const isForAll = level === "everything" || (!suppress_at_channel && /<!(here|channel|everyone)[|>]/.test(text));
+  const isForAll = level === "everything" || (!suppress_at_channel && Boolean(conversation.recent.get(us)?.broadcast));
   const isForMe =
     isDirect(conversation) ||
     conversation.id.startsWith("D") ||
     new RegExp(`<@${myId()}[|>]`).test(text) ||
+    named.get(`${conversation.id}/${us}`) === true ||
     (isInChannel && isForAll) ||
     hasKeyword(() => plainText(text));
   return isForMe || (Boolean(threadUs) && threads_everything !== false && "thread");
@@ -62,6 +81,7 @@ export function notify(conversation: Conversation, message: Message): void {
   const { channel, threadUs } = route.peek();
   const isOnScreen = isAttended.peek() && channel === id && (!message.threadUs || message.threadUs === threadUs);
   const wanted = isOnScreen || isWanted(conversation, message);
+  if (wanted !== true && !named.has(`${id}/${message.us}`)) hold(`${id}/${message.us}`, message);
   if (!wanted || (!isOnScreen && isPaused())) return;
   if (wanted === true) show(conversation, message, isOnScreen);
   else if (permission.peek() === "granted") {
@@ -77,14 +97,17 @@ function show(conversation: Conversation, message: Message, isOnScreen: boolean)
   if (Date.now() - (lastMs.get(id) ?? 0) < QUIET_MS) return;
   lastMs.set(id, Date.now());
   const sender = displayName(message.user);
-  const body = plainText(message.text).slice(0, BODY_CHARS_MAX) || "Sent an attachment";
+  const body = plainText(message.text).slice(0, BODY_CHARS_MAX) || t("Sent an attachment");
   announcement.value = `${sender}: ${body}`;
   clearTimeout(announcementTimer);
   announcementTimer = setTimeout(() => {
     announcement.value = "";
   }, ANNOUNCED_MS);
   if (isOnScreen || permission.peek() !== "granted") return;
-  const title = conversation.info && !isDirect(conversation) ? `${sender} in ${label(conversation)}` : sender;
+  const title =
+    conversation.info && !isDirect(conversation)
+      ? t("{sender} in {channel}", { sender, channel: label(conversation) })
+      : sender;
   try {
     // The tag makes several tabs show one notification.
     const shown = new Notification(title, { body, tag: `${id}/${message.us}`, icon: "/icon.svg" });

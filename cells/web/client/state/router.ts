@@ -27,6 +27,7 @@ export const route = computed((): Route => {
     return { page: "conversation", channel: name, atUs: Number(third.slice(1)) || undefined, threadUs };
   }
   if (top !== "client" || !name) return { page: "home" };
+  if (name === "mentions") return { page: "activity" };
   if (/^[a-z]/.test(name)) return { page: name, section: third, query: searchParams.get("q") ?? "" };
   return { page: "conversation", channel: name, threadUs: (third === "thread" && Number(fourth)) || undefined };
 });

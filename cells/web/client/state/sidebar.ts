@@ -12,6 +12,8 @@ import {
   isDirect,
   mentionCount,
   title,
+  trackCounts,
+  unreadConversations,
   unreadCount,
 } from "./conversations";
 import { api, RequestError } from "./http";
@@ -48,10 +50,16 @@ function readSections(stored: unknown): Section[] {
 
 const isClosed = ({ info }: Conversation): boolean => info?.is_open === false;
 
-function isListed(one: Conversation): boolean {
-  const isHidden = isClosed(one) || (one.info?.is_archived && unreadCount(one) === 0);
-  return one.isMember && (!isHidden || one.id === route.value.channel);
-}
+const isHidden = (one: Conversation): boolean =>
+  isClosed(one) || Boolean(one.info?.is_archived && unreadCount(one) === 0);
+
+/** The open conversation, if it is listed only for that reason. Other switches then leave the list alone. */
+const visited = computed(() => {
+  const one = conversation(route.value.channel ?? "");
+  return one && isHidden(one) ? one : undefined;
+});
+
+const isListed = (one: Conversation): boolean => one.isMember && (!isHidden(one) || one === visited.value);
 
 // The inputs of the order are strings, which signals compare by value. Other changes therefore cause no sorting.
 const listed = computed(() =>
@@ -92,14 +100,16 @@ export function isMuted(id: string): boolean {
 
 /** Returns the counts to show. A muted conversation shows only the mentions of the user, and a closed one nothing. */
 export function attention(one: Conversation): { unread: number; mentions: number } {
-  conversationChanges.track();
+  trackCounts(one);
   if (!one.isMember || isClosed(one)) return { unread: 0, mentions: 0 };
   if (isMuted(one.id)) return { unread: 0, mentions: one.mentions.length };
   return { unread: unreadCount(one), mentions: mentionCount(one) };
 }
 
-export const mentionTotal = computed(() => conversations().reduce((sum, one) => sum + attention(one).mentions, 0));
-export const hasUnread = computed(() => conversations().some((one) => attention(one).unread > 0));
+export const mentionTotal = computed(() =>
+  unreadConversations().reduce((sum, one) => sum + attention(one).mentions, 0),
+);
+export const hasUnread = computed(() => unreadConversations().some((one) => attention(one).unread > 0));
 
 let lastChange: Promise<unknown> = Promise.resolve();
 

@@ -9,17 +9,17 @@ import {
   applyToConversation,
   conversation,
   conversationChanges,
-  conversations,
   ensureConversation,
   forgetConversation,
   marked,
-  mentioned,
   refreshConversation,
   type SlackConversation,
   undescribedConversations,
 } from "./conversations";
 import { customEmoji, refreshCustomEmoji } from "./emoji";
 import { adoptSession, myId, retrying, type Session, session, web } from "./http";
+import { startInbox } from "./inbox";
+import { startLater } from "./later";
 import { fromEvent } from "./message";
 import { startNavigation } from "./navigation";
 import { notify } from "./notifications";
@@ -30,7 +30,7 @@ import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from ".
 import { renewPush } from "./push";
 import { ensureSettings, refreshSettings } from "./rights";
 import { applyToThreads } from "./threads";
-import { timelinesOf } from "./timeline";
+import { applyToTimelines, timelines, timelinesOf } from "./timeline";
 import { applyToUsergroups, ensureUsergroups } from "./usergroups";
 import { addPushedUsers, addUsers, isUserInUse, refreshUser, type SlackUser } from "./users";
 
@@ -40,6 +40,7 @@ interface Boot extends Session {
   users: SlackUser[];
   users_complete: boolean;
   starred?: string[];
+  saved?: string[];
   emoji: Record<string, string>;
   views: { id: string; type: string; previous_view_id?: string }[];
 }
@@ -69,7 +70,7 @@ function applyToWorkspaceSettings({ itemKept, userChanged }: LogEvent): void {
 
 function conversationEvent(channel: string, event: LogEvent): void {
   applyToConversation(channel, event);
-  for (const one of timelinesOf(channel)) one.apply(event);
+  applyToTimelines(channel, event);
   if (event.posted) {
     if (event.sender === myId()) discardPending(event.key ?? "");
     stoppedTyping(channel, event.sender ?? "");
@@ -94,7 +95,6 @@ function userEvent(event: LogEvent): void {
     conversationChanges.soon();
     forgetIfGone(left.channel);
   } else if (event.marked) marked(event);
-  else if (event.mentioned) mentioned(event.mentioned.channel, Number(event.mentioned.targetUs));
   else if (whispered) for (const one of timelinesOf(whispered.channel)) one.apply(event);
   else if (itemKept?.item?.view) keepModal(itemKept.id, itemKept.item.view);
   else if (itemDropped?.kind === "ITEM_KIND_VIEW") dropModal(itemDropped.id);
@@ -147,13 +147,15 @@ export async function start(): Promise<void> {
   client.on("presence", presenceChanged);
   reportActivity(client);
   startNavigation(client, boot);
+  startInbox(client);
+  startLater(client, boot.saved);
   client.on("state", (state) => {
     if (state !== "online") return;
     inBackground(refreshOffers());
     inBackground(ensureSettings());
     inBackground(ensureUsergroups());
     for (const id of undescribedConversations()) inBackground(refreshConversation(id));
-    for (const { id } of conversations()) for (const one of timelinesOf(id)) if (one.error) void one.open();
+    for (const one of timelines()) if (one.error) void one.open();
   });
   restorePending();
   inBackground(loadPrefs());

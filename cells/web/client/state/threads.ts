@@ -4,6 +4,8 @@ import { signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
 import { api, web } from "./http";
 import { toTs } from "./message";
+import { isPassing, refresher } from "./refresher";
+import { route } from "./router";
 
 /** Maximum number of threads whose state is remembered. */
 const THREADS_MAX = 1000;
@@ -32,13 +34,59 @@ export async function follow(channel: string, threadUs: number, isWanted: boolea
   setFollowing(channel, threadUs, isWanted);
 }
 
-export const markThread = (channel: string, threadUs: number, us: number) =>
+interface Mark {
+  channel: string;
+  threadUs: number;
+  us: number;
+}
+
+/** The marks that the server has not confirmed. They wait through an offline period. */
+const unsentMarks = new Map<string, Mark>();
+/** The open thread, if the user has marked it unread. That holds until they close it. */
+export const keptUnreadThread = signal<Mark | undefined>(undefined);
+
+const sendMark = ({ channel, threadUs, us }: Mark): Promise<unknown> =>
   api("subscriptions.thread.mark", { channel, thread_ts: toTs(threadUs), ts: toTs(us) });
+
+export const sendThreadMarks = refresher(async () => {
+  for (const [key, mark] of unsentMarks) {
+    await sendMark(mark).catch((error) => {
+      if (isPassing(error)) throw error;
+    });
+    if (unsentMarks.get(key) === mark) unsentMarks.delete(key);
+  }
+});
+
+export function markThread(channel: string, threadUs: number, us: number): void {
+  if (unsentMarks.size < THREADS_MAX) unsentMarks.set(keyOf(channel, threadUs), { channel, threadUs, us });
+  sendThreadMarks();
+}
+
+/** Makes a reply the first unread one. Only a followed thread can be unread, so this follows it. */
+export async function markThreadUnread(channel: string, threadUs: number, us: number): Promise<void> {
+  if (!(await loadFollowing(channel, threadUs))) await follow(channel, threadUs, true);
+  const mark = { channel, threadUs, us: Math.max(threadUs, us - 1) };
+  if (route.peek().threadUs === threadUs) keptUnreadThread.value = mark;
+  markThread(channel, threadUs, mark.us);
+}
+
+/** An item of the user's log. The start of its id says what it records. */
+export interface ThreadItem {
+  channel?: string;
+  threadUs?: string;
+  readUs?: string;
+  step?: string;
+}
 
 /** Applies an event of the user's log. */
 export function applyToThreads({ itemKept }: LogEvent): void {
-  const thread = itemKept?.item?.thread as { channel: string; threadUs: string; step?: string } | undefined;
-  if (thread && thread.step !== "THREAD_STEP_READ") {
-    setFollowing(thread.channel, Number(thread.threadUs), thread.step === "THREAD_STEP_FOLLOWED");
-  }
+  if (!itemKept?.item?.thread) return;
+  const { channel = "", threadUs, readUs, step } = itemKept.item.thread as ThreadItem;
+  const key = keyOf(channel, Number(threadUs));
+  if (step === "THREAD_STEP_FOLLOWED" || itemKept.id.startsWith("reply:"))
+    setFollowing(channel, Number(threadUs), true);
+  else if (step === "THREAD_STEP_LEFT") setFollowing(channel, Number(threadUs), false);
+  // A mark that has waited must not undo another device's later one.
+  const isOvertaken = itemKept.id.startsWith("read:") && Number(readUs) > (unsentMarks.get(key)?.us ?? Infinity);
+  if (isOvertaken && keptUnreadThread.peek()?.threadUs !== Number(threadUs)) unsentMarks.delete(key);
 }

@@ -16,6 +16,8 @@ import {
 } from "./message";
 
 const PAGE_MESSAGES = 60;
+/** A reader who has scrolled through this many messages gets pages of that size. */
+const LONG_PAGE_MESSAGES = 200;
 const THREAD_PAGE_MESSAGES = 500;
 /** The size of the window. Beyond it, messages are dropped at the end that is further from the reader. */
 const MESSAGES_MAX = 1200;
@@ -24,6 +26,7 @@ const MESSAGES_AFTER_TRIM = 900;
 const REPLAYED_MAX = 20_000;
 const PARENTS_REFRESHED_MAX = 10;
 const TIMELINES_MAX = 40;
+const RECENT_EVENTS_MAX = 500;
 
 interface Page {
   messages: Message[];
@@ -91,7 +94,7 @@ export class Timeline {
     this.isPaging = true;
     const { generation } = this;
     await this.load(
-      () => this.page({ [isOlder ? "latest" : "oldest"]: toTs(edge.us) }),
+      () => this.page({ [isOlder ? "latest" : "oldest"]: toTs(edge.us) }, this.messages.length >= LONG_PAGE_MESSAGES),
       ({ messages, hasMore }) => {
         if (generation !== this.generation || this.messages.at(isOlder ? 0 : -1)?.us !== edge.us) return;
         if (isOlder) {
@@ -124,11 +127,11 @@ export class Timeline {
     this.messages.splice(index, 1, ...(after ? [after] : []));
   }
 
-  private async page(bounds: object): Promise<Page> {
+  private async page(bounds: object, isLong = false): Promise<Page> {
     const { channel, threadUs } = this;
     const [method, args] = threadUs
       ? ["conversations.replies", { ts: toTs(threadUs), limit: THREAD_PAGE_MESSAGES }]
-      : ["conversations.history", { limit: PAGE_MESSAGES }];
+      : ["conversations.history", { limit: isLong ? LONG_PAGE_MESSAGES : PAGE_MESSAGES }];
     const page = await api<{ messages: SlackMessage[]; has_more: boolean }>(method, { channel, ...args, ...bounds });
     return { messages: page.messages.map(fromSlack).sort((a, b) => a.us - b.us), hasMore: page.has_more };
   }
@@ -239,6 +242,44 @@ export function timeline(channel: string, threadUs = 0): Timeline {
   return found;
 }
 
-export function timelinesOf(channel: string): Timeline[] {
-  return [...cache.values()].filter((one) => one.channel === channel);
+const excerpts = new Set<Timeline>();
+const recentEvents: { channel: string; event: LogEvent; number: number }[] = [];
+
+export const timelines = (): Timeline[] => [...cache.values(), ...excerpts];
+export const timelinesOf = (channel: string): Timeline[] => timelines().filter((one) => one.channel === channel);
+
+/** Returns the number of conversation events so far. */
+export const eventCount = (): number => recentEvents.at(-1)?.number ?? 0;
+
+export function applyToTimelines(channel: string, event: LogEvent): void {
+  if (recentEvents.push({ channel, event, number: eventCount() + 1 }) > RECENT_EVENTS_MAX) recentEvents.shift();
+  for (const one of timelinesOf(channel)) one.apply(event);
+}
+
+/** Messages that a listing has supplied: a single one, or a thread's parent and last replies. */
+export class Excerpt extends Timeline {
+  constructor(channel: string, threadUs: number, messages: Message[]) {
+    super(channel, threadUs);
+    this.messages = [...messages];
+    this.isLoaded = true;
+    this.hasOlder = !threadUs;
+    this.hasNewer = !threadUs;
+  }
+
+  /** Follows the events after `since`, the `eventCount` at the listing's request. Returns a function that stops it. */
+  watch(since: number): () => void {
+    for (const { channel, event, number } of recentEvents)
+      if (number > since && channel === this.channel) this.apply(event);
+    excerpts.add(this);
+    return () => void excerpts.delete(this);
+  }
+
+  /** After a gap in the events, the listing replaces its excerpts. */
+  override async open(): Promise<void> {}
+
+  /** Loads the thread from its start. */
+  async expand(): Promise<void> {
+    await super.open();
+    if (this.error) throw this.error;
+  }
 }
