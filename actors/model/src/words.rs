@@ -1,11 +1,18 @@
-//! Splits text into searchable words, without case or accents.
+//! The analyser for search, keywords and highlighting. It splits text into words, without case, accents or width.
 //!
 //! In scripts that are written without spaces, each character is a word. A query in such a script is then a phrase,
-//! which matches anywhere inside a sentence and needs no dictionary.
+//! which matches anywhere inside a sentence and needs no dictionary. The same holds for Korean syllables, and for the
+//! punctuation in a technical term such as `std::vec`.
+//!
+//! Search indexes store the output, so a change of it needs a new index format.
 
-use icu_normalizer::DecomposingNormalizerBorrowed;
-use icu_properties::CodePointMapData;
-use icu_properties::props::{GeneralCategory, GeneralCategoryGroup, Script};
+pub mod keyword;
+pub mod korean;
+pub mod language;
+mod pieces;
+mod technical;
+
+use pieces::{Kind, Piece};
 use std::ops::Range;
 
 /// Maximum length of a word, in characters. The rest is ignored.
@@ -22,114 +29,33 @@ pub struct Word {
 
 /// Returns the searchable forms of a text's words.
 pub fn texts(text: &str) -> Vec<String> {
-    split(text).into_iter().map(|word| word.text).collect()
+    searchable(text).into_iter().map(|piece| piece.text).collect()
 }
 
 /// Returns a text's words.
 pub fn split(text: &str) -> Vec<Word> {
-    let (mut words, mut splitter) = (Vec::new(), Splitter::default());
-    for (at, original) in text.char_indices() {
-        let span = at..at + original.len_utf8();
-        if original.is_ascii() {
-            splitter.push(&mut words, original, span);
-        } else {
-            for part in DecomposingNormalizerBorrowed::new_nfkd().normalize_iter([original].into_iter()) {
-                splitter.push(&mut words, part, span.clone());
-            }
-        }
-    }
-    words
+    searchable(text).into_iter().map(|Piece { text, span, .. }| Word { text, span }).collect()
 }
 
-#[derive(Default)]
-struct Splitter {
-    /// The script of the last word's last letter, if the word is not finished.
-    open: Option<Script>,
-    /// The number of characters in the last word.
-    length: usize,
+/// Appends the searchable forms of a text's words. Returns the original spelling of those that have lost an accent or
+/// a letter, because stemmers need it.
+pub fn append<'a>(text: &'a str, words: &mut Vec<String>) -> Vec<&'a str> {
+    let pieces = searchable(text);
+    let simplified =
+        pieces.iter().filter(|piece| piece.is_simplified && piece.span.len() <= 4 * WORD_CHARS_MAX);
+    let spellings = simplified.map(|piece| &text[piece.span.clone()]).collect();
+    words.extend(pieces.into_iter().map(|piece| piece.text));
+    spellings
 }
 
-impl Splitter {
-    fn push(&mut self, words: &mut Vec<Word>, char: char, span: Range<usize>) {
-        let category = CodePointMapData::<GeneralCategory>::new().get(char);
-        let is_mark = GeneralCategoryGroup::Mark.contains(category);
-        if is_mark || category == GeneralCategory::Format {
-            // Invisible characters, such as a soft hyphen, do not split a word.
-            if let (Some(script), Some(word)) = (self.open, words.last_mut()) {
-                word.span.end = span.end;
-                if is_mark && !has_optional_marks(script) && !is_variation_selector(char) {
-                    self.extend(word, char);
-                }
-            }
-            return;
-        }
-        let is_symbol = category == GeneralCategory::OtherSymbol;
-        if !char.is_alphanumeric() && !is_symbol {
-            self.open = None;
-            return;
-        }
-        // An emoji is a word by itself, like a Chinese character.
-        let script = if is_symbol { Script::Han } else { CodePointMapData::<Script>::new().get(char) };
-        if self.open.is_none_or(is_unspaced) || is_unspaced(script) {
-            words.push(Word { text: String::new(), span: span.clone() });
-            self.length = 0;
-        }
-        self.open = Some(script);
-        if let Some(word) = words.last_mut() {
-            word.span.end = span.end;
-            for lower in char.to_lowercase() {
-                match plain_letters(lower) {
-                    Some(letters) => letters.chars().for_each(|letter| self.extend(word, letter)),
-                    None => self.extend(word, lower),
-                }
-            }
-        }
-    }
-
-    fn extend(&mut self, word: &mut Word, char: char) {
-        if self.length < WORD_CHARS_MAX {
-            word.text.push(char);
-            self.length += 1;
-        }
-    }
+/// Returns the words of a person's or a channel's name, in which all punctuation only separates words.
+pub fn of_name(name: &str) -> Vec<String> {
+    let words = pieces::split(name).into_iter().filter(|piece| !matches!(piece.kind, Kind::Sign | Kind::Gap));
+    words.map(|piece| piece.text).collect()
 }
 
-fn is_unspaced(script: Script) -> bool {
-    [
-        Script::Han,
-        Script::Hiragana,
-        Script::Katakana,
-        Script::Thai,
-        Script::Lao,
-        Script::Khmer,
-        Script::Myanmar,
-    ]
-    .contains(&script)
-}
-
-/// Returns whether people often leave out the script's marks. In other scripts, marks distinguish words.
-fn has_optional_marks(script: Script) -> bool {
-    [Script::Latin, Script::Greek, Script::Cyrillic, Script::Hebrew, Script::Arabic, Script::Common]
-        .contains(&script)
-}
-
-fn is_variation_selector(char: char) -> bool {
-    ('\u{fe00}'..='\u{fe0f}').contains(&char)
-}
-
-/// Returns the usual substitute for a lower-case letter that Unicode does not decompose.
-fn plain_letters(letter: char) -> Option<&'static str> {
-    Some(match letter {
-        'ß' => "ss",
-        'æ' => "ae",
-        'œ' => "oe",
-        'ø' => "o",
-        'ł' => "l",
-        'đ' | 'ð' => "d",
-        'ı' => "i",
-        'ς' => "σ",
-        _ => return None,
-    })
+fn searchable(text: &str) -> Vec<Piece> {
+    technical::without_prose_signs(technical::joined(pieces::split(text)))
 }
 
 #[cfg(test)]
@@ -152,6 +78,42 @@ mod tests {
         assert_ne!(texts("がき"), texts("かき"), "voicing marks distinguish Japanese words");
         assert_eq!(texts("ｶﾞｷ"), texts("ガキ"));
         assert_eq!(texts("ship❤️it"), ["ship", "❤", "it"]);
+    }
+
+    #[test]
+    fn spellings_of_one_word_are_equal() {
+        for (one, other) in [
+            ("STRAẞE", "strasse"),
+            ("ISPARTA", "ısparta"),
+            ("µs", "ΜS"),
+            ("مَرْحـــبًا", "مرحبا"),
+            ("ﻻ أحد", "لا احد"),
+            ("کتابی ۱۲", "كتابي ١٢"),
+            ("שָׁלוֹם", "שלום"),
+            ("wonʼt won’t won´t", "won't won't won't"),
+            ("\u{1112}\u{1161}\u{11ab}\u{1100}\u{1173}\u{11af}", "한글"),
+            ("ป\u{e48}\u{e39}", "ป\u{e39}\u{e48}"),
+            ("Ｃ＋＋ １．２", "c++ 1.2"),
+            ("OPS\u{2011}12 —force", "ops-12 --force"),
+        ] {
+            assert_eq!(texts(one), texts(other), "{one}");
+        }
+    }
+
+    #[test]
+    fn punctuation_counts_only_in_technical_terms() {
+        for (text, expected) in [
+            ("Well... *so*, _it_ is a dry-run (really)!", "well so it is a dry run really"),
+            ("`push --force`, _-f_", "push - - force - f"),
+            ("C++17, C#/F#, Notepad++. a#b", "c++ 17 c# / f# notepad + + a # b"),
+            ("(.NET) std::vec __init__ max_age", ". net std : : vec _ _ init max _ age"),
+            ("v1.2.3rc1 10.0.0.1:80.", "v 1.2.3 rc1 10.0.0.1 : 80"),
+            ("OPS-12 #7 ~/bin a@b.org", "ops - 12 # 7 / bin a @ b . org"),
+            ("サーバーAPI Waggle™", "サ ー ハ\u{3099} ー api waggle tm"),
+        ] {
+            assert_eq!(texts(text).join(" "), expected);
+        }
+        assert_eq!(of_name("Ann.Lee_2"), ["ann", "lee", "2"]);
     }
 
     #[test]

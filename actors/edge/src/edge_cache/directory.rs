@@ -63,7 +63,7 @@ pub struct Directory {
 
 /// Returns the form in which names are compared with a prefix: their words, without case or accents.
 pub fn phrase(text: &str) -> String {
-    words::texts(text).join(" ")
+    words::of_name(text).join(" ")
 }
 
 /// Returns a phrase from its second word on, from its third word on, and so on.
