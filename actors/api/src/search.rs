@@ -79,7 +79,8 @@ async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
         None => Some(call.me.user.profile.as_ref().map_or(0, |profile| profile.tz_offset)),
     };
     let offset_s = offset_s.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;
-    let query = Query::parse(&text, call.context.host.now_us(), offset_s).map_err(|error| {
+    let language = actors_search::language::read(&call.context, call.workspace()).await?;
+    let query = Query::parse_in(&text, call.context.host.now_us(), offset_s, language).map_err(|error| {
         let code = if error == QueryError::TooLong { "query_too_long" } else { "invalid_query" };
         Failure::validation(code, &[error.to_string()])
     })?;

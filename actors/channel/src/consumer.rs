@@ -213,6 +213,11 @@ impl Consumer {
         &self.0.backlog
     }
 
+    /// Adds those of a workspace's logs to the backlog that are ahead of their cursors.
+    pub async fn sweep_workspace(&self, workspace: &WorkspaceId) -> Result<(), ConsumerError> {
+        sweep::sweep_workspace(self, workspace).await
+    }
+
     /// Pauses or resumes deliveries. Returns when no delivery is running.
     pub async fn set_paused(&self, is_paused: bool) {
         self.0.is_paused.store(is_paused, Ordering::Release);

@@ -1,6 +1,7 @@
 //! A query in the form that engines run: words, tags and times, without names.
 
 use crate::document::Document;
+use crate::stems;
 use proto::ts::Micros;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -35,16 +36,29 @@ impl Condition {
         Self::Not(Box::new(self))
     }
 
-    /// Evaluates the condition. This defines the results that every engine must return.
+    /// Evaluates the condition on a document that was just built, whose stems it derives.
     pub fn matches(&self, document: &Document) -> bool {
+        self.evaluate(document, stems::would_have)
+    }
+
+    /// Evaluates the condition on a document that has the tags of its stems. This defines the results that every engine
+    /// must return.
+    pub(crate) fn matches_stemmed(&self, document: &Document) -> bool {
+        self.evaluate(document, |_, _| false)
+    }
+
+    fn evaluate(&self, document: &Document, implies_tag: impl Fn(&Document, &str) -> bool + Copy) -> bool {
         match self {
             Self::Phrase(words) => document.words.windows(words.len().max(1)).any(|window| window == words),
             Self::Prefix(prefix) => document.words.iter().any(|word| word.starts_with(prefix)),
-            Self::AnyTag(tags) => document.tags.iter().any(|tag| tags.contains(tag)),
+            Self::AnyTag(tags) => {
+                document.tags.iter().any(|tag| tags.contains(tag))
+                    || tags.iter().any(|tag| implies_tag(document, tag))
+            }
             Self::Time(range) => range.contains(&document.us),
-            Self::All(all) => all.iter().all(|condition| condition.matches(document)),
-            Self::Any(any) => any.iter().any(|condition| condition.matches(document)),
-            Self::Not(condition) => !condition.matches(document),
+            Self::All(all) => all.iter().all(|condition| condition.evaluate(document, implies_tag)),
+            Self::Any(any) => any.iter().any(|condition| condition.evaluate(document, implies_tag)),
+            Self::Not(condition) => !condition.evaluate(document, implies_tag),
         }
     }
 }

@@ -1,19 +1,23 @@
 //! The operator's commands for search, which apply to every node that indexes.
 
+use crate::index::FORMAT;
 use crate::service::{Indexing, Search};
 use bytes::Bytes;
 use cluster::node::NodeId;
 use cluster::transport::link::Priority;
 use cluster::transport::link::roles::{Role, Roles};
-use cluster::transport::rpc::{Rpc, Service};
+use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
+use proto::id::WorkspaceId;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// The RPC service number. A call is the name of a step, and its response is the node's status as JSON.
 const SEARCH_SERVICE: u32 = 141;
+/// The start of the step that reports a change of language. The workspace's id follows.
+const LANGUAGE_STEP: &str = "language:";
 /// Time within which a node must complete a step. Pausing waits for the current batch.
 const STEP_TIMEOUT: Duration = Duration::from_secs(8);
 
@@ -61,6 +65,11 @@ impl Control {
         nodes
     }
 
+    /// Tells all nodes that a workspace's language has changed. A node that misses this finds out in its next sweep.
+    pub(crate) async fn announce_language(self, workspace: WorkspaceId) {
+        self.on_all_nodes(&format!("{LANGUAGE_STEP}{workspace}")).await;
+    }
+
     pub(crate) async fn on_all_nodes(&self, step: &str) -> Vec<Value> {
         let mut nodes = vec![self.step(step).await];
         if let Some(rpc) = &self.rpc {
@@ -85,6 +94,10 @@ impl Control {
         let Some(Indexing { index, consumer }) = self.search.indexing() else {
             return json!({ "node": self.me.as_str(), "state": "off" });
         };
+        if let Some(Ok(workspace)) = step.strip_prefix(LANGUAGE_STEP).map(WorkspaceId::parse) {
+            self.search.follow_language(workspace);
+            return json!({ "node": self.me.as_str(), "state": "indexing" });
+        }
         match step {
             "pause" => consumer.set_paused(true).await,
             "resume" => {
@@ -112,6 +125,7 @@ impl Control {
         json!({
             "node": self.me.as_str(),
             "state": state,
+            "format": FORMAT,
             "messages": messages.ok(),
             "conversations_behind": status.logs_behind,
             "lag_ms": status.lag.as_millis() as u64,
@@ -128,6 +142,13 @@ impl Service for Control {
     fn call(&self, _: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
         let control = self.clone();
         async move { control.step(&String::from_utf8_lossy(&body)).await.to_string().into() }.boxed()
+    }
+
+    /// A change of language may have been announced while the link was down.
+    fn peer(&self, _: &NodeId, up: Option<LinkedPeer>) {
+        if up.is_some() {
+            self.search.check_languages();
+        }
     }
 
     fn notice(&self, from: &NodeId, _: Bytes) {

@@ -1,15 +1,16 @@
 //! The searchable form of a message.
 
-use crate::words;
+use crate::{stems, words};
 use actors_model::markup;
 use actors_model::nesting::{STORED_DEPTH_MAX, flattened};
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::{Content, MessageKind, MessageRow};
 use serde_json::Value;
+use std::borrow::Cow;
 
 /// Maximum number of a message's words that are searchable.
-const WORDS_MAX: usize = 50_000;
+const WORDS_MAX: usize = 100_000;
 /// The word between separate parts of a message. No query contains it, so no phrase spans two parts.
 const SEPARATOR: &str = "|";
 /// The fields of blocks and attachments whose strings are shown to readers.
@@ -92,27 +93,44 @@ impl Document {
 
     /// Adds the words of a file's text. Its links and mentions are not the message's, so they add no tags.
     pub fn add_text(&mut self, text: &str) {
-        self.words.extend(words::texts(text).into_iter().chain([SEPARATOR.to_owned()]));
+        if self.words.len() >= WORDS_MAX {
+            return;
+        }
+        let mut spellings = words::append(text, &mut self.words);
+        spellings.sort_unstable();
+        spellings.dedup();
+        self.tags.extend(spellings.into_iter().map(|spelling| [stems::SPELLING, spelling].concat()));
+        self.words.push(SEPARATOR.to_owned());
         self.words.truncate(WORDS_MAX);
     }
 
     /// Builds a document from separate pieces of text.
     pub fn of_parts(channel: &ConversationId, us: Micros, sender: &str, parts: &[String]) -> Self {
-        let mut tags = vec![tag::message(channel, us), tag::conversation(channel), tag::sender(sender)];
-        let mut all = Vec::new();
+        let tags = vec![tag::message(channel, us), tag::conversation(channel), tag::sender(sender)];
+        let mut document = Self { channel: channel.clone(), us, thread_us: 0, words: Vec::new(), tags };
         for part in parts {
-            all.extend(words::texts(part).into_iter().chain([SEPARATOR.to_owned()]));
+            document.add_text(&with_channel_names(part));
             let mentions = part.split("<@").skip(1).filter_map(|rest| rest.split(['>', '|']).next());
-            tags.extend(mentions.filter(|user| proto::id::UserId::parse(user).is_ok()).map(tag::mention));
+            document
+                .tags
+                .extend(mentions.filter(|user| proto::id::UserId::parse(user).is_ok()).map(tag::mention));
             if part.contains("http://") || part.contains("https://") {
-                tags.push(tag::LINK.to_owned());
+                document.tags.push(tag::LINK.to_owned());
             }
         }
-        all.truncate(WORDS_MAX);
-        tags.sort_unstable();
-        tags.dedup();
-        Self { channel: channel.clone(), us, thread_us: 0, words: all, tags }
+        document.tags.sort_unstable();
+        document.tags.dedup();
+        document
     }
+}
+
+/// Rewrites `<#C1|tea>` so that `#tea` finds it.
+pub(crate) fn with_channel_names(text: &str) -> Cow<'_, str> {
+    if !text.contains("<#") {
+        return text.into();
+    }
+    let rewrite = |part: &str| part.replacen('|', "|#", usize::from(part.starts_with('#')));
+    text.split_inclusive(['<', '>']).map(rewrite).collect()
 }
 
 /// Returns the texts that a reader sees in a message.

@@ -1,7 +1,9 @@
 //! Marks the words of a message that match a query.
 
 use crate::condition::Condition;
+use crate::stems;
 use crate::words::{self, Word};
+use std::cmp::Reverse;
 use std::ops::Range;
 
 /// The private-use characters that Slack puts before and after a match.
@@ -10,8 +12,8 @@ const MARKS: (char, char) = ('\u{e000}', '\u{e001}');
 /// Returns a text in Slack's markup with every match enclosed in marks. Links, mentions and entities stay intact.
 pub fn highlight(text: &str, condition: &Condition) -> String {
     let mut matches = Vec::new();
-    find(condition, &words::split(&without_markup(text)), &mut matches);
-    matches.sort_by_key(|span| span.start);
+    find(condition, text, &words::split(&without_markup(text)), &mut matches);
+    matches.sort_by_key(|span| (span.start, Reverse(span.end)));
     let (mut marked, mut done) = (String::new(), 0);
     for span in matches {
         if span.start >= done {
@@ -45,7 +47,7 @@ fn without_markup(text: &str) -> String {
     plain
 }
 
-fn find(condition: &Condition, words: &[Word], matches: &mut Vec<Range<usize>>) {
+fn find(condition: &Condition, text: &str, words: &[Word], matches: &mut Vec<Range<usize>>) {
     match condition {
         Condition::Phrase(phrase) => {
             let windows = words.windows(phrase.len().max(1));
@@ -58,9 +60,17 @@ fn find(condition: &Condition, words: &[Word], matches: &mut Vec<Range<usize>>) 
             );
         }
         Condition::All(parts) | Condition::Any(parts) => {
-            parts.iter().for_each(|part| find(part, words, matches))
+            parts.iter().for_each(|part| find(part, text, words, matches))
         }
-        Condition::AnyTag(_) | Condition::Time(_) | Condition::Not(_) => {}
+        Condition::AnyTag(tags) => {
+            for (language, stem) in tags.iter().filter_map(|tag| stems::parse_tag(tag)) {
+                let has_stem = |form: &str| language.stem(form).is_some_and(|found| found == stem);
+                let found =
+                    words.iter().filter(|word| has_stem(&word.text) || has_stem(&text[word.span.clone()]));
+                matches.extend(found.map(|word| word.span.clone()));
+            }
+        }
+        Condition::Time(_) | Condition::Not(_) => {}
     }
 }
 

@@ -4,7 +4,7 @@
 //! Calls and responses are JSON. A call that fails makes the search read the store, as with any failing index.
 
 use crate::condition::Condition;
-use crate::index::{Change, HITS_MAX, Hit, Hits, Index, Order, Request};
+use crate::index::{Change, FORMAT, HITS_MAX, Hit, Hits, Index, Order, Request};
 use actors_channel::consumer::changes::{log_name, parse_log_name};
 use actors_channel::consumer::{ConsumerError, SinkFuture};
 use actors_store::LogId;
@@ -71,6 +71,11 @@ impl HomeIndex {
     }
 }
 
+/// Returns the name of a call that only a gateway with the same format answers. Another would miss matches silently.
+fn versioned(call: &str) -> String {
+    format!("{call}/{FORMAT}")
+}
+
 fn read_only<T: Send + 'static>() -> SinkFuture<'static, T> {
     ready(Err(ConsumerError("a remote gateway cannot change the home region's index".to_owned()))).boxed()
 }
@@ -85,7 +90,7 @@ impl Index for HomeIndex {
     }
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         let names: Vec<String> = logs.iter().map(log_name).collect();
-        self.ask(&json!({ "cursors": names }), |result| list(result, Value::as_u64))
+        self.ask(&json!({ versioned("cursors"): names }), |result| list(result, Value::as_u64))
     }
     fn apply(&self, _: Vec<Change>, _: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
         read_only()
@@ -97,7 +102,7 @@ impl Index for HomeIndex {
         let order = ORDERS.iter().position(|order| *order == request.order);
         let search =
             json!([request.workspace.as_str(), encode_condition(&request.condition), order, request.limit]);
-        self.ask(&json!({ "search": search }), decode_hits)
+        self.ask(&json!({ versioned("search"): search }), decode_hits)
     }
     /// The home gateways clear their own indexes.
     fn clear(&self) -> SinkFuture<'_, ()> {
@@ -112,16 +117,16 @@ impl Index for HomeIndex {
 struct IndexService(Arc<dyn Index>);
 
 async fn answer(index: Arc<dyn Index>, call: Value) -> Result<Value, ConsumerError> {
-    if let Some(logs) = list(&call["cursors"], |name| parse_log_name(name.as_str()?)) {
+    if let Some(logs) = list(&call[versioned("cursors")], |name| parse_log_name(name.as_str()?)) {
         return Ok(Value::from(index.cursors(logs).await?));
     }
-    if let Some(request) = decode_request(&call["search"]) {
+    if let Some(request) = decode_request(&call[versioned("search")]) {
         return Ok(encode_hits(&index.search(request).await?));
     }
     if call["count"] == true {
         return Ok(Value::from(index.count().await?));
     }
-    Err(ConsumerError("the call is invalid".to_owned()))
+    Err(ConsumerError("the call is invalid, or is for another format of the index".to_owned()))
 }
 
 impl Service for IndexService {

@@ -8,6 +8,8 @@ use proto::id::{ConversationId, WorkspaceId};
 use proto::ts::Micros;
 use std::time::Duration;
 
+/// The version of the index's contents. A change of the fields or of the analysis of words needs a new one.
+pub const FORMAT: &str = "2";
 /// How long an engine remembers a deletion, in order to ignore older versions of the message that arrive later.
 pub const TOMBSTONE_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of hits that one search returns.
@@ -102,6 +104,14 @@ pub trait Index: Send + Sync + 'static {
     /// Reports that a cursor is beyond the end of its log. The result is an error if the whole index is rebuilt because
     /// of that.
     fn invalidate(&self) -> SinkFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+    /// Returns whether an index of the previous [`FORMAT`] exists beside this one.
+    fn has_previous_format(&self) -> SinkFuture<'_, bool> {
+        Box::pin(std::future::ready(Ok(false)))
+    }
+    /// Removes that index.
+    fn remove_previous_format(&self) -> SinkFuture<'_, ()> {
         Box::pin(std::future::ready(Ok(())))
     }
     /// Returns the number of indexed messages.

@@ -12,8 +12,11 @@ pub mod history_check;
 pub mod home_index;
 pub mod index;
 pub mod indexer;
+pub mod language;
 pub mod memory;
+pub mod previous_format;
 pub mod query;
 pub mod service;
+mod stems;
 
 pub use actors_model::words;

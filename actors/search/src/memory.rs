@@ -37,7 +37,8 @@ impl MemoryIndex {
 }
 
 fn is_match(change: &Change, workspace: &WorkspaceId, condition: &Condition) -> bool {
-    change.workspace == *workspace && change.document.as_ref().is_some_and(|found| condition.matches(found))
+    change.workspace == *workspace
+        && change.document.as_ref().is_some_and(|found| condition.matches_stemmed(found))
 }
 
 impl Index for MemoryIndex {

@@ -3,10 +3,11 @@
 pub mod resolve;
 #[cfg(test)]
 mod tests;
+mod text;
 
 use crate::condition::Condition;
 use crate::document::tag;
-use crate::words;
+use crate::words::language::Language;
 use actors_model::calendar::{self, DAY_US};
 use proto::ts::Micros;
 use std::ops::Range;
@@ -63,19 +64,31 @@ pub struct Query {
 }
 
 impl Query {
-    /// Parses a query. Dates are in the time zone that is `offset_s` seconds ahead of UTC.
+    /// Parses a query without stemming. Dates are in the time zone that is `offset_s` seconds ahead of UTC.
     pub fn parse(text: &str, now_us: Micros, offset_s: i32) -> Result<Self, QueryError> {
+        Self::parse_in(text, now_us, offset_s, Language::NONE)
+    }
+
+    /// Parses a query in which a word without quotes also finds its other forms in this language.
+    pub fn parse_in(
+        text: &str,
+        now_us: Micros,
+        offset_s: i32,
+        language: Language,
+    ) -> Result<Self, QueryError> {
         if text.chars().count() > QUERY_CHARS_MAX {
             return Err(QueryError::TooLong);
         }
-        let (mut query, tokens) = (Self::default(), tokens(text));
+        let text = text::with_plain_quotes(text);
+        let (mut query, tokens) = (Self::default(), tokens(&text));
         if tokens.len() > TERMS_MAX {
             return Err(QueryError::TooLong);
         }
         for token in tokens {
-            match token.strip_prefix('-').filter(|rest| !rest.is_empty()) {
-                Some(rest) => query.excluded.extend(term(rest, now_us, offset_s)?),
-                None => query.required.extend(term(token, now_us, offset_s)?),
+            // `--force` and `->next` are terms.
+            match token.strip_prefix('-').filter(|rest| !rest.starts_with(['-', '>'])) {
+                Some(rest) => query.excluded.extend(term(rest, now_us, offset_s, language)?),
+                None => query.required.extend(term(token, now_us, offset_s, language)?),
             }
         }
         if query == Self::default() {
@@ -86,17 +99,13 @@ impl Query {
     }
 }
 
-fn is_quote(char: char) -> bool {
-    matches!(char, '"' | '“' | '”' | '„')
-}
-
 /// Splits at whitespace outside quotes and `<…>`. A quote that is not closed extends to the end.
 fn tokens(text: &str) -> Vec<&str> {
     let (mut in_quotes, mut bracket_end) = (false, 0);
     let mut positions = text.char_indices().map(|(at, _)| at);
     let is_boundary = |char: char| {
         let at = positions.next().unwrap_or_default();
-        in_quotes ^= is_quote(char);
+        in_quotes ^= char == '"';
         if text[at..].starts_with("<@") || text[at..].starts_with("<#") {
             bracket_end = text[at..].find('>').map_or(0, |length| at + length);
         }
@@ -105,9 +114,13 @@ fn tokens(text: &str) -> Vec<&str> {
     text.split(is_boundary).map(str::trim).filter(|token| !token.is_empty()).collect()
 }
 
-fn term(token: &str, now_us: Micros, offset_s: i32) -> Result<Option<Term>, QueryError> {
-    let (name, value) = token.split_once(':').filter(|(_, value)| !value.is_empty()).unwrap_or_default();
-    let (name, value) = (name.to_ascii_lowercase(), value.trim_matches(is_quote));
+fn term(token: &str, now_us: Micros, offset_s: i32, language: Language) -> Result<Option<Term>, QueryError> {
+    // `has::tada:` is a modifier, but `from::parse` is a path.
+    let is_modifier = |(name, value): &(&str, &str)| {
+        !value.is_empty() && (!value.starts_with(':') || name.eq_ignore_ascii_case("has"))
+    };
+    let (name, value) = token.split_once(':').filter(is_modifier).unwrap_or_default();
+    let (name, value) = (name.to_ascii_lowercase(), value.trim_matches('"').trim());
     let unsupported = |expected| QueryError::Modifier { term: token.to_owned(), expected };
     let tagged = |tag: &str| Term::Condition(Condition::tag(tag));
     Ok(Some(match (name.as_str(), value.to_lowercase().as_str()) {
@@ -138,18 +151,8 @@ fn term(token: &str, now_us: Micros, offset_s: i32) -> Result<Option<Term>, Quer
         _ if token.len() > 1 && (token.starts_with('@') || token.starts_with("<@")) => {
             Term::Mention(token.to_owned())
         }
-        _ => return Ok(text_condition(token).map(Term::Condition)),
+        _ => return Ok(text::condition(token, language).map(Term::Condition)),
     }))
-}
-
-/// Returns the condition for a word or phrase, or `None` if it has no searchable character.
-pub(crate) fn text_condition(token: &str) -> Option<Condition> {
-    let mut words = words::texts(token);
-    if !token.trim_end_matches(is_quote).ends_with('*') {
-        return (!words.is_empty()).then_some(Condition::Phrase(words));
-    }
-    let prefix = Condition::Prefix(words.pop()?);
-    Some(if words.is_empty() { prefix } else { Condition::All(vec![Condition::Phrase(words), prefix]) })
 }
 
 fn local_span(text: &str, now_us: Micros, offset_s: i32) -> Option<Range<Micros>> {

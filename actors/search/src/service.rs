@@ -1,16 +1,19 @@
 //! Runs searches. It combines the index with the messages that the index does not have yet, and says so if the result
 //! may be incomplete.
 
+mod scans;
+
 use crate::condition::Condition;
-use crate::document::tag;
-use crate::index::{Hit, Hits, Index, Order, Request};
-use crate::indexer::{self, History, Indexer};
-use actors_channel::consumer::{Batch, Consumer, ConsumerError, Scope};
+use crate::document::{Document, tag};
+use crate::index::{Change, Hit, Hits, Index, Order, Request};
+use crate::language::Generation;
+use crate::language::indexer::StemmingIndexer;
+use actors_channel::consumer::{Consumer, ConsumerError, Scope};
 use actors_context::Context;
-use actors_store::{LogId, READ_ROWS_MAX, StoreError};
-use futures::TryStreamExt;
+use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, WorkspaceId};
-use std::collections::BTreeSet;
+use scans::Scan;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -49,7 +52,7 @@ pub struct Indexing {
 
 /// A node's search service. Without an index, it reads the store. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Search(Option<Indexing>);
+pub struct Search(Option<(Indexing, Arc<StemmingIndexer>)>);
 
 /// The division of a search between the index and the store.
 #[derive(Default)]
@@ -67,10 +70,10 @@ impl Search {
     /// Starts to fill the index, and makes the service available through [`Self::of`]. Call it once per node.
     pub fn start(context: &Context, index: Arc<dyn Index>) -> Self {
         let scope = if index.is_shared() { Scope::Owned } else { Scope::All };
-        let indexer = Arc::new(Indexer { store: context.store.clone(), index: index.clone() });
+        let indexer = Arc::new(StemmingIndexer::new(context, index.clone()));
         let consumer =
-            Consumer::start("search", scope, context.router.clone(), context.store.clone(), indexer);
-        let search = Self(Some(Indexing { index, consumer }));
+            Consumer::start("search", scope, context.router.clone(), context.store.clone(), indexer.clone());
+        let search = Self(Some((Indexing { index, consumer }, indexer)));
         context.router.extensions().insert(search.clone());
         search
     }
@@ -82,7 +85,25 @@ impl Search {
 
     /// Returns the index and its consumer, if the node has them.
     pub fn indexing(&self) -> Option<&Indexing> {
-        self.0.as_ref()
+        self.0.as_ref().map(|(indexing, _)| indexing)
+    }
+
+    /// Starts to index a workspace whose language has changed.
+    pub(crate) fn follow_language(&self, workspace: WorkspaceId) {
+        if let Some((indexing, indexer)) =
+            self.0.clone().filter(|(indexing, _)| !indexing.index.is_forwarded())
+        {
+            indexer.follow_change(indexing.consumer, workspace);
+        }
+    }
+
+    /// Reads the languages again, and indexes the workspaces whose language has changed.
+    pub(crate) fn check_languages(&self) {
+        if let Some((indexing, indexer)) =
+            self.0.as_ref().filter(|(indexing, _)| !indexing.index.is_forwarded())
+        {
+            indexer.check_all(&indexing.consumer);
+        }
     }
 
     /// Returns the first `limit` matches and their total number.
@@ -95,8 +116,10 @@ impl Search {
     ) -> Result<Found, StoreError> {
         let (mut indexed, mut unindexed) = (Hits::default(), Vec::new());
         let mut to_scan: Vec<_> = scope.conversations.iter().cloned().collect();
-        if let Some(indexing) = &self.0 {
-            let search = Box::pin(indexing.find(scope, condition, order, limit));
+        let generation = Generation::read(&*scope.context.store, scope.workspace).await?;
+        if let Some((indexing, indexer)) = &self.0 {
+            indexer.learn(scope.workspace, generation);
+            let search = Box::pin(indexing.find(scope, generation, condition, order, limit));
             let timed_out = |_| Err(ConsumerError("it did not respond in time".into()));
             match scope.context.host.timeout(INDEX_TIMEOUT, search).await.unwrap_or_else(timed_out) {
                 Ok((hits, plan)) => {
@@ -109,7 +132,7 @@ impl Search {
                 }
             }
         }
-        let is_partial = Box::pin(scan(scope, &to_scan, condition, &mut unindexed)).await?;
+        let is_partial = Box::pin(scan(scope, generation, &to_scan, condition, &mut unindexed)).await?;
         let source = if is_partial {
             "partial"
         } else if to_scan.is_empty() {
@@ -126,11 +149,12 @@ impl Indexing {
     async fn find(
         &self,
         scope: &Searchable<'_>,
+        generation: Generation,
         condition: &Condition,
         order: Order,
         limit: usize,
     ) -> Result<(Hits, Plan), ConsumerError> {
-        let mut plan = self.plan(scope, condition).await?;
+        let mut plan = self.plan(scope, generation, condition).await?;
         let readable = Condition::AnyTag(plan.indexed.iter().map(tag::conversation).collect());
         let superseded = Condition::AnyTag(std::mem::take(&mut plan.superseded));
         let condition = Condition::All(vec![condition.clone(), readable, superseded.negated()]);
@@ -143,12 +167,14 @@ impl Indexing {
     async fn plan(
         &self,
         Searchable { context, workspace, conversations }: &Searchable<'_>,
+        generation: Generation,
         condition: &Condition,
     ) -> Result<Plan, ConsumerError> {
         let (store, backlog) = (&*context.store, self.consumer.backlog());
         backlog.note_demand(workspace);
         let logs: Vec<LogId> = conversations.iter().map(|id| LogId::of_conversation(workspace, id)).collect();
         let cursors = self.index.cursors(logs.clone()).await?;
+        let cursors: Vec<u64> = cursors.into_iter().map(|cursor| generation.seq(cursor)).collect();
         let heads = store.heads(logs.clone()).await?;
         if cursors
             .iter()
@@ -170,19 +196,18 @@ impl Indexing {
                 continue;
             };
             budget -= behind;
-            let batch = Batch::read(store, log, cursor, (behind as usize).div_ceil(READ_ROWS_MAX)).await?;
-            if batch.has_gap || batch.end() < head.tail {
+            let mut changed = BTreeMap::new();
+            let visit = |change: &Change| {
+                let found = change.document.as_ref().filter(|document| condition.matches_stemmed(document));
+                changed.insert(change.us, found.map(Hit::from));
+            };
+            if !Scan::new(context, log, generation).recent(cursor, head.tail, visit).await? {
                 plan.to_scan.push(id.clone());
                 continue;
             }
             plan.indexed.push(id.clone());
-            let mut changes = indexer::changes(store, &batch);
-            while let Some(change) = changes.try_next().await? {
-                plan.superseded.insert(tag::message(id, change.us));
-                plan.recent.extend(
-                    change.document.filter(|document| condition.matches(document)).as_ref().map(Hit::from),
-                );
-            }
+            plan.superseded.extend(changed.keys().map(|us| tag::message(id, *us)));
+            plan.recent.extend(changed.into_values().flatten());
         }
         Ok(plan)
     }
@@ -191,22 +216,28 @@ impl Indexing {
 /// Adds the matches among the newest messages of these conversations. Returns whether older messages were left out.
 async fn scan(
     scope: &Searchable<'_>,
+    generation: Generation,
     conversations: &[ConversationId],
     condition: &Condition,
     hits: &mut Vec<Hit>,
 ) -> Result<bool, StoreError> {
+    if conversations.is_empty() {
+        return Ok(false);
+    }
+    let logs: Vec<LogId> =
+        conversations.iter().map(|id| LogId::of_conversation(scope.workspace, id)).collect();
+    let heads = scope.context.store.heads(logs.clone()).await?;
     let (mut remaining, mut is_partial) = (scope.context.config.search_scan_max, false);
-    for (position, id) in conversations.iter().enumerate() {
+    for (position, (log, head)) in logs.into_iter().zip(heads).enumerate() {
         // Divide the budget so that a long conversation does not starve the others.
         let budget = remaining.div_ceil(conversations.len() - position);
-        let mut history = History::new(&*scope.context.store, LogId::of_conversation(scope.workspace, id));
-        while history.rows_read < budget
-            && let Some(documents) = history.next((budget - history.rows_read).min(READ_ROWS_MAX)).await?
-        {
-            hits.extend(documents.iter().filter(|document| condition.matches(document)).map(Hit::from));
-        }
-        remaining = remaining.saturating_sub(history.rows_read);
-        is_partial |= !history.is_finished();
+        let visit = |document: &Document| {
+            hits.extend(condition.matches_stemmed(document).then(|| Hit::from(document)))
+        };
+        let tail = head.unwrap_or_default().tail;
+        let coverage = Scan::new(scope.context, log, generation).newest(tail, budget, visit).await?;
+        remaining = remaining.saturating_sub(coverage.rows);
+        is_partial |= !coverage.is_whole;
     }
     Ok(is_partial)
 }

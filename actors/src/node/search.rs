@@ -7,6 +7,7 @@ use actors_search::control::Control;
 use actors_search::history_check::CheckedIndex;
 use actors_search::home_index::HomeIndex;
 use actors_search::index::Index;
+use actors_search::previous_format;
 use actors_search::service::Search;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -20,6 +21,7 @@ impl Node {
     pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
         let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));
         rpc.iter().for_each(|rpc| router.changes().share(rpc));
+        let shared = index.clone().filter(|index| index.is_shared() && !index.is_forwarded());
         let own = index.clone().filter(|index| !index.is_forwarded()).zip(router.extensions().get());
         let checked = own.map(|(index, store)| Arc::new(CheckedIndex::new(index, store)));
         let index = checked.clone().map(|checked| checked as Arc<dyn Index>).or(index);
@@ -29,6 +31,9 @@ impl Node {
         let search = index.map(|index| Search::start(&self.context, index)).unwrap_or_default();
         let control = Control::start(self.me.id.clone(), search.clone(), rpc);
         router.extensions().insert(control.clone());
+        if let Some(index) = shared {
+            previous_format::start_removal(&self.context.host, index, control.clone());
+        }
         if let Some((checked, indexing)) = checked.zip(search.indexing()) {
             let rebuilds = checked.rebuild_on_mismatch(router.clone(), indexing.consumer.clone(), control);
             self.context.host.spawn_critical("index rebuilds", rebuilds);

@@ -2,10 +2,12 @@
 //!
 //! Messages and cursors are documents of one index, routed by workspace. A message's external version is the seq of its
 //! last change, so OpenSearch itself rejects changes that arrive late.
+//!
+//! Each format has its own index and alias, so nodes of different releases never write to the same index.
 
 use actors_channel::consumer::{ConsumerError, SinkFuture};
 use actors_search::condition::Condition;
-use actors_search::index::{Change, Hit, Hits, Index, Order, Request, TOMBSTONE_LIFETIME};
+use actors_search::index::{Change, FORMAT, Hit, Hits, Index, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
 use cluster::breaker::ServiceBreaker;
 use cluster::host::Host;
@@ -17,8 +19,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use url::Url;
 
-/// The suffix of this version of the index. The configured name is an alias for it.
-const FORMAT: &str = "1";
+/// The suffix of the previous format's index. The configured name is an alias for that index.
+const PREVIOUS_FORMAT: &str = "1";
 /// Timeout of a connection attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a request.
@@ -37,7 +39,10 @@ const ERROR_CHARS_MAX: usize = 300;
 pub struct OpenSearchIndex {
     client: Client,
     url: Url,
+    /// The configured name.
     name: String,
+    /// The name in requests. Its dot keeps it apart from every configured name.
+    alias: String,
     /// The user name and password.
     credentials: Option<(String, String)>,
     /// The size of bulk requests, in bytes. It shrinks if the server or a proxy has a lower limit.
@@ -67,6 +72,7 @@ impl OpenSearchIndex {
             client,
             url,
             name: name.to_owned(),
+            alias: format!("{name}-{FORMAT}.alias"),
             credentials,
             bulk_bytes_max: BULK_BYTES_MAX.into(),
             breaker: None,
@@ -117,7 +123,7 @@ impl OpenSearchIndex {
 
     /// Calls an endpoint of the index.
     async fn call(&self, endpoint: &str, body: String) -> Result<Value, ConsumerError> {
-        self.check(self.send(Method::POST, &format!("{}/{endpoint}", self.name), body).await?).await
+        self.check(self.send(Method::POST, &format!("{}/{endpoint}", self.alias), body).await?).await
     }
 
     /// Returns the body of a response that reports a complete success.
@@ -168,7 +174,7 @@ impl OpenSearchIndex {
         let words = json!({ "type": "text", "analyzer": "whitespace" });
         let properties = json!({ "workspace": keyword, "tags": keyword, "words": words, "us": long });
         let index = json!({
-            "aliases": { &self.name: {} },
+            "aliases": { &self.alias: {} },
             "settings": { "gc_deletes": format!("{}s", TOMBSTONE_LIFETIME.as_secs()) },
             "mappings": { "dynamic": false, "properties": properties },
         });
@@ -176,15 +182,15 @@ impl OpenSearchIndex {
         let (mut status, mut body) = self.send(Method::PUT, &path, index.to_string()).await?;
         if body["error"]["type"] == "resource_already_exists_exception" {
             (status, body) =
-                self.send(Method::PUT, &format!("{path}/_alias/{}", self.name), String::new()).await?;
+                self.send(Method::PUT, &format!("{path}/_alias/{}", self.alias), String::new()).await?;
         }
         let error = || body.get("error").cloned().unwrap_or_else(|| status.to_string().into());
         Ok(if status.is_success() { Value::Null } else { error() })
     }
 
-    /// Removes an index that has the alias's name, if it has never held a field. An older build's deletions create one.
+    /// Removes an index that has the alias's name, if it has never held a field. A stray deletion creates one.
     async fn remove_plain_index(&self) -> Result<(), ConsumerError> {
-        let name = &self.name;
+        let name = &self.alias;
         let (_, found) = self.send(Method::GET, &format!("{name}/_mapping"), String::new()).await?;
         match &found[name]["mappings"] {
             // Another node has removed it.
@@ -196,10 +202,20 @@ impl OpenSearchIndex {
         }
     }
 
+    /// Deletes the index of a format, if it exists.
+    async fn delete(&self, format: &str) -> Result<(), ConsumerError> {
+        let (status, body) =
+            self.send(Method::DELETE, &format!("{}-{format}", self.name), String::new()).await?;
+        if !status.is_success() && status != StatusCode::NOT_FOUND {
+            return Err(self.error(format!("cannot delete the index: {}", body["error"]["reason"])));
+        }
+        Ok(())
+    }
+
     /// Runs operations, each given as its lines. A version conflict means that a newer write exists, and is no error.
     async fn bulk(&self, mut operations: &[String], refresh: bool) -> Result<(), ConsumerError> {
         // Requiring the alias stops the server from creating a missing index without our mapping.
-        let path = format!("{}/_bulk?require_alias=true&refresh={refresh}", self.name);
+        let path = format!("{}/_bulk?require_alias=true&refresh={refresh}", self.alias);
         while !operations.is_empty() {
             let (chunk, rest) = split_request(operations, self.bulk_bytes_max.load(Ordering::Relaxed));
             let mut body = chunk.concat();
@@ -373,14 +389,25 @@ impl Index for OpenSearchIndex {
 
     fn clear(&self) -> SinkFuture<'_, ()> {
         async move {
-            let (status, body) =
-                self.send(Method::DELETE, &format!("{}-{FORMAT}", self.name), String::new()).await?;
-            if !status.is_success() && status != StatusCode::NOT_FOUND {
-                return Err(self.error(format!("cannot delete the index: {}", body["error"]["reason"])));
-            }
+            self.delete(FORMAT).await?;
             self.create().await
         }
         .boxed()
+    }
+
+    /// An index of that name with other fields belongs to another program.
+    fn has_previous_format(&self) -> SinkFuture<'_, bool> {
+        async move {
+            let name = format!("{}-{PREVIOUS_FORMAT}", self.name);
+            let (_, found) = self.send(Method::GET, &format!("{name}/_mapping"), String::new()).await?;
+            let fields = &found[&name]["mappings"]["properties"];
+            Ok(["workspace", "tags", "words", "us"].into_iter().all(|field| fields[field].is_object()))
+        }
+        .boxed()
+    }
+
+    fn remove_previous_format(&self) -> SinkFuture<'_, ()> {
+        self.delete(PREVIOUS_FORMAT).boxed()
     }
 
     fn count(&self) -> SinkFuture<'_, u64> {

@@ -55,7 +55,10 @@ async fn sweep(consumer: &Consumer) -> Result<(), ConsumerError> {
     Ok(())
 }
 
-async fn sweep_workspace(consumer: &Consumer, workspace: &WorkspaceId) -> Result<(), ConsumerError> {
+pub(super) async fn sweep_workspace(
+    consumer: &Consumer,
+    workspace: &WorkspaceId,
+) -> Result<(), ConsumerError> {
     let (shared, mut after) = (&consumer.0, None);
     loop {
         while shared.backlog.size_and_lag().0 > LOGS_MAX / 2 {

@@ -1,10 +1,11 @@
 //! Looks up a query's names, and finds the conversations that its caller may search.
 
-use super::{Query, Term, text_condition};
+use super::{Query, Term, text};
 use crate::condition::Condition;
 use crate::document::tag;
 use crate::index::Order;
 use crate::service::{Search, Searchable};
+use crate::words::language::Language;
 use actors_access::visibility;
 use actors_channel::channel::load::all_pages;
 use actors_context::Context;
@@ -97,7 +98,9 @@ impl Resolver<'_> {
             Term::From(name) => tags(&self.known_users(name).await?, tag::sender),
             Term::Mention(name) => {
                 let mentions = tags(&self.users(name).await?, tag::mention);
-                Condition::Any([mentions].into_iter().chain(text_condition(bare(name))).collect())
+                Condition::Any(
+                    [mentions].into_iter().chain(text::condition(bare(name), Language::NONE)).collect(),
+                )
             }
             Term::Direct => in_any(&self.direct()),
             Term::To(name) => {

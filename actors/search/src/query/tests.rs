@@ -1,6 +1,7 @@
 //! Tests of the query parser.
 
 use super::*;
+use crate::words;
 
 /// 2026-12-21, 06:20:00 UTC.
 const NOW: Micros = 1_797_834_000_000_000;
@@ -47,7 +48,7 @@ fn splits_words_phrases_exclusions_and_modifiers() {
         Term::Condition(Condition::Prefix("rep".into())),
         Term::In("<#C1|tea room>".into()),
         Term::With("Ann Lee".into()),
-        phrase("10 30"),
+        phrase("10:30"),
     ];
     assert_eq!(query.required, expected);
     assert_eq!(query.excluded, [phrase("iced tea"), Term::From("@Bob".into())]);

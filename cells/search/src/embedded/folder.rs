@@ -3,7 +3,7 @@
 use super::schema::{CURSORS, Fields, TOMBSTONES, US, VERSION};
 use super::without_panic;
 use actors_search::condition::Condition;
-use actors_search::index::{Change, Hits, Order, Request, TOMBSTONE_LIFETIME};
+use actors_search::index::{Change, FORMAT, Hits, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
@@ -22,8 +22,6 @@ use tantivy::{
     DocSet, Index, IndexReader, IndexWriter, ReloadPolicy, Searcher, TERMINATED, TantivyError, Term,
 };
 
-/// The subfolder of this version of the index. A build with another version rebuilds the index.
-const FORMAT: &str = "1";
 /// Maximum memory for documents that are not yet written to disk.
 const WRITER_BYTES: usize = 32 * 1024 * 1024;
 /// Minimum interval between removals of expired tombstones, in microseconds.
@@ -59,7 +57,7 @@ fn is_disk_full(error: &TantivyError) -> bool {
 }
 
 impl OpenFolder {
-    /// Opens the folder. If it is damaged or has another version, starts again with an empty one.
+    /// Opens the subfolder of this format. If that is damaged or missing, empties the whole folder and starts again.
     pub(super) fn open_or_reset(path: &Path) -> tantivy::Result<Self> {
         let current = path.join(FORMAT);
         if current.exists() {

@@ -23,7 +23,7 @@ pub(super) const CURSORS: &str = "cursors";
 /// The `group` of deleted messages.
 pub(super) const TOMBSTONES: &str = "tombstones";
 
-/// The fields. Changing them, or the analysis of words, needs a new `folder::FORMAT`.
+/// The fields. Changing them, or the analysis of words, needs a new `index::FORMAT`.
 pub(super) struct Fields {
     pub(super) schema: Schema,
     /// Identifies a message or a cursor.

@@ -1,0 +1,202 @@
+//! Runs the [`Indexer`] in each workspace's language.
+
+use super::{Generation, SEQ_BITS};
+use crate::condition::Condition;
+use crate::index::{Change, Hits, Index, Request};
+use crate::indexer::Indexer;
+use crate::stems::Stems;
+use actors_channel::consumer::{Batch, Consumer, ConsumerError, Sink, SinkFuture};
+use actors_context::Context;
+use actors_store::{LogId, Store, StoreError};
+use cluster::host::Host;
+use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
+use parking_lot::Mutex;
+use proto::id::WorkspaceId;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Time after which a workspace's language is read again, in case the node was not told of a change.
+const LANGUAGE_LIFETIME: Duration = Duration::from_secs(600);
+/// Maximum number of workspaces whose languages are cached.
+const WORKSPACES_MAX: usize = 50_000;
+/// Maximum number of concurrent reads of languages.
+const READS_MAX: usize = 8;
+
+type Generations = BTreeMap<WorkspaceId, Generation>;
+
+/// The sink of a node's search consumer.
+pub(crate) struct StemmingIndexer {
+    host: Host,
+    store: Arc<dyn Store>,
+    index: Arc<dyn Index>,
+    stems: Arc<Mutex<Stems>>,
+    /// Each workspace's newest known generation, and the time at which it expires.
+    known: Mutex<BTreeMap<WorkspaceId, (Generation, Duration)>>,
+}
+
+impl StemmingIndexer {
+    pub(crate) fn new(context: &Context, index: Arc<dyn Index>) -> Self {
+        let (host, store) = (context.host.clone(), context.store.clone());
+        Self { host, store, index, stems: Arc::default(), known: Mutex::default() }
+    }
+
+    /// Records a generation that was just read. Returns the newest one known.
+    pub(crate) fn learn(&self, workspace: &WorkspaceId, read: Generation) -> Generation {
+        let mut known = self.known.lock();
+        let newest =
+            known.remove(workspace).map(|(known, _)| known).filter(|known| known.number > read.number);
+        if known.len() >= WORKSPACES_MAX {
+            known.clear();
+        }
+        let newest = newest.unwrap_or(read);
+        known.insert(workspace.clone(), (newest, self.host.monotonic() + LANGUAGE_LIFETIME));
+        newest
+    }
+
+    /// Starts to index a workspace whose language has changed.
+    pub(crate) fn follow_change(self: Arc<Self>, consumer: Consumer, workspace: WorkspaceId) {
+        self.host.clone().spawn("search language", async move {
+            let read =
+                Generation::read(&*self.store, &workspace).await.map(|read| self.learn(&workspace, read));
+            if read.is_err() || consumer.sweep_workspace(&workspace).await.is_err() {
+                self.check_all(&consumer);
+            }
+        });
+    }
+
+    /// Makes a sweep read each workspace's language again.
+    pub(crate) fn check_all(&self, consumer: &Consumer) {
+        self.known.lock().clear();
+        consumer.backlog().request_sweep();
+    }
+
+    /// Returns a workspace's generation. `seen` is the highest number in its cursors.
+    async fn generation(
+        &self,
+        workspace: WorkspaceId,
+        seen: u64,
+    ) -> Result<(WorkspaceId, Generation), StoreError> {
+        let known = self.known.lock().get(&workspace).copied();
+        if let Some((known, _)) =
+            known.filter(|(known, until)| known.number >= seen && self.host.monotonic() < *until)
+        {
+            return Ok((workspace, known));
+        }
+        let read = match Generation::read(&*self.store, &workspace).await {
+            // One damaged workspace must not stop the others.
+            Err(StoreError::Damaged(_)) => Generation::default(),
+            read => read?,
+        };
+        // A deleted workspace has lost its setting, but its cursors must still move.
+        let generation = self.learn(&workspace, Generation { number: read.number.max(seen), ..read });
+        Ok((workspace, generation))
+    }
+
+    async fn generations(&self, seen: BTreeMap<WorkspaceId, u64>) -> Result<Generations, StoreError> {
+        let reads = stream::iter(seen).map(|(workspace, seen)| self.generation(workspace, seen));
+        reads.buffered(READS_MAX).try_collect().await
+    }
+}
+
+impl Sink for StemmingIndexer {
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        async move {
+            let (cursors, mut seen) = (self.index.cursors(logs.clone()).await?, BTreeMap::new());
+            for (log, cursor) in logs.iter().zip(&cursors) {
+                let number = seen.entry(log.workspace.clone()).or_insert(0);
+                *number = (cursor >> SEQ_BITS).max(*number);
+            }
+            let generations = self.generations(seen).await?;
+            Ok(logs
+                .iter()
+                .zip(cursors)
+                .map(|(log, cursor)| generations[&log.workspace].seq(cursor))
+                .collect())
+        }
+        .boxed()
+    }
+
+    fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {
+        self.deliver_undamaged(batches).map_ok(drop).boxed()
+    }
+
+    fn deliver_undamaged(&self, batches: Vec<Batch>) -> SinkFuture<'_, Vec<(LogId, ConsumerError)>> {
+        let workspaces = batches.iter().map(|batch| (batch.log.workspace.clone(), 0)).collect();
+        async move {
+            let generations = self.generations(workspaces).await?;
+            let index =
+                Arc::new(Delivery { index: self.index.clone(), stems: self.stems.clone(), generations });
+            let indexer = Indexer { store: self.store.clone(), index };
+            indexer.deliver_undamaged(batches).await
+        }
+        .boxed()
+    }
+}
+
+/// The index as one delivery writes it. Its documents and cursors must all be of the same generation.
+struct Delivery {
+    index: Arc<dyn Index>,
+    stems: Arc<Mutex<Stems>>,
+    generations: Generations,
+}
+
+impl Delivery {
+    /// Converts moves between seqs into moves between stored cursors.
+    async fn stamp(&self, moves: &mut [(LogId, u64, u64)]) -> Result<(), ConsumerError> {
+        let (mut restarted, mut starts) = (Vec::new(), Vec::new());
+        for (log, from, to) in moves {
+            let generation = self.generations[&log.workspace];
+            let is_restart = *from == 0 && generation.number > 0;
+            (*from, *to) = (generation.stamp(*from), generation.stamp(*to));
+            if is_restart {
+                restarted.push(log.clone());
+                starts.push(from);
+            }
+        }
+        if !restarted.is_empty() {
+            // A generation's first move starts wherever an older one has left the cursor.
+            let stored = self.index.cursors(restarted).await?;
+            starts.into_iter().zip(stored).for_each(|(from, stored)| *from = stored.min(*from));
+        }
+        Ok(())
+    }
+}
+
+impl Index for Delivery {
+    fn apply(&self, mut changes: Vec<Change>, mut cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
+        for change in &mut changes {
+            let generation = self.generations[&change.workspace];
+            change.version = generation.stamp(change.version);
+            if let Some(document) = &mut change.document {
+                self.stems.lock().add_to(document, generation.language);
+            }
+        }
+        async move {
+            self.stamp(&mut cursors).await?;
+            self.index.apply(changes, cursors).await
+        }
+        .boxed()
+    }
+    fn is_shared(&self) -> bool {
+        self.index.is_shared()
+    }
+    fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
+        self.index.cursors(logs)
+    }
+    fn remove(&self, workspace: WorkspaceId, condition: Condition) -> SinkFuture<'_, ()> {
+        self.index.remove(workspace, condition)
+    }
+    fn search(&self, request: Request) -> SinkFuture<'_, Hits> {
+        self.index.search(request)
+    }
+    fn clear(&self) -> SinkFuture<'_, ()> {
+        self.index.clear()
+    }
+    fn invalidate(&self) -> SinkFuture<'_, ()> {
+        self.index.invalidate()
+    }
+    fn count(&self) -> SinkFuture<'_, u64> {
+        self.index.count()
+    }
+}
