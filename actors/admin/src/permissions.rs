@@ -1,4 +1,4 @@
-//! The commands that show and change the settings of a workspace's access policy.
+//! The commands that show and change a workspace's settings: its access policy and its language.
 
 use crate::command::{Command, Definition, Effect, Right, define};
 use crate::{AdminError, arguments, find, settings};
@@ -6,8 +6,12 @@ use actors_access::auth::Identity;
 use actors_context::Context;
 use actors_model::access::settings::{Audience, EditWindow, ITEM_PREFIX, PERMISSIONS, Permission};
 use actors_model::access::{Actor, InWorkspace};
+use actors_model::words::language::Language;
 use proto::id::WorkspaceId;
 use serde::Serialize;
+
+/// The name of the setting for the language of searches.
+const LANGUAGE: &str = "language";
 
 pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
 
@@ -40,7 +44,7 @@ impl Command for Show {
 }
 
 arguments! {
-    /// Change who may do something, or for how long messages may be edited.
+    /// Change who may do something, for how long messages may be edited, or the language of searches.
     struct Set {
         /// A name from `settings show`, such as create_channels.
         setting: String,
@@ -78,6 +82,13 @@ impl Set {
         workspace: &WorkspaceId,
         caller: Option<Actor>,
     ) -> Result<Shown, AdminError> {
+        if self.setting == LANGUAGE {
+            let invalid =
+                || AdminError::Usage(format!("{LANGUAGE} must be one of: {}", languages().join(", ")));
+            let language = Language::parse(&self.value).ok_or_else(invalid)?;
+            Box::pin(actors_search::language::set(context, workspace, language)).await?;
+            return show(context, workspace, caller).await;
+        }
         let (id, value) = (format!("{ITEM_PREFIX}{}", self.setting), self.checked_value()?);
         settings::put(context, workspace, &id, value.into()).await?;
         show(context, workspace, caller).await
@@ -90,8 +101,11 @@ impl Set {
             return Ok(window.to_string());
         }
         let Some(permission) = PERMISSIONS.iter().find(|permission| permission.name == self.setting) else {
-            let all: Vec<_> =
-                PERMISSIONS.iter().map(|permission| permission.name).chain([EditWindow::NAME]).collect();
+            let all: Vec<_> = PERMISSIONS
+                .iter()
+                .map(|permission| permission.name)
+                .chain([LANGUAGE, EditWindow::NAME])
+                .collect();
             return Err(AdminError::Usage(format!("setting must be one of: {}", all.join(", "))));
         };
         Ok(audience(permission.name, permission.choices, &self.value)?.name().to_owned())
@@ -102,6 +116,10 @@ impl Set {
 pub(crate) fn audience(name: &str, choices: &[Audience], value: &str) -> Result<Audience, AdminError> {
     let invalid = || AdminError::Usage(format!("{name} must be one of: {}", names(choices).join(", ")));
     Audience::choose(choices, value).ok_or_else(invalid)
+}
+
+fn languages() -> Vec<&'static str> {
+    Language::all().map(Language::name).collect()
 }
 
 fn names(choices: &[Audience]) -> Vec<&'static str> {
@@ -153,8 +171,15 @@ async fn show(
         choices: Vec::new(),
         allowed: caller.map(|_| edit_window_seconds != Some(0)),
     };
+    let language = Row {
+        setting: LANGUAGE,
+        value: actors_search::language::read(context, workspace).await?.name().to_owned(),
+        default: Language::default().name(),
+        choices: languages(),
+        allowed: caller.map(|_| true),
+    };
     Ok(Shown {
-        settings: PERMISSIONS.iter().map(row).chain([edit_window]).collect(),
+        settings: PERMISSIONS.iter().map(row).chain([language, edit_window]).collect(),
         caller: caller.map(|actor| ForCaller { role: actor.role().name(), edit_window_seconds }),
     })
 }

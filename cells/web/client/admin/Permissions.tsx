@@ -7,8 +7,10 @@ import { toast } from "../ui/overlay";
 import { admin, useAdmin } from "./commands";
 import { Section, SelectField } from "./parts";
 import { periodInWords } from "./periods";
+import { LANGUAGE, languageLabel } from "./SearchLanguage";
 
 export const SETTING_LABELS: Record<string, string> = {
+  language: t("Language of messages"),
   invite: t("Invite people"),
   create_channels: t("Create channels"),
   rename_channels: t("Rename channels"),
@@ -32,13 +34,14 @@ const VALUE_LABELS: Record<string, string> = {
 const EDIT_WINDOWS = ["forever", "7d", "1d", "1h", "15m", "5m", "never"];
 
 export const valueLabel = (value: string) =>
-  VALUE_LABELS[value] ?? t("Within {period}", { period: periodInWords(value) });
+  VALUE_LABELS[value] ?? (/^\d/.test(value) ? t("Within {period}", { period: periodInWords(value) }) : languageLabel(value));
 
 export function Permissions() {
   const { value: loaded, placeholder, reload } = useAdmin<Settings>("settings.show");
   if (!loaded) return placeholder;
+  const permissions = loaded.settings.filter(({ setting }) => setting !== LANGUAGE);
   const save = async (values: Record<string, string>) => {
-    for (const { setting, value } of loaded.settings) {
+    for (const { setting, value } of permissions) {
       if (values[setting] !== value) await admin("settings.set", { setting, value: values[setting] });
     }
     toast(t("Permissions saved"));
@@ -50,7 +53,7 @@ export function Permissions() {
     >
       <div class="admin-settings">
         <Form submit={t("Save")} onSubmit={(values) => save(values).finally(reload)}>
-          {loaded.settings.map(({ setting, value, choices }) => {
+          {permissions.map(({ setting, value, choices }) => {
             const offered = [...(choices.length > 0 ? choices : EDIT_WINDOWS), value];
             const options = Object.fromEntries(offered.map((choice) => [choice, valueLabel(choice)]));
             return (

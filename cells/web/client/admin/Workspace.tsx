@@ -1,4 +1,4 @@
-// The workspace's name, and its deletion.
+// The workspace's name and language, and its deletion.
 
 import { Trash } from "lucide";
 import { render } from "preact";
@@ -13,6 +13,7 @@ import { show, toast } from "../ui/overlay";
 import { admin } from "./commands";
 import { DeletionDialog, Deletions } from "./deletion";
 import { Section } from "./parts";
+import { SearchLanguage } from "./SearchLanguage";
 
 async function deleteWorkspace(confirm: string): Promise<void> {
   // The socket would notice the end of the session before the reply arrives, and go to the sign-in screen.
@@ -68,6 +69,7 @@ export function WorkspacePage() {
           name
         )}
       </Section>
+      <SearchLanguage />
       <Deletions />
       {isOwner.value && (
         <Section
