@@ -1,5 +1,7 @@
 //! Search: the index contract, the query language, and indexing across failures.
 
+mod analysis;
+mod cache;
 mod contract;
 mod kafka;
 mod language;

@@ -17,7 +17,7 @@ type Damage = fn(Vec<u8>) -> Vec<u8>;
 /// Kills the node, lets `between` change its index's files, and starts it again with these settings.
 async fn restart(fixture: SearchFixture, env: &[(&str, &str)], between: Damage) -> Result<SearchFixture> {
     let data = fixture.server.node.kill().await?;
-    for file in fs::read_dir(data.path().join("search/1")).into_iter().flatten() {
+    for file in fs::read_dir(data.path().join("search/2")).into_iter().flatten() {
         let path = file?.path();
         if path.extension().is_some_and(|extension| extension == "idx") {
             fs::write(&path, between(fs::read(&path)?))?;

@@ -2,7 +2,7 @@
 
 use super::recovery::Load;
 use super::restores::Setup;
-use super::{SearchFixture, contract, kafka, language, opensearch};
+use super::{SearchFixture, analysis, contract, kafka, language, opensearch};
 use crate::native::fixture::NodeFixture;
 use crate::stored_data::eventually;
 use anyhow::{Result, ensure};
@@ -87,9 +87,12 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     language::check_cases(&fixture).await?;
     assert!(before > 0.0 && from_store().await? == before, "the index answers once it is up");
 
-    assert_eq!(http::send("DELETE", &format!("{url}/waggle-1"), &[], Vec::new()).await?.status, 200);
+    assert_eq!(http::send("DELETE", &format!("{url}/waggle-2"), &[], Vec::new()).await?.status, 200);
     language::check_cases(&fixture).await?;
     fixture.until_indexed(1, language::MESSAGES).await?;
+
+    Box::pin(analysis::check_cases(&fixture, language::MESSAGES)).await?;
+    Box::pin(opensearch::the_previous_format_is_replaced(&url)).await?;
 
     let env = [("WAGGLE_SEARCH__URL", url.as_str()), ("WAGGLE_SEARCH__INDEX", "restored")];
     Box::pin(Setup { launch: LaunchMode::Up(2), env: &env, store: "store", nodes: 2 }.check()).await?;

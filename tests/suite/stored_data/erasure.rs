@@ -40,7 +40,7 @@ fn unpacked(zip: &Path) -> Result<Vec<u8>> {
 /// Returns whether the search index has a segment with deleted entries, whose words are then still in its files. The
 /// index encodes its words, so the bytes do not show them.
 fn index_has_deleted_words(node: &Node) -> Result<bool> {
-    let mut files = fs::read_dir(node.data.path().join("search/1"))?.flatten();
+    let mut files = fs::read_dir(node.data.path().join("search/2"))?.flatten();
     Ok(files.any(|file| file.path().extension().is_some_and(|extension| extension == "del")))
 }
 

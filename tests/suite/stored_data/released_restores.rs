@@ -13,6 +13,29 @@ use tests::harness::Node;
 use zip::ZipArchive;
 
 #[tokio::test]
+async fn a_released_search_index_is_replaced_and_searches_are_right_meanwhile() -> Result<()> {
+    let data = scratch()?;
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/restored/cluster.zip");
+    ZipArchive::new(File::open(fixture)?)?.extract(data.root())?;
+    let members: Value = serde_json::from_slice(&fs::read(data.root().join("members.json"))?)?;
+    let (token, old_index) = (string(&members[0]["token"])?, data.path().join("search/1"));
+    assert!(old_index.exists());
+    let node = Node::serve(options(&data, &[])).await?;
+    let total = async || {
+        anyhow::Ok(node.ok("search.messages", &token, json!({ "query": "deleting notes" })).await?["messages"]["total"].take())
+    };
+    eventually("the new index to be complete", async || {
+        assert_eq!(total().await?, 1);
+        let status: Value = serde_json::from_str(&node.admin(&["search", "status", "--json"]).await?)?;
+        Ok(status["nodes"][0]["messages"] == 8)
+    })
+    .await?;
+    assert_eq!(total().await?, 1);
+    assert!(!old_index.exists());
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_released_backup_and_a_released_restore_take_posts_and_find_everything() -> Result<()> {
     let (by_release, by_this_build) = (scratch()?, scratch()?);
     let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/restored/cluster.zip");

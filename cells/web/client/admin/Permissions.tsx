@@ -34,7 +34,8 @@ const VALUE_LABELS: Record<string, string> = {
 const EDIT_WINDOWS = ["forever", "7d", "1d", "1h", "15m", "5m", "never"];
 
 export const valueLabel = (value: string) =>
-  VALUE_LABELS[value] ?? (/^\d/.test(value) ? t("Within {period}", { period: periodInWords(value) }) : languageLabel(value));
+  VALUE_LABELS[value] ??
+  (/^\d/.test(value) ? t("Within {period}", { period: periodInWords(value) }) : languageLabel(value));
 
 export function Permissions() {
   const { value: loaded, placeholder, reload } = useAdmin<Settings>("settings.show");

@@ -3,7 +3,8 @@
 //!
 //! The scenario checks that:
 //! - a search right after an acknowledged change shows that change;
-//! - every index ends up with exactly the messages that exist, in their latest version, without being searched.
+//! - every index ends up with exactly the messages that exist, in their latest version, without being searched;
+//! - after changes of the workspace's language, every index has the stems of the last one.
 
 use super::consumer_services::Services;
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
@@ -18,6 +19,7 @@ use actors_model::command::{Command, Operation};
 use actors_search::condition::Condition;
 use actors_search::index::{HITS_MAX, Index, Order, Request};
 use actors_search::service::{Search, Searchable};
+use actors_search::words::language::Language;
 use actors_store::LogId;
 use actors_store::identity::StoreIdentity;
 use cluster::host::Entropy;
@@ -36,6 +38,8 @@ const HOURS: f64 = 0.03;
 const FAULT_MS_MAX: u64 = 8000;
 /// The word that only edited messages contain.
 const EDITED: &str = "edited";
+/// The tag of its English stem.
+const EDITED_STEM: &str = "~english:edit";
 
 #[derive(Default)]
 struct History {
@@ -83,6 +87,7 @@ async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity
         clients.spawn("writes", async move { write(&fixture, &history, person).await });
     }
     inject_faults(&fixture, &services, settings.span_or(HOURS)).await;
+    Box::pin(set_language(&fixture, Language::ENGLISH, &world.entropy("language"))).await;
     history.lock().is_over = true;
     let until = world.now() + CAUGHT_UP_WITHIN;
     loop {
@@ -110,9 +115,28 @@ async fn inject_faults(fixture: &FailoverCluster, services: &Services, span: Dur
             2 => world.pause(machine, duration),
             3 => fixture.restart_store(duration).await,
             4 => Box::pin(reindex(fixture)).await,
-            _ => {}
+            _ => {
+                Box::pin(set_language(
+                    fixture,
+                    [Language::NONE, Language::ENGLISH][rng.below(2) as usize],
+                    &rng,
+                ))
+                .await
+            }
         }
         world.sleep(duration).await;
+    }
+}
+
+/// Changes the workspace's language at any node, and repeats that until it succeeds.
+async fn set_language(fixture: &FailoverCluster, language: Language, rng: &Entropy) {
+    loop {
+        let ((_, incarnation, context), workspace) = (fixture.any_node(rng).await, workspace());
+        let change = Box::pin(actors_search::language::set(&context, &workspace, language));
+        if let Some(Ok(())) = fixture.with_timeout(incarnation, CLIENT_TIMEOUT, change).await {
+            return fixture.world.count("consumers.languages", 1);
+        }
+        fixture.world.sleep(10 * POLL_INTERVAL).await;
     }
 }
 
@@ -183,7 +207,8 @@ async fn check_indexes(services: &Services, history: &Mutex<History>) -> Result<
     Violation::unless(history.lock().writing == 0, CHECK, || "a writer is still waiting".to_owned())?;
     let messages = history.lock().messages.clone();
     for (name, index) in services.indexes() {
-        let edited = Condition::Phrase(vec![EDITED.to_owned()]);
+        let edited =
+            Condition::All(vec![Condition::Phrase(vec![EDITED.to_owned()]), Condition::tag(EDITED_STEM)]);
         for (condition, is_edited) in [(edited.clone(), true), (edited.negated(), false)] {
             let request =
                 Request { workspace: workspace(), condition, order: Order::Oldest, limit: usize::MAX };
