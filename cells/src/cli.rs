@@ -43,6 +43,9 @@ enum Command {
     /// Print the text of the document on standard input. A node runs this as a child process.
     #[command(hide = true)]
     ExtractText(cells_files::pipeline::text::ExtractText),
+    /// Run an image converter within limits. A node runs this as a child process.
+    #[command(hide = true)]
+    ConvertImage(cells_files::pipeline::images::ConvertImage),
     /// Write or read the archive of an export or import. A node runs this as a child process.
     #[command(hide = true)]
     ArchiveWorker,
@@ -59,6 +62,7 @@ impl Cli {
             Command::Config(config) => config.run(),
             Command::Completions(completions) => completions.run(),
             Command::ExtractText(extract) => extract.run(),
+            Command::ConvertImage(convert) => convert.run(),
             Command::ArchiveWorker => cells_data::archive::worker::run(),
         }
     }

@@ -14,7 +14,7 @@ use actors_access::auth;
 use actors_context::{Context, changes};
 use actors_files::access::AccessibleFile;
 use actors_files::upload::{FileUploadError, UploadMetadata};
-use actors_files::{BlobNames, FileStore, access, scan, upload};
+use actors_files::{BlobNames, FileStore, access, scan, text, upload};
 use actors_model::access::{InWorkspace, OnFile};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
@@ -29,8 +29,6 @@ use serde_json::{Value, json};
 const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "file_not_found" };
 /// Number of random bytes in a public URL.
 const SECRET_BYTES: usize = 16;
-/// Maximum number of bytes of a snippet that `files.info` returns.
-const CONTENT_BYTES_MAX: u64 = 128 * 1024;
 
 /// `files.getUploadURLExternal`: returns an expiring URL that accepts the content of one file without a token.
 pub async fn get_upload_url_external(call: &Call) -> ApiResult {
@@ -56,14 +54,11 @@ pub async fn info(call: &Call) -> ApiResult {
     let (id, found) = requested_file(call).await?;
     let (mut shape, mut answer) = (file_json(call, &found), json::object(json!({ "comments": [] })));
     if found.file.snippet && scan::check(&found.file).is_ok() {
-        let end = found.file.size.min(CONTENT_BYTES_MAX);
-        let original = BlobNames::new(call.workspace(), &id).content(&found.file);
-        if let Some(reading) = store(call)?.blobs.read(&original, Some(0..end)).await? {
-            let content = reading.read_to_end().await?;
-            let content = String::from_utf8_lossy(&content);
+        let names = BlobNames::new(call.workspace(), &id);
+        if let Some(content) = text::preview(&call.context, store(call)?, &names, &found.file).await? {
             shape.extend(file::preview(&found.file, &content));
             answer.insert("content".into(), content.into());
-            answer.insert("is_truncated".into(), (end < found.file.size).into());
+            answer.insert("is_truncated".into(), (found.file.size > text::PREVIEW_BYTES_MAX).into());
         }
     }
     answer.insert("file".into(), shape.into());

@@ -1,21 +1,31 @@
 //! Serves file content to authorized callers.
 
 use super::blobs::BlobReader;
-use super::{BlobNames, FileStore, access, archives, cdn, emoji, photos, scan};
+use super::{BlobNames, FileStore, access, archives, cdn, emoji, photos, scan, text};
 use actors_access::{auth, session_key};
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use actors_slack::file_type;
+use bytes::Bytes;
+use futures::{StreamExt, stream};
 use proto::v1::File;
 use std::ops::Range;
 use subtle::ConstantTimeEq;
 
 /// The scope required to read files.
 pub const SCOPE: &str = "files:read";
+/// Number of leading bytes that tell a thumbnail's format.
+const MAGIC_BYTES: u64 = 8;
+
+/// Where a download's bytes are.
+enum Source {
+    Blob(FileStore, String),
+    Memory(Bytes),
+}
 
 /// A file that the caller may download.
 pub struct Download {
-    store: FileStore,
-    blob: String,
+    source: Source,
     /// The file name shown to users.
     pub name: String,
     /// The MIME type.
@@ -29,8 +39,11 @@ pub struct Download {
 }
 
 impl Download {
-    /// Opens a path below `files-pri/`: the workspace and file ids, optionally `thumb_` with a side length, then any
-    /// suffix. Fails with a token error or `file_not_found`, which also covers inaccessible files. Like every
+    fn new(source: Source, name: String, mimetype: &str, size: u64) -> Self {
+        Self { source, name, mimetype: mimetype.to_owned(), size, signable: None, cache_seconds: None }
+    }
+    /// Opens a path below `files-pri/`: the workspace and file ids, optionally `text` or `thumb_` with a side length,
+    /// then any suffix. Fails with a token error or `file_not_found`, which also covers inaccessible files. Like every
     /// other way to open a file, it fails with the errors of [`scan::check`].
     pub async fn open(context: &Context, token: &str, address: &str) -> Result<Self, Failure> {
         let store = context.files.store().ok_or_else(|| Failure::named("file_not_found"))?;
@@ -49,13 +62,20 @@ impl Download {
             && address.split_once('/').is_some_and(|(_, rest)| rest.starts_with(archives::PATH_PART))
         {
             let job = Box::pin(archives::for_download(context, &me, &id)).await?;
-            let (store, blob, name, size) = (store.clone(), job.blob(), job.file_name(), job.status.bytes);
-            let mimetype = "application/zip".to_owned();
-            return Ok(Self { store, blob, name, mimetype, size, signable: None, cache_seconds: None });
+            let source = Source::Blob(store.clone(), job.blob());
+            return Ok(Self::new(source, job.file_name(), "application/zip", job.status.bytes));
         }
         let found = access::find(context, &me.login, &id).await?.ok_or_else(not_found)?;
-        let side = address.split('/').nth(1).and_then(|part| part.strip_prefix("thumb_")?.parse().ok());
-        Self::of_file(store, BlobNames::new(&workspace, &id), found.file, side).await
+        let (names, file) = (BlobNames::new(&workspace, &id), found.file);
+        let rest = address.split_once('/').map_or("", |(_, rest)| rest);
+        if rest.starts_with("text/") && text::TextFormat::of(&file) == Some(text::TextFormat::Plain) {
+            scan::check(&file)?;
+            let text = text::preview(context, store, &names, &file).await?.ok_or_else(not_found)?;
+            let size = text.len() as u64;
+            return Ok(Self::new(Source::Memory(text.into()), file.name, "text/plain; charset=utf-8", size));
+        }
+        let side = rest.split('/').next().and_then(|part| part.strip_prefix("thumb_")?.parse().ok());
+        Self::of_file(store, names, file, side).await
     }
     /// Opens the content of a file, or its thumbnail with this side length if it has one.
     async fn of_file(
@@ -66,15 +86,19 @@ impl Download {
     ) -> Result<Self, Failure> {
         scan::check(&file)?;
         let side = side.filter(|side| file.thumbs.contains(side));
-        let (blob, size) = match side {
-            None => (names.content(&file), file.size),
+        let source = |blob| Source::Blob(store.clone(), blob);
+        let opened = match side {
+            None => Self::new(source(names.content(&file)), file.name, &file.mimetype, file.size),
             Some(side) => {
-                let there = store.blobs.read(&names.thumb(side), None).await?;
-                (names.thumb(side), there.ok_or_else(|| Failure::named("file_not_found"))?.size)
+                let there = store.blobs.read(&names.thumb(side), Some(0..MAGIC_BYTES)).await?;
+                let there = there.ok_or_else(|| Failure::named("file_not_found"))?;
+                let (size, kind) = (there.size, file_type::detect("", "", &there.read_to_end().await?));
+                let is_converted = kind.filetype != file.filetype;
+                let name = if is_converted { format!("{}.{}", file.name, kind.filetype) } else { file.name };
+                Self::new(source(names.thumb(side)), name, kind.mimetype, size)
             }
         };
-        let (store, signable, File { name, mimetype, .. }) = (store.clone(), Some((names, side)), file);
-        Ok(Self { store, blob, name, mimetype, size, signable, cache_seconds: None })
+        Ok(Self { signable: Some((names, side)), ..opened })
     }
     /// Opens a path below [`cdn::PATH_PREFIX`]. Fails with `invalid_signature` or `url_expired`.
     async fn open_signed(context: &Context, store: &FileStore, path: &str) -> Result<Self, Failure> {
@@ -89,8 +113,8 @@ impl Download {
     }
     /// Returns the signed URL to redirect the caller to, if a CDN is configured.
     pub fn signed_url(&self, now_us: proto::ts::Micros) -> Option<String> {
-        let (names, side) = self.signable.as_ref()?;
-        Some(self.store.options().cdn.as_ref()?.sign(names, *side, now_us))
+        let (Some((names, side)), Source::Blob(store, _)) = (&self.signable, &self.source) else { return None };
+        Some(store.options().cdn.as_ref()?.sign(names, *side, now_us))
     }
     /// Returns for how many seconds a shared cache may keep the response, if it may at all.
     pub fn cache_seconds(&self) -> Option<u64> {
@@ -106,23 +130,13 @@ impl Download {
         }
         if let Some(path) = address.strip_prefix(photos::PATH_PREFIX) {
             let (blob, size) = photos::find(context, store, path).await?.ok_or_else(not_found)?;
-            let (name, mimetype) = ("photo.png".to_owned(), "image/png".to_owned());
-            return Ok(Self {
-                store: store.clone(),
-                blob,
-                name,
-                mimetype,
-                size,
-                signable: None,
-                cache_seconds: None,
-            });
+            return Ok(Self::new(Source::Blob(store.clone(), blob), "photo.png".to_owned(), "image/png", size));
         }
         if address.starts_with(emoji::PATH_PREFIX) {
             let (blob, size, format) = emoji::find(store, address).await?.ok_or_else(not_found)?;
-            let (store, name, mimetype) =
-                (store.clone(), format!("emoji.{format}"), format!("image/{format}"));
-            let cache_seconds = Some(emoji::CACHE_SECONDS);
-            return Ok(Self { store, blob, name, mimetype, size, signable: None, cache_seconds });
+            let source = Source::Blob(store.clone(), blob);
+            let opened = Self::new(source, format!("emoji.{format}"), &format!("image/{format}"), size);
+            return Ok(Self { cache_seconds: Some(emoji::CACHE_SECONDS), ..opened });
         }
         let (names, secret) = address.split_once('/').ok_or_else(not_found)?;
         let (workspace, id) = BlobNames::parse(names).ok_or_else(not_found)?;
@@ -136,10 +150,17 @@ impl Download {
     /// Reads a byte range of the file.
     pub async fn read(&self, range: Range<u64>) -> Result<BlobReader, Failure> {
         metrics::counter!("waggle_file_bytes_total", "way" => "out").increment(range.end - range.start);
-        let reading = self.store.blobs.read(&self.blob, Some(range)).await?;
+        let (store, blob) = match &self.source {
+            Source::Blob(store, blob) => (store, blob),
+            Source::Memory(bytes) => {
+                let piece = bytes.slice(range.start as usize..range.end as usize);
+                return Ok(BlobReader { size: self.size, pieces: stream::iter([Ok(piece)]).boxed() });
+            }
+        };
+        let reading = store.blobs.read(blob, Some(range)).await?;
         reading.ok_or_else(|| {
             tracing::error!(
-                blob = self.blob,
+                blob,
                 "a file's content is missing from storage; check that all nodes share the same storage"
             );
             Failure::named("file_not_found")

@@ -12,6 +12,7 @@ mod compat;
 pub mod content;
 pub mod download;
 pub mod emoji;
+pub mod heif;
 pub mod import;
 pub mod inventory;
 pub mod memory;

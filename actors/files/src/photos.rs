@@ -3,14 +3,14 @@
 
 use super::blobs::BlobError;
 use super::upload::FileUploadError;
-use super::{BlobNames, FILES_FOLDER, FileStore};
+use super::{BlobNames, FILES_FOLDER, FileStore, heif, thumbs};
 use crate::pipeline::Pipeline;
 use actors_context::Context;
 use actors_model::login::Login;
 use actors_slack::failure::Failure;
 use actors_slack::json::PHOTO_SIDES;
 use image::metadata::Orientation;
-use image::{DynamicImage, ImageDecoder, ImageError, ImageFormat, ImageReader, Limits};
+use image::{DynamicImage, ImageError, ImageFormat};
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::v1::{Upload, UserRow};
 use sha2::{Digest, Sha256};
@@ -21,9 +21,8 @@ use subtle::ConstantTimeEq;
 pub(super) const SCOPE: &str = "users.profile:write";
 /// The start of a photo's path below `files-pub/`.
 pub const PATH_PREFIX: &str = "photos/";
-/// Maximum size of an uploaded photo, and maximum memory for its decoded pixels, in bytes.
+/// Maximum size of an uploaded photo, in bytes.
 const UPLOAD_BYTES_MAX: u64 = 20 * 1024 * 1024;
-const MEMORY_MAX: u64 = 128 * 1024 * 1024;
 /// Length of a photo's hash, in bytes.
 const HASH_BYTES: usize = 16;
 
@@ -55,7 +54,11 @@ pub async fn add(context: &Context, login: &Login, upload: &FileId, crop: Crop) 
     let images = {
         let _worker = Pipeline::of(store).thumbnails.worker().await;
         let bytes = reading.read_to_end().await?;
-        context.host.blocking(move || render(&bytes, crop)).await
+        let (bytes, orientation) = heif::decodable(context, bytes).await.map_err(|why| {
+            tracing::info!(%why, "cannot convert a profile photo; refusing it");
+            bad_image()
+        })?;
+        context.host.blocking(move || render(&bytes, orientation, crop)).await
     };
     let images = images.ok_or_else(bad_image)??;
     let digest = Sha256::new().chain_update(format!("{}/{}", login.workspace, login.user));
@@ -110,8 +113,8 @@ pub(super) fn folder(workspace: &WorkspaceId, user: &UserId, hash: &str) -> Stri
 }
 
 /// Returns the encoded image for each side length. A small image is not enlarged.
-fn render(bytes: &[u8], crop: Crop) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
-    let image = decode(bytes)?;
+fn render(bytes: &[u8], orientation: Option<Orientation>, crop: Crop) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
+    let image = decode_turned(bytes, orientation)?;
     let (width, height) = (image.width(), image.height());
     let available = width.saturating_sub(crop.x.unwrap_or(0)).min(height.saturating_sub(crop.y.unwrap_or(0)));
     let side = crop.side.unwrap_or(available).min(available);
@@ -133,20 +136,15 @@ fn render(bytes: &[u8], crop: Crop) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
     Ok(images)
 }
 
-/// Decodes an image within [`MEMORY_MAX`], and turns it upright.
+/// Decodes an image within the limits of thumbnails, and turns it upright.
 pub(super) fn decode(bytes: &[u8]) -> Result<DynamicImage, Failure> {
-    let mut reader =
-        ImageReader::with_format(Cursor::new(bytes), image::guess_format(bytes).map_err(image_failure)?);
-    let mut limits = Limits::default();
-    limits.max_alloc = Some(MEMORY_MAX);
-    reader.limits(limits);
-    let mut decoder = reader.into_decoder().map_err(image_failure)?;
-    if decoder.total_bytes() > MEMORY_MAX {
-        return Err(Failure::named("too_large"));
-    }
-    let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-    let mut image = DynamicImage::from_decoder(decoder).map_err(image_failure)?;
-    image.apply_orientation(orientation);
+    decode_turned(bytes, None)
+}
+
+/// Like [`decode`]. An orientation replaces the one in the image's metadata.
+fn decode_turned(bytes: &[u8], orientation: Option<Orientation>) -> Result<DynamicImage, Failure> {
+    let (mut image, stated) = thumbs::decode(bytes).map_err(image_failure)?;
+    image.apply_orientation(orientation.unwrap_or(stated));
     Ok(image)
 }
 
@@ -163,7 +161,7 @@ mod tests {
         let mut png = Cursor::new(Vec::new());
         DynamicImage::new_rgb8(200, 100).write_to(&mut png, ImageFormat::Png).unwrap();
         let sides = |crop| {
-            let images = render(png.get_ref(), crop).map_err(|failure| failure.code.into_owned())?;
+            let images = render(png.get_ref(), None, crop).map_err(|failure| failure.code.into_owned())?;
             let images = images.iter().map(|(_, image)| image::load_from_memory(image).unwrap());
             Ok::<Vec<u32>, String>(images.map(|image| image.width().max(image.height())).collect())
         };
@@ -173,6 +171,6 @@ mod tests {
             Ok(vec![40, 40, 40, 40, 40, 32, 24])
         );
         assert_eq!(sides(Crop { x: Some(200), ..Crop::default() }), Err("invalid_arguments".to_owned()));
-        assert_eq!(render(b"no image", Crop::default()), Err(Failure::named("bad_image")));
+        assert_eq!(render(b"no image", None, Crop::default()), Err(Failure::named("bad_image")));
     }
 }

@@ -1,5 +1,8 @@
 //! The searchable text of files. It is kept in the store, so that an indexer needs no access to the file storage.
 
+mod plain;
+
+pub use plain::decode;
 pub use actors_files_contract::text::{DOCUMENT_BYTES_MAX, ExtractError, TextExtractor, TextFormat};
 
 use super::pipeline::Pipeline;
@@ -10,6 +13,7 @@ use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{LogId, Store, StoreError};
 use proto::id::{FileId, WorkspaceId};
+use proto::ts::Micros;
 use proto::v1::{File, FileRecord, MessageRow};
 
 /// Maximum size of a stored part, which must fit an item, and the maximum number of parts.
@@ -19,6 +23,21 @@ const PARTS_MAX: usize = 4;
 pub const TEXT_BYTES_MAX: usize = PART_BYTES_MAX * PARTS_MAX;
 /// Number of bytes read from the start of a plain-text file.
 const PLAIN_BYTES_MAX: u64 = 1024 * 1024;
+/// Number of bytes read from the start of a text file for its preview.
+pub const PREVIEW_BYTES_MAX: u64 = 128 * 1024;
+
+/// Returns the decoded start of a text file, without an access check. Returns `None` if the content is missing.
+pub async fn preview(
+    context: &Context,
+    store: &FileStore,
+    names: &BlobNames,
+    file: &File,
+) -> Result<Option<String>, Failure> {
+    let (end, is_cut) = (file.size.min(PREVIEW_BYTES_MAX), file.size > PREVIEW_BYTES_MAX);
+    let Some(reading) = store.blobs.read(&names.content(file), Some(0..end)).await? else { return Ok(None) };
+    let bytes = reading.read_to_end().await?;
+    Ok(context.host.blocking(move || decode(&bytes, is_cut)).await)
+}
 
 /// Extracts and stores a file's text, unless it is stored already. Returns whether the file has text.
 pub(super) async fn add(
@@ -91,16 +110,20 @@ pub async fn of_file(store: &dyn Store, workspace: &WorkspaceId, id: &str) -> Re
     Ok(text)
 }
 
+/// Returns the text of one file of the message with this timestamp.
+pub async fn of_share(store: &dyn Store, log: &LogId, file: &File, us: Micros) -> Result<Option<String>, StoreError> {
+    // The id alone proves nothing, because an imported message can name any file.
+    let has_text = !file.deleted
+        && TextFormat::of(file).is_some()
+        && shares::get(store, log, &file.id, us).await?.is_some_and(|share| share.has_text);
+    Ok(if has_text { Some(of_file(store, &log.workspace, &file.id).await?) } else { None })
+}
+
 /// Returns the texts of a message's files. A message without files costs no read.
 pub async fn of_message(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<Vec<String>, StoreError> {
     let (mut texts, mut bytes) = (Vec::new(), 0);
     for file in row.content.as_ref().map_or(&[][..], |content| &content.files) {
-        if file.deleted || TextFormat::of(file).is_none() || bytes >= 2 * TEXT_BYTES_MAX {
-            continue;
-        }
-        // The id alone proves nothing, because an imported message can name any file.
-        if shares::get(store, log, &file.id, row.us).await?.is_some_and(|share| share.has_text) {
-            let text = of_file(store, &log.workspace, &file.id).await?;
+        if bytes < 2 * TEXT_BYTES_MAX && let Some(text) = of_share(store, log, file, row.us).await? {
             bytes += text.len();
             texts.push(text);
         }

@@ -3,10 +3,12 @@
 
 use super::blobs::BlobError;
 use super::pool::Worker;
-use super::{BlobNames, FileStore};
+use super::{BlobNames, FileStore, heif};
+use super::text::ExtractError;
+use actors_slack::file_type;
 use crate::pipeline::Pipeline;
 use actors_context::Context;
-use actors_slack::json::file::{UNCROPPED_SIDES, fit};
+use actors_slack::json::file::{LARGE_SIDE, UNCROPPED_SIDES, fit};
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, Limits};
 use proto::v1::File;
@@ -20,11 +22,10 @@ const IMAGE_BYTES_MAX: u64 = 50 * 1024 * 1024;
 const SIDE_MAX: u32 = 20_000;
 const MEMORY_MAX: u64 = 160 * 1024 * 1024;
 /// A larger image is first reduced until its shorter side has this length, so that it is neither copied nor read again.
-const WORKING_SIDE: u32 = 960;
+const WORKING_SIDE: u32 = LARGE_SIDE;
 /// How long an upload waits for a worker. After that, the thumbnails are generated in the background.
 const WAIT_MAX: Duration = Duration::from_secs(5);
-/// Side lengths of square thumbnails, and longest sides of uncropped ones, in pixels. These are Slack's sizes, without
-/// the largest.
+/// Side lengths of square thumbnails, in pixels. These are Slack's sizes.
 const SQUARE_SIDES: [u32; 3] = [64, 80, 160];
 
 /// An image's upright dimensions and thumbnails.
@@ -35,36 +36,25 @@ struct Thumbnails {
     copies: Vec<(u32, Vec<u8>)>,
 }
 
-/// Returns the format of a file that can have thumbnails.
-fn format_of(file: &File) -> Option<ImageFormat> {
-    let format = match file.filetype.as_str() {
-        "png" => ImageFormat::Png,
-        "jpg" => ImageFormat::Jpeg,
-        "gif" => ImageFormat::Gif,
-        _ => return None,
-    };
-    (file.size <= IMAGE_BYTES_MAX).then_some(format)
-}
-
 /// Returns whether a file is an image within the size limit.
 pub fn is_image(file: &File) -> bool {
-    format_of(file).is_some()
+    file_type::is_image(&file.filetype) && file.size <= IMAGE_BYTES_MAX
 }
 
 /// Returns every side length that a thumbnail can have.
 pub(super) fn sides() -> impl Iterator<Item = u32> {
-    UNCROPPED_SIDES.into_iter().chain(SQUARE_SIDES)
+    UNCROPPED_SIDES.into_iter().chain(SQUARE_SIDES).chain([LARGE_SIDE])
 }
 
 /// Generates and stores the thumbnails of a stored image, and records them in its metadata. Does nothing if no worker
-/// becomes free soon.
+/// becomes free soon, or if the image needs the converter, which can take seconds.
 pub async fn add(
     context: &Context,
     store: &FileStore,
     names: &BlobNames,
     file: &mut File,
 ) -> Result<(), BlobError> {
-    if !is_image(file) {
+    if !is_image(file) || heif::is_heif(&file.filetype) {
         return Ok(());
     }
     match context.host.timeout(WAIT_MAX, Pipeline::of(store).thumbnails.worker()).await {
@@ -81,22 +71,28 @@ pub(super) async fn add_on(
     names: &BlobNames,
     file: &mut File,
 ) -> Result<(), BlobError> {
-    let Some(format) = format_of(file) else { return Ok(()) };
     let Some(reading) = store.blobs.read(&names.content(file), None).await? else { return Ok(()) };
-    let bytes = reading.read_to_end().await?;
-    // The worker stays taken until the decoder returns, even if the caller is cancelled.
-    let work = move || {
-        let _worker = worker;
-        generate(&bytes, format)
+    let (bytes, filetype) = (reading.read_to_end().await?, file.filetype.clone());
+    let generated = async {
+        let (bytes, orientation) = heif::decodable(context, bytes).await?;
+        // The worker stays taken until the decoder returns, even if the caller is cancelled.
+        let work = move || {
+            let _worker = worker;
+            generate(&bytes, &filetype, orientation).map_err(|error| error.to_string())
+        };
+        let result = context.host.blocking(work).await;
+        result.unwrap_or_else(|| Err("the decoder panicked".into())).map_err(ExtractError::Unreadable)
     };
-    let thumbnails = context.host.blocking(work).await;
-    let thumbnails = match thumbnails {
-        Some(Ok(thumbnails)) => thumbnails,
-        Some(Err(why)) => {
-            tracing::info!(file = file.id, %why, "failed to generate thumbnails; storing the image without them");
+    let thumbnails = match generated.await {
+        Ok(thumbnails) => thumbnails,
+        Err(ExtractError::Unreadable(why)) => {
+            tracing::info!(file = file.id, why, "failed to generate thumbnails; storing the image without them");
             return Ok(());
         }
-        None => return Ok(()), // the decoder panicked: store it without thumbnails
+        Err(ExtractError::Unavailable(why)) => {
+            tracing::warn!(file = file.id, why, "cannot convert an image; storing it without thumbnails");
+            return Ok(());
+        }
     };
     for (side, copy) in thumbnails.copies {
         store.blobs.keep(&names.thumb(side), copy.into()).await?;
@@ -107,7 +103,9 @@ pub(super) async fn add_on(
 }
 
 /// Decodes an image within the limits. Also returns the EXIF orientation in which it is meant to be shown.
-fn decode(bytes: &[u8], format: ImageFormat) -> image::ImageResult<(DynamicImage, Orientation)> {
+pub(super) fn decode(bytes: &[u8]) -> image::ImageResult<(DynamicImage, Orientation)> {
+    // The library reads BigTIFF, but does not recognise it.
+    let format = image::guess_format(bytes).unwrap_or(ImageFormat::Tiff);
     let mut reader = ImageReader::with_format(Cursor::new(bytes), format);
     let mut limits = Limits::default();
     limits.max_image_width = Some(SIDE_MAX);
@@ -116,14 +114,19 @@ fn decode(bytes: &[u8], format: ImageFormat) -> image::ImageResult<(DynamicImage
     reader.limits(limits.clone());
     let mut decoder = reader.into_decoder()?;
     limits.reserve(decoder.total_bytes())?;
-    decoder.set_limits(limits)?;
+    // The TIFF decoder keeps the limits that it has, because it needs a second copy of the pixels.
+    if format != ImageFormat::Tiff {
+        decoder.set_limits(limits)?;
+    }
     let orientation = decoder.orientation().unwrap_or(Orientation::NoTransforms);
     Ok((DynamicImage::from_decoder(decoder)?, orientation))
 }
 
-fn generate(bytes: &[u8], format: ImageFormat) -> image::ImageResult<Thumbnails> {
+/// Makes the thumbnails for a file of this type. An orientation replaces the one in the image's metadata.
+fn generate(bytes: &[u8], filetype: &str, orientation: Option<Orientation>) -> image::ImageResult<Thumbnails> {
     use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
-    let (mut image, orientation) = decode(bytes, format)?;
+    let (mut image, stated) = decode(bytes)?;
+    let orientation = orientation.unwrap_or(stated);
     let (width, height) = (image.width(), image.height());
     let shorter = width.min(height);
     if shorter > WORKING_SIDE {
@@ -132,8 +135,14 @@ fn generate(bytes: &[u8], format: ImageFormat) -> image::ImageResult<Thumbnails>
     image.apply_orientation(orientation);
     let is_sideways = matches!(orientation, Rotate90 | Rotate270 | Rotate90FlipH | Rotate270FlipH);
     let (width, height) = if is_sideways { (height, width) } else { (width, height) };
-    let mut copies = Vec::with_capacity(SQUARE_SIDES.len() + UNCROPPED_SIDES.len());
-    for side in UNCROPPED_SIDES {
+    let format = match filetype {
+        "png" => ImageFormat::Png,
+        "gif" => ImageFormat::Gif,
+        _ if image.has_alpha() => ImageFormat::Png,
+        _ => ImageFormat::Jpeg,
+    };
+    let (mut copies, large) = (Vec::new(), matches!(filetype, "heic" | "tiff").then_some(LARGE_SIDE));
+    for side in UNCROPPED_SIDES.into_iter().chain(large) {
         let (width, height) = fit(width, height, side);
         copies.push((side, encode(&image.thumbnail_exact(width, height), format)?));
     }
@@ -146,7 +155,7 @@ fn generate(bytes: &[u8], format: ImageFormat) -> image::ImageResult<Thumbnails>
     Ok(Thumbnails { width, height, copies })
 }
 
-/// Encodes a thumbnail in the image's format. For an animation, only the first frame is used.
+/// Encodes a thumbnail. For an animation, only the first frame is used.
 fn encode(image: &DynamicImage, format: ImageFormat) -> image::ImageResult<Vec<u8>> {
     let mut bytes = Cursor::new(Vec::new());
     match format {
@@ -160,6 +169,10 @@ fn encode(image: &DynamicImage, format: ImageFormat) -> image::ImageResult<Vec<u
 mod tests {
     use super::*;
     use actors_slack::json::file::fit;
+
+    fn generate(bytes: &[u8], format: ImageFormat) -> image::ImageResult<Thumbnails> {
+        super::generate(bytes, format.extensions_str()[0], None)
+    }
 
     fn picture(width: u32, height: u32, format: ImageFormat) -> Vec<u8> {
         encode(&DynamicImage::new_rgb8(width, height), format).unwrap()
@@ -226,7 +239,6 @@ mod tests {
         for end in [0, 1, 20] {
             assert!(generate(&intact[..end], ImageFormat::Jpeg).is_err(), "{end}");
         }
-        assert!(generate(&intact, ImageFormat::Gif).is_err(), "another format");
     }
 
     #[test]

@@ -1,5 +1,9 @@
 //! Detects a file's type from its first bytes, or otherwise from its extension. Type names are Slack's.
 
+mod text;
+
+pub use text::WideEncoding;
+
 /// Number of leading bytes inspected.
 pub const HEAD_BYTES: usize = 4096;
 
@@ -32,10 +36,13 @@ const JPG: FileType = binary("jpg", "JPEG", "image/jpeg");
 const GIF: FileType = binary("gif", "GIF", "image/gif");
 const WEBP: FileType = binary("webp", "WebP", "image/webp");
 const PDF: FileType = binary("pdf", "PDF", "application/pdf");
+const BMP: FileType = binary("bmp", "Bitmap", "image/bmp");
+const TIFF: FileType = binary("tiff", "TIFF", "image/tiff");
+const AVIF: FileType = binary("avif", "AVIF", "image/avif");
+const HEIC: FileType = binary("heic", "HEIC", "image/heic");
 
-/// Types that are recognised only by their magic bytes.
-const BY_MAGIC_BYTES: [(&[u8], FileType); 5] =
-    [(b"\x89PNG\r\n\x1a\n", PNG), (b"\xff\xd8\xff", JPG), (b"GIF8", GIF), (b"RIFF", WEBP), (b"%PDF-", PDF)];
+/// The types of images. Like PDF, they are recognised only by their magic bytes.
+const IMAGES: [FileType; 8] = [PNG, JPG, GIF, WEBP, BMP, TIFF, AVIF, HEIC];
 
 /// Types by file extension. The first entry of a type is the one that Slack uses for it.
 const BY_EXTENSION: &[(&str, FileType)] = &[
@@ -108,33 +115,49 @@ const BY_EXTENSION: &[(&str, FileType)] = &[
 /// Detects the type from a file's name and first bytes. The second argument is the type that the uploader specified for
 /// a text file.
 pub fn detect(name: &str, requested: &str, head: &[u8]) -> FileType {
-    let begins =
-        |magic: &[u8]| head.starts_with(magic) && (magic != b"RIFF" || head.get(8..12) == Some(b"WEBP"));
-    if let Some((_, kind)) = BY_MAGIC_BYTES.iter().find(|(magic, _)| begins(magic)) {
-        return *kind;
+    if let Some(kind) = by_magic_bytes(head) {
+        return kind;
     }
     let end = name.rsplit_once('.').map_or(String::new(), |(_, end)| end.to_ascii_lowercase());
     let named = BY_EXTENSION.iter().map(|(_, kind)| kind).find(|kind| kind.filetype == requested);
     let named = named.or_else(|| BY_EXTENSION.iter().find(|(known, _)| *known == end).map(|(_, kind)| kind));
-    match (named, is_text(head)) {
+    let is_named_binary = named.is_some_and(|kind| !kind.is_text);
+    match (named, if is_named_binary { text::is_certain(head) } else { text::is_likely(head) }) {
         (Some(kind), is_text) if kind.is_text == is_text => *kind,
         (_, true) => PLAIN,
         (_, false) => UNKNOWN,
     }
 }
 
-/// Returns a type's display name.
-pub fn pretty(filetype: &str) -> &'static str {
-    let by_head = BY_MAGIC_BYTES.iter().map(|(_, kind)| kind);
-    let found =
-        by_head.chain(BY_EXTENSION.iter().map(|(_, kind)| kind)).find(|kind| kind.filetype == filetype);
-    found.unwrap_or(&UNKNOWN).pretty
+fn by_magic_bytes(head: &[u8]) -> Option<FileType> {
+    let has = |at: usize, magic: &[u8]| head.get(at..).is_some_and(|rest| rest.starts_with(magic));
+    // The first box of a HEIF file lists its brands.
+    let has_brand = |brands: &[&[u8]]| {
+        has(0, b"\0\0\0") && has(4, b"ftyp") && head.chunks(4).take(usize::from(head[3]) / 4).any(|brand| brands.contains(&brand))
+    };
+    let tests = [
+        (has(0, b"\x89PNG\r\n\x1a\n"), PNG),
+        (has(0, b"\xff\xd8\xff"), JPG),
+        (has(0, b"GIF8"), GIF),
+        (has(0, b"RIFF") && has(8, b"WEBP"), WEBP),
+        (has(0, b"BM") && has(15, b"\0\0\0"), BMP),
+        ([b"II*\0", b"MM\0*", b"II+\0", b"MM\0+"].iter().any(|magic| has(0, *magic)), TIFF),
+        (has_brand(&[b"avif", b"avis"]), AVIF),
+        (has_brand(&[b"heic", b"heix", b"mif1"]), HEIC),
+        (head.strip_prefix(b"\xef\xbb\xbf").unwrap_or(head).trim_ascii_start().starts_with(b"%PDF-"), PDF),
+    ];
+    tests.into_iter().find_map(|(is_it, kind)| is_it.then_some(kind))
 }
 
-/// Returns whether the bytes are UTF-8 without NULs. The last character may be truncated.
-fn is_text(head: &[u8]) -> bool {
-    let is_cut = |error: std::str::Utf8Error| error.error_len().is_none();
-    !head.contains(&0) && std::str::from_utf8(head).map_or_else(is_cut, |_| true)
+/// Returns a type's display name.
+pub fn pretty(filetype: &str) -> &'static str {
+    let mut all = IMAGES.iter().chain([&PDF]).chain(BY_EXTENSION.iter().map(|(_, kind)| kind));
+    all.find(|kind| kind.filetype == filetype).unwrap_or(&UNKNOWN).pretty
+}
+
+/// Returns whether a type is that of a raster image.
+pub fn is_image(filetype: &str) -> bool {
+    IMAGES.iter().any(|kind| kind.filetype == filetype)
 }
 
 #[cfg(test)]
@@ -143,7 +166,16 @@ mod tests {
 
     #[test]
     fn content_takes_precedence_over_extension() {
-        let cases: [(&str, &str, &[u8], &str); 12] = [
+        let cases: [(&str, &str, &[u8], &str); 21] = [
+            ("a.sql", "", b"-- Gr\xf6\xdfe", "sql"),
+            ("a.xml", "", b"\xff\xfe<\0a\0>\0", "xml"),
+            ("a.txt", "", b"\x7fELF\x02\x01\x01\0\0\0\0\0", "binary"),
+            ("a.txt", "", b"\x1f\x8b\x08\0\x9c\x11\xe2\x65\0\x03", "binary"),
+            ("a.rom", "", &[0xff; 64], "binary"),
+            ("cars", "", b"BMW and other makes of car", "text"),
+            ("a.jpg", "", b"\0\0\0\x14ftypmif1\0\0\0\0heic", "heic"),
+            ("a.heic", "", b"\0\0\0\x14ftypmif1\0\0\0\0avif", "avif"),
+            ("a.mp4", "", b"\0\0\0\x10ftypisom\0\0\0\0heic", "mp4"),
             ("a.png", "", b"\x89PNG\r\n\x1a\n\0", "png"),
             ("a.txt", "", b"\x89PNG\r\n\x1a\n\0", "png"),
             ("evil.png", "", b"<html>", "text"),

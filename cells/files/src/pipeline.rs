@@ -1,7 +1,9 @@
 //! Connects the file pipeline to the virus scanner, the text extractor and the CDN's settings.
 
+mod child;
 mod clamd;
 mod encrypted_zip;
+pub mod images;
 pub mod text;
 
 use crate::blobs::Config;

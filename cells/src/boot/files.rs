@@ -46,6 +46,7 @@ pub(super) async fn open_for_node(
 /// Enables uploads, exports and imports on a gateway, and starts retention.
 pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn BlobStore>>) {
     if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
+        actors_files::heif::attach(context, cells_files::pipeline::images::converter(&context.host));
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));
     }
     cells_data::archive::runner::enable(context, &config.node.data);

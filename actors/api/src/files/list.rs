@@ -18,7 +18,7 @@ use proto::v1::{ItemKind, KeptFile, SharedFile};
 use std::collections::BTreeSet;
 
 /// Maximum number of files read from each log, newest first.
-const LISTED_MAX: usize = 10_000;
+pub(crate) const LISTED_MAX: usize = 10_000;
 /// Number of files looked up concurrently.
 const CONCURRENT_LOOKUPS: usize = 8;
 /// The cursor kind passed to [`page::token`].
@@ -54,7 +54,7 @@ impl FileFilter {
         let fits = |file_filter: &String| match file_filter.as_str() {
             "all" => true,
             "snippets" => snippet,
-            "images" => ["png", "jpg", "gif", "webp"].contains(&filetype),
+            "images" => actors_slack::file_type::is_image(filetype),
             "zips" => filetype == "zip",
             "pdfs" => filetype == "pdf",
             _ => false,
@@ -85,7 +85,7 @@ pub async fn newest(call: &Call, max: usize) -> Result<Vec<AccessibleFile>, Fail
     look_up(call, ids(call, &all).await?.into_iter().take(max).collect()).await
 }
 
-async fn look_up(call: &Call, ids: Vec<FileId>) -> Result<Vec<AccessibleFile>, Failure> {
+pub(crate) async fn look_up(call: &Call, ids: Vec<FileId>) -> Result<Vec<AccessibleFile>, Failure> {
     let lookup = |id: FileId| async move { find(&call.context, &call.me.login, &id).await };
     let found: Vec<_> = stream::iter(ids).map(lookup).buffered(CONCURRENT_LOOKUPS).try_collect().await?;
     Ok(found.into_iter().flatten().collect())
@@ -143,7 +143,7 @@ async fn conversations(call: &Call, named: bool) -> Result<Vec<LogId>, Failure> 
 }
 
 /// Reads items in id order, which for files is newest first.
-async fn read_items(
+pub(crate) async fn read_items(
     call: &Call,
     log: &LogId,
     kind: ItemKind,

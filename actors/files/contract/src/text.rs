@@ -25,7 +25,7 @@ impl TextFormat {
             file.name.rsplit_once('.').map(|(_, end)| end.to_ascii_lowercase()).unwrap_or_default();
         let format = match (file.mimetype.as_str(), extension.as_str()) {
             ("application/pdf", _) => Self::Pdf,
-            // Text in another encoding than UTF-8 has no detected type.
+            // Older builds gave no type to text in another encoding than UTF-8. A damaged log has none either.
             ("text/plain", _) | ("application/octet-stream", "txt" | "csv" | "tsv" | "md" | "log") => {
                 return Some(Self::Plain);
             }

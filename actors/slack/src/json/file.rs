@@ -14,6 +14,8 @@ const PREVIEW_CHARS_MAX: usize = 400;
 
 /// Longest sides of the thumbnails that keep the aspect ratio, in pixels.
 pub const UNCROPPED_SIDES: [u32; 2] = [360, 480];
+/// Longest side of the thumbnail that stands in for an image that browsers cannot show, in pixels.
+pub const LARGE_SIDE: u32 = 1024;
 
 /// A message that contains a file.
 #[derive(Debug, Clone, PartialEq)]
@@ -119,7 +121,7 @@ fn thumbs(file: &File) -> Object {
     let Some((base_url, name)) = file.url.rsplit_once('/') else { return fields };
     for side in &file.thumbs {
         let thumb = format!("thumb_{side}");
-        if UNCROPPED_SIDES.contains(side) {
+        if UNCROPPED_SIDES.contains(side) || *side == LARGE_SIDE {
             let (width, height) = fit(file.width, file.height, *side);
             fields.insert(format!("{thumb}_w"), width.into());
             fields.insert(format!("{thumb}_h"), height.into());
