@@ -1,139 +1,214 @@
 //! Finds files by their names, titles and texts.
 //!
-//! The index has no documents for files, but a message's document contains the texts of its files. The messages that
-//! match therefore name the candidates, and only the candidates' texts are read.
+//! A message's document contains the words of its files, so the index names the candidates, whatever their age. They
+//! are checked in order until the page is full. No message leads to a file that only its owner sees, so the caller's
+//! own list supplies those.
 
 use super::{READS_MAX, is_ascending};
 use crate::Call;
+use crate::files::{file_json, list};
 use crate::page::NumberedPage;
-use actors_files::access;
-use actors_files::access::AccessibleFile;
-use actors_files::{scan, text};
+use actors_context::Context;
+use actors_files::{access, text};
 use actors_search::condition::Condition;
 use actors_search::document::{Document, tag};
-use actors_search::index::{Hit, Order};
+use actors_search::index::{HITS_MAX, Hit, Order};
 use actors_search::query::resolve::Resolved;
 use actors_search::service::{Search, Searchable};
 use actors_slack::failure::Failure;
 use actors_slack::json::stored::JsonList;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use proto::id::{ConversationId, FileId};
-use proto::v1::MessageRow;
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{File, ItemKind, KeptFile};
 use serde_json::Value;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-/// Maximum number of files that one search examines without the index, and of candidates from the index.
-const FILES_MAX: usize = 1000;
+/// Number of candidates that are checked even if the page is full. Up to here, the total is exact.
+const COUNTED_MAX: usize = 200;
 /// Maximum total size of the texts that one search reads, in bytes.
-const TEXT_BYTES_MAX: usize = 8 * 1024 * 1024;
+const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+enum Candidate {
+    /// A message with files that has the required words.
+    Message(Hit),
+    /// A file of the caller that is in none of the searched conversations.
+    Unshared(Box<File>),
+    /// A file of the caller whose name matches. It counts if its messages have been deleted.
+    Named(FileId),
+}
+
+/// The matching files of a candidate.
+#[derive(Default)]
+struct Checked {
+    files: Vec<FileId>,
+    text_bytes: usize,
+}
+
+struct FileSearch<'a> {
+    call: &'a Call,
+    query: &'a Resolved,
+    /// The query's terms: words that a file must have, words that it must lack, and filters on its message.
+    required: Vec<&'a Condition>,
+    excluded: Vec<&'a Condition>,
+    filters: Vec<&'a Condition>,
+}
 
 pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
-    let newest = Box::pin(crate::files::newest(call, FILES_MAX)).await?;
-    let (candidates, is_cut) = Box::pin(candidates(call, query)).await?;
-    let mut is_partial = is_cut || newest.len() == FILES_MAX;
-    // File ids sort newest first.
-    let mut all: BTreeMap<String, AccessibleFile> =
-        newest.into_iter().map(|found| (found.file.id.clone(), found)).collect();
-    for id in &candidates {
-        if !all.contains_key(id)
-            && let Ok(parsed) = FileId::parse(id)
-            && let Some(found) = access::find(&call.context, &call.me.login, &parsed).await?
-        {
-            all.insert(id.clone(), found);
-        }
+    let (search, wanted) = (FileSearch::new(call, query), NumberedPage::read(&call.args, usize::MAX)?.range());
+    let order = if is_ascending(call) { Order::Oldest } else { Order::Newest };
+    let scope = Searchable { context: &call.context, workspace: call.workspace(), conversations: &query.conversations };
+    let terms = [&search.required[..], &search.filters[..]].concat();
+    let condition = Condition::All(terms.into_iter().cloned().chain([Condition::tag(tag::FILE)]).collect());
+    let messages = Box::pin(Search::of(&call.context).find(&scope, &condition, order, HITS_MAX)).await?;
+    let (mut candidates, is_list_cut) = Box::pin(search.own_candidates()).await?;
+    candidates.extend(messages.hits.hits.into_iter().map(|hit| (hit.us, Candidate::Message(hit))));
+    candidates.sort_by_key(|(us, _)| if order == Order::Oldest { *us } else { Micros::MAX - us });
+
+    let (mut found, mut seen, mut checked, mut text_bytes) = (Vec::new(), BTreeSet::new(), 0, 0);
+    let checks = stream::iter(0..candidates.len()).map(|at| search.check(&candidates[at].1).boxed());
+    let mut checks = checks.buffered(READS_MAX);
+    while (found.len() <= wanted.end || checked < COUNTED_MAX)
+        && text_bytes < TEXT_BYTES_MAX
+        && let Some(result) = checks.try_next().await?
+    {
+        found.extend(result.files.into_iter().filter(|id| seen.insert(id.clone())));
+        (checked, text_bytes) = (checked + 1, text_bytes + result.text_bytes);
     }
-    let (mut found, mut bytes, has_words) = (Vec::new(), 0, has_words(&query.condition));
-    for (id, file) in all {
-        let mut is_match = matches(call, query, &file, "");
-        let has_text =
-            has_words && text::TextFormat::of(&file.file).is_some() && scan::check(&file.file).is_ok();
-        // The text can exclude a match too. No message leads to a file that is not shared.
-        if has_text && (is_match || candidates.contains(&id) || file.shares.is_empty()) {
-            if bytes < TEXT_BYTES_MAX {
-                let text = text::of_file(&*call.context.store, call.workspace(), &id).await?;
-                bytes += text.len();
-                is_match = matches(call, query, &file, &text);
-            } else {
-                is_partial = true;
-            }
-        }
-        found.extend(is_match.then_some(file));
-    }
-    if is_ascending(call) {
-        found.reverse();
-    }
-    let paging = NumberedPage::read(&call.args, found.len())?;
-    let matches: JsonList =
-        found[paging.range()].iter().map(|found| crate::files::file_json(call, found)).collect();
-    let mut results = paging.search_results(Vec::new());
+    drop(checks);
+    let unchecked = candidates[checked..].iter().filter(|(_, rest)| !matches!(rest, Candidate::Named(_))).count()
+        + messages.hits.total.saturating_sub(HITS_MAX);
+    let is_full = found.len() >= wanted.end;
+    let page: Vec<FileId> = found.iter().take(wanted.end).skip(wanted.start).cloned().collect();
+    let others = found.len() - page.len() + if is_full { unchecked } else { 0 };
+    let page = Box::pin(list::look_up(call, page)).await?;
+    let matches: JsonList = page.iter().map(|found| file_json(call, found)).collect();
+    let mut results = NumberedPage::read(&call.args, others + page.len())?.search_results(Vec::new());
     results["matches"] = matches.finish(call.stored_json());
-    if is_partial {
+    if messages.is_partial || is_list_cut || (unchecked > 0 && !is_full) {
         results["partial"] = true.into();
-        call.warn(
-            "partial_results",
-            "Older files may be missing from the results. Narrow the query.".to_owned(),
-        );
+        let why = match messages.is_partial {
+            true => "The search index is behind or down, so only recent files were searched. Try again later.",
+            false => "Some files may be missing from the results. Narrow the query, for example with in:.",
+        };
+        call.warn("partial_results", why.to_owned());
     }
     Ok(results)
 }
 
-/// Returns the ids of the files of the messages that contain the query's words, and whether some may be missing.
-async fn candidates(call: &Call, query: &Resolved) -> Result<(BTreeSet<String>, bool), Failure> {
-    let mut required = Vec::new();
-    required_words(&query.condition, &mut required);
-    if required.is_empty() {
-        return Ok((BTreeSet::new(), false));
+impl<'a> FileSearch<'a> {
+    fn new(call: &'a Call, query: &'a Resolved) -> Self {
+        let mut search = Self { call, query, required: Vec::new(), excluded: Vec::new(), filters: Vec::new() };
+        let terms = match &query.condition {
+            Condition::All(terms) => terms,
+            term => std::slice::from_ref(term),
+        };
+        for term in terms {
+            match term {
+                _ if !has_words(term) => search.filters.push(term),
+                Condition::Not(words) => search.excluded.push(words),
+                _ => search.required.push(term),
+            }
+        }
+        search
     }
-    required.push(Condition::tag(tag::FILE));
-    let (context, condition) = (&call.context, Condition::All(required));
-    let scope = Searchable { context, workspace: call.workspace(), conversations: &query.conversations };
-    let found = Box::pin(Search::of(context).find(&scope, &condition, Order::Newest, FILES_MAX)).await?;
-    let read = |hit: Hit| context.store.message(&call.log(&hit.channel), hit.us);
-    let file_ids = |row: Option<MessageRow>| -> Vec<String> {
-        row.and_then(|row| row.content)
-            .into_iter()
-            .flat_map(|content| content.files)
-            .map(|file| file.id)
-            .collect()
-    };
-    let rows = stream::iter(found.hits.hits).map(read).buffered(READS_MAX);
-    let ids: Vec<String> = rows.map_ok(file_ids).try_concat().await?;
-    let ids: BTreeSet<String> = ids.into_iter().take(FILES_MAX).collect();
-    let is_cut = found.is_partial || found.hits.total > FILES_MAX || ids.len() == FILES_MAX;
-    Ok((ids, is_cut))
-}
 
-/// Collects the words that every match contains.
-fn required_words(condition: &Condition, required: &mut Vec<Condition>) {
-    match condition {
-        Condition::Phrase(_) | Condition::Prefix(_) => required.push(condition.clone()),
-        Condition::All(all) => all.iter().for_each(|condition| required_words(condition, required)),
-        _ => {}
+    /// Returns the candidates among the caller's files with their times, and whether the list was cut.
+    async fn own_candidates(&self) -> Result<(Vec<(Micros, Candidate)>, bool), Failure> {
+        if self.query.names_conversations {
+            return Ok((Vec::new(), false));
+        }
+        let log = Context::user(self.call.workspace(), self.call.user());
+        let rows = list::read_items(self.call, &log, ItemKind::File).await?;
+        let (mut candidates, is_cut) = (Vec::new(), rows.len() >= list::LISTED_MAX);
+        let is_searched = |id: &String| ConversationId::parse(id).is_ok_and(|id| self.query.conversations.contains(&id));
+        for (id, row) in rows {
+            let (Ok(id), Some(What::KeptFile(KeptFile { file: Some(file), channels, .. }))) = (FileId::parse(&id), row.what)
+            else {
+                continue;
+            };
+            let document = self.document(&file, "");
+            if !self.filters.iter().all(|filter| filter.matches(&document)) {
+                continue;
+            }
+            match (channels.iter().any(is_searched), self.has_all_words(&document)) {
+                (true, true) => candidates.push((document.us, Candidate::Named(id))),
+                (false, is_named) if is_named || text::TextFormat::of(&file).is_some() => {
+                    candidates.push((document.us, Candidate::Unshared(Box::new(file))));
+                }
+                _ => {}
+            }
+        }
+        Ok((candidates, is_cut))
+    }
+
+    async fn check(&self, candidate: &Candidate) -> Result<Checked, Failure> {
+        let context = &self.call.context;
+        let file = match candidate {
+            Candidate::Message(hit) => return self.check_message(hit).await,
+            Candidate::Unshared(file) => File::clone(file),
+            Candidate::Named(id) => match Box::pin(access::find(context, &self.call.me.login, id)).await? {
+                Some(found) if found.shares.is_empty() => found.file,
+                _ => return Ok(Checked::default()),
+            },
+        };
+        let text = text::of_file(&*context.store, self.call.workspace(), &file.id).await?;
+        let id = FileId::parse(&file.id).ok().filter(|_| self.has_all_words(&self.document(&file, &text)));
+        Ok(Checked { files: Vec::from_iter(id), text_bytes: text.len() })
+    }
+
+    async fn check_message(&self, hit: &Hit) -> Result<Checked, Failure> {
+        let (store, log, mut checked) = (&*self.call.context.store, self.call.log(&hit.channel), Checked::default());
+        let row = store.message(&log, hit.us).await?.unwrap_or_default();
+        let (Some(message), Some(content)) = (Document::of_message(&hit.channel, &row), row.content) else {
+            return Ok(checked);
+        };
+        for file in &content.files {
+            // A file without an owner is a link from an archive.
+            let Some(id) = FileId::parse(&file.id).ok().filter(|id| !file.deleted && id.owner().is_some()) else {
+                continue;
+            };
+            // The index has found each required word. One that the message itself lacks is in its only file's text.
+            let name = self.document(file, "");
+            let mut is_match = self.excluded.is_empty()
+                && (self.required.iter())
+                    .all(|words| words.matches(&name) || (content.files.len() == 1 && !words.matches(&message)));
+            if !is_match {
+                let text = text::of_share(store, &log, file, hit.us).await?.unwrap_or_default();
+                checked.text_bytes += text.len();
+                is_match = self.has_all_words(&self.document(file, &text));
+            }
+            checked.files.extend(is_match.then_some(id));
+        }
+        Ok(checked)
+    }
+
+    fn has_all_words(&self, document: &Document) -> bool {
+        self.required.iter().all(|words| words.matches(document))
+            && !self.excluded.iter().any(|words| words.matches(document))
+    }
+
+    /// Returns a file's document, as if the caller had shared it in their conversation with themselves.
+    fn document(&self, file: &File, text: &str) -> Document {
+        let us = match file.created_us {
+            0 => FileId::parse(&file.id).map_or(0, |id| id.created_us()),
+            imported_us => imported_us,
+        };
+        let (user, parts) = (self.call.user(), [&file.name, &file.title, &file.alt_text].map(String::clone));
+        let own = proto::id::direct(self.call.workspace(), std::slice::from_ref(user));
+        let mut document = Document::of_parts(&own, us, user.as_str(), &parts);
+        document.add_text(text);
+        document.tags.push(tag::FILE.to_owned());
+        document
     }
 }
 
 fn has_words(condition: &Condition) -> bool {
     match condition {
-        Condition::Phrase(_) | Condition::Prefix(_) => true,
+        Condition::AnyTag(_) | Condition::Time(_) => false,
         Condition::All(parts) | Condition::Any(parts) => parts.iter().any(has_words),
         Condition::Not(condition) => has_words(condition),
-        _ => false,
+        _ => true,
     }
-}
-
-/// Returns whether a file with this text matches in any of its conversations.
-fn matches(call: &Call, query: &Resolved, found: &AccessibleFile, text: &str) -> bool {
-    let Ok(id) = FileId::parse(&found.file.id) else { return false };
-    let us = if found.file.created_us == 0 { id.created_us() } else { found.file.created_us };
-    let parts = [found.file.name.clone(), found.file.title.clone()];
-    let is_match = |channel: &ConversationId| {
-        let mut document = Document::of_parts(channel, us, found.owner.as_str(), &parts);
-        document.add_text(text);
-        document.tags.push(tag::FILE.to_owned());
-        query.condition.matches(&document)
-    };
-    // A file that is not shared counts as being in its owner's conversation with themselves.
-    let own = proto::id::direct(call.workspace(), std::slice::from_ref(&found.owner));
-    found.shares.iter().any(|share| query.conversations.contains(&share.seen.id) && is_match(&share.seen.id))
-        || (!query.names_conversations && is_match(&own))
 }
