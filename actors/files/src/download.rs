@@ -113,7 +113,9 @@ impl Download {
     }
     /// Returns the signed URL to redirect the caller to, if a CDN is configured.
     pub fn signed_url(&self, now_us: proto::ts::Micros) -> Option<String> {
-        let (Some((names, side)), Source::Blob(store, _)) = (&self.signable, &self.source) else { return None };
+        let (Some((names, side)), Source::Blob(store, _)) = (&self.signable, &self.source) else {
+            return None;
+        };
         Some(store.options().cdn.as_ref()?.sign(names, *side, now_us))
     }
     /// Returns for how many seconds a shared cache may keep the response, if it may at all.
@@ -130,7 +132,12 @@ impl Download {
         }
         if let Some(path) = address.strip_prefix(photos::PATH_PREFIX) {
             let (blob, size) = photos::find(context, store, path).await?.ok_or_else(not_found)?;
-            return Ok(Self::new(Source::Blob(store.clone(), blob), "photo.png".to_owned(), "image/png", size));
+            return Ok(Self::new(
+                Source::Blob(store.clone(), blob),
+                "photo.png".to_owned(),
+                "image/png",
+                size,
+            ));
         }
         if address.starts_with(emoji::PATH_PREFIX) {
             let (blob, size, format) = emoji::find(store, address).await?.ok_or_else(not_found)?;

@@ -113,7 +113,11 @@ pub(super) fn folder(workspace: &WorkspaceId, user: &UserId, hash: &str) -> Stri
 }
 
 /// Returns the encoded image for each side length. A small image is not enlarged.
-fn render(bytes: &[u8], orientation: Option<Orientation>, crop: Crop) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
+fn render(
+    bytes: &[u8],
+    orientation: Option<Orientation>,
+    crop: Crop,
+) -> Result<Vec<(u32, Vec<u8>)>, Failure> {
     let image = decode_turned(bytes, orientation)?;
     let (width, height) = (image.width(), image.height());
     let available = width.saturating_sub(crop.x.unwrap_or(0)).min(height.saturating_sub(crop.y.unwrap_or(0)));

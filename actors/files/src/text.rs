@@ -2,8 +2,8 @@
 
 mod plain;
 
-pub use plain::decode;
 pub use actors_files_contract::text::{DOCUMENT_BYTES_MAX, ExtractError, TextExtractor, TextFormat};
+pub use plain::decode;
 
 use super::pipeline::Pipeline;
 use super::records::Table;
@@ -111,7 +111,12 @@ pub async fn of_file(store: &dyn Store, workspace: &WorkspaceId, id: &str) -> Re
 }
 
 /// Returns the text of one file of the message with this timestamp.
-pub async fn of_share(store: &dyn Store, log: &LogId, file: &File, us: Micros) -> Result<Option<String>, StoreError> {
+pub async fn of_share(
+    store: &dyn Store,
+    log: &LogId,
+    file: &File,
+    us: Micros,
+) -> Result<Option<String>, StoreError> {
     // The id alone proves nothing, because an imported message can name any file.
     let has_text = !file.deleted
         && TextFormat::of(file).is_some()
@@ -123,7 +128,9 @@ pub async fn of_share(store: &dyn Store, log: &LogId, file: &File, us: Micros) -
 pub async fn of_message(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<Vec<String>, StoreError> {
     let (mut texts, mut bytes) = (Vec::new(), 0);
     for file in row.content.as_ref().map_or(&[][..], |content| &content.files) {
-        if bytes < 2 * TEXT_BYTES_MAX && let Some(text) = of_share(store, log, file, row.us).await? {
+        if bytes < 2 * TEXT_BYTES_MAX
+            && let Some(text) = of_share(store, log, file, row.us).await?
+        {
             bytes += text.len();
             texts.push(text);
         }

@@ -3,11 +3,11 @@
 
 use super::blobs::BlobError;
 use super::pool::Worker;
-use super::{BlobNames, FileStore, heif};
 use super::text::ExtractError;
-use actors_slack::file_type;
+use super::{BlobNames, FileStore, heif};
 use crate::pipeline::Pipeline;
 use actors_context::Context;
+use actors_slack::file_type;
 use actors_slack::json::file::{LARGE_SIDE, UNCROPPED_SIDES, fit};
 use image::metadata::Orientation;
 use image::{DynamicImage, ImageDecoder, ImageFormat, ImageReader, Limits};
@@ -86,7 +86,11 @@ pub(super) async fn add_on(
     let thumbnails = match generated.await {
         Ok(thumbnails) => thumbnails,
         Err(ExtractError::Unreadable(why)) => {
-            tracing::info!(file = file.id, why, "failed to generate thumbnails; storing the image without them");
+            tracing::info!(
+                file = file.id,
+                why,
+                "failed to generate thumbnails; storing the image without them"
+            );
             return Ok(());
         }
         Err(ExtractError::Unavailable(why)) => {
@@ -123,7 +127,11 @@ pub(super) fn decode(bytes: &[u8]) -> image::ImageResult<(DynamicImage, Orientat
 }
 
 /// Makes the thumbnails for a file of this type. An orientation replaces the one in the image's metadata.
-fn generate(bytes: &[u8], filetype: &str, orientation: Option<Orientation>) -> image::ImageResult<Thumbnails> {
+fn generate(
+    bytes: &[u8],
+    filetype: &str,
+    orientation: Option<Orientation>,
+) -> image::ImageResult<Thumbnails> {
     use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
     let (mut image, stated) = decode(bytes)?;
     let orientation = orientation.unwrap_or(stated);

@@ -133,7 +133,9 @@ fn by_magic_bytes(head: &[u8]) -> Option<FileType> {
     let has = |at: usize, magic: &[u8]| head.get(at..).is_some_and(|rest| rest.starts_with(magic));
     // The first box of a HEIF file lists its brands.
     let has_brand = |brands: &[&[u8]]| {
-        has(0, b"\0\0\0") && has(4, b"ftyp") && head.chunks(4).take(usize::from(head[3]) / 4).any(|brand| brands.contains(&brand))
+        has(0, b"\0\0\0")
+            && has(4, b"ftyp")
+            && head.chunks(4).take(usize::from(head[3]) / 4).any(|brand| brands.contains(&brand))
     };
     let tests = [
         (has(0, b"\x89PNG\r\n\x1a\n"), PNG),

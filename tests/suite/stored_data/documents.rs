@@ -9,6 +9,11 @@ use std::path::Path;
 use tests::harness::Node;
 use zip::{ZipWriter, write::SimpleFileOptions};
 
+/// Returns a file that `tests/golden/files/make.py` has made.
+pub(super) fn sample(name: &str) -> Result<Vec<u8>> {
+    Ok(std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/files").join(name))?)
+}
+
 /// Returns a ZIP archive with these entries.
 pub(super) fn zip(entries: &[(&str, &[u8])]) -> Result<Vec<u8>> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));

@@ -1,7 +1,7 @@
 //! Search in the text of files, and files that are built to exhaust their reader.
 
-use super::documents::{metric, pdf, until_processed, zip};
-use super::installation::Installation;
+use super::documents::{metric, pdf, sample, until_processed, zip};
+use super::installation::{Installation, string};
 use super::{options, scratch};
 use anyhow::Result;
 use serde_json::json;
@@ -27,8 +27,13 @@ fn samples() -> Result<Vec<(&'static str, Vec<u8>, &'static str)>> {
         ),
         ("a.pptx", zip(&[("ppt/slides/slide1.xml", b"<a:p><a:t>roadmap</a:t></a:p>")])?, "roadm*"),
         ("a.odt", zip(&[("content.xml", b"<text:p>open<text:s/>minutes</text:p>")])?, "minutes"),
-        ("utf16.txt", utf16, "koln"),
+        ("utf16.ps1", utf16, "koln"),
         ("latin.csv", b"caf\xe9;cr\xe8me".to_vec(), "creme"),
+        ("build", b"\x1b[31mtimeout\x1b[0m in step 3".to_vec(), "timeout"),
+        ("hebrew.pdf", sample("hebrew.pdf")?, "\"השרת Waggle Cluster עלה\" בְּרוּכִים"),
+        ("arabic.pdf", sample("arabic.pdf")?, "\"السلام عليكم\" مَرْحَبًا"),
+        ("asian.pdf", sample("asian.pdf")?, "会議 董事会批准"),
+        ("latin.pdf", sample("latin.pdf")?, "\"workflow efficiently\" customer-facing long-running"),
         ("long.txt", long.into_bytes(), "midway"),
     ])
 }
@@ -67,6 +72,22 @@ async fn files_are_found_by_their_text_until_they_are_deleted() -> Result<()> {
 }
 
 #[tokio::test]
+async fn previews_are_decoded_and_downloads_are_not() -> Result<()> {
+    let node = Node::serve(options(&scratch()?, &[])).await?;
+    let installation = Installation::new(&node).await?;
+    let content = b"-- \x1b[1mGr\xf6\xdfe\x1b[0m der Tabelle\r\nSELECT 1;".to_vec();
+    let (file, text) =
+        (installation.upload(&node, "text", content.clone()).await?, "-- Größe der Tabelle\nSELECT 1;");
+    let info = installation.call(&node, "files.info", json!({ "file": file["id"] })).await?;
+    assert_eq!([&info["content"], &info["file"]["preview"]], [text; 2]);
+    assert_eq!(installation.download(&node, &file["url_private"]).await?, content);
+    let url = string(&file["url_private"])?.replace("/text", "/text/name").into();
+    assert_eq!(installation.download(&node, &url).await?, text);
+    assert_eq!(installation.get(&node, &url, &[("range", "bytes=3-9")]).await?.text(), "Größe");
+    Ok(())
+}
+
+#[tokio::test]
 async fn bombs_and_damaged_files_are_stored_without_text_or_thumbnails() -> Result<()> {
     let data = scratch()?;
     let node = Node::serve(options(&data, &[])).await?;
@@ -77,8 +98,8 @@ async fn bombs_and_damaged_files_are_stored_without_text_or_thumbnails() -> Resu
     let entities = b"<!DOCTYPE d [<!ENTITY a 'laugh'><!ENTITY b '&a;&a;&a;&a;'>]><p>&b;</p>";
     let bombs = [
         ("inflating.pdf", pdf(&vec![b' '; 40 << 20], 2)?),
-        // Each operation takes hundreds of bytes of memory, so this stream is small but exceeds the child's limit.
-        ("greedy.pdf", pdf(&b"0 q ".repeat(4 << 20), 2)?),
+        // Each operand takes about 100 bytes of memory, so this stream is small but exceeds the child's limit.
+        ("greedy.pdf", pdf(&b"0 ".repeat(8 << 20), 2)?),
         ("cut.pdf", b"%PDF-1.4\n1 0 obj".to_vec()),
         ("cut.docx", b"PK\x03\x04\0".to_vec()),
         ("inflating.docx", zip(&[("word/document.xml", &[&b"<p a='"[..], &vec![b'a'; 40 << 20]].concat())])?),

@@ -56,9 +56,14 @@ struct FileSearch<'a> {
 }
 
 pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Failure> {
-    let (search, wanted) = (FileSearch::new(call, query), NumberedPage::read(&call.args, usize::MAX)?.range());
+    let (search, wanted) =
+        (FileSearch::new(call, query), NumberedPage::read(&call.args, usize::MAX)?.range());
     let order = if is_ascending(call) { Order::Oldest } else { Order::Newest };
-    let scope = Searchable { context: &call.context, workspace: call.workspace(), conversations: &query.conversations };
+    let scope = Searchable {
+        context: &call.context,
+        workspace: call.workspace(),
+        conversations: &query.conversations,
+    };
     let terms = [&search.required[..], &search.filters[..]].concat();
     let condition = Condition::All(terms.into_iter().cloned().chain([Condition::tag(tag::FILE)]).collect());
     let messages = Box::pin(Search::of(&call.context).find(&scope, &condition, order, HITS_MAX)).await?;
@@ -77,8 +82,9 @@ pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Fai
         (checked, text_bytes) = (checked + 1, text_bytes + result.text_bytes);
     }
     drop(checks);
-    let unchecked = candidates[checked..].iter().filter(|(_, rest)| !matches!(rest, Candidate::Named(_))).count()
-        + messages.hits.total.saturating_sub(HITS_MAX);
+    let unchecked =
+        candidates[checked..].iter().filter(|(_, rest)| !matches!(rest, Candidate::Named(_))).count()
+            + messages.hits.total.saturating_sub(HITS_MAX);
     let is_full = found.len() >= wanted.end;
     let page: Vec<FileId> = found.iter().take(wanted.end).skip(wanted.start).cloned().collect();
     let others = found.len() - page.len() + if is_full { unchecked } else { 0 };
@@ -89,7 +95,9 @@ pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Fai
     if messages.is_partial || is_list_cut || (unchecked > 0 && !is_full) {
         results["partial"] = true.into();
         let why = match messages.is_partial {
-            true => "The search index is behind or down, so only recent files were searched. Try again later.",
+            true => {
+                "The search index is behind or down, so only recent files were searched. Try again later."
+            }
             false => "Some files may be missing from the results. Narrow the query, for example with in:.",
         };
         call.warn("partial_results", why.to_owned());
@@ -99,7 +107,8 @@ pub(super) async fn files_of(call: &Call, query: &Resolved) -> Result<Value, Fai
 
 impl<'a> FileSearch<'a> {
     fn new(call: &'a Call, query: &'a Resolved) -> Self {
-        let mut search = Self { call, query, required: Vec::new(), excluded: Vec::new(), filters: Vec::new() };
+        let mut search =
+            Self { call, query, required: Vec::new(), excluded: Vec::new(), filters: Vec::new() };
         let terms = match &query.condition {
             Condition::All(terms) => terms,
             term => std::slice::from_ref(term),
@@ -122,9 +131,11 @@ impl<'a> FileSearch<'a> {
         let log = Context::user(self.call.workspace(), self.call.user());
         let rows = list::read_items(self.call, &log, ItemKind::File).await?;
         let (mut candidates, is_cut) = (Vec::new(), rows.len() >= list::LISTED_MAX);
-        let is_searched = |id: &String| ConversationId::parse(id).is_ok_and(|id| self.query.conversations.contains(&id));
+        let is_searched =
+            |id: &String| ConversationId::parse(id).is_ok_and(|id| self.query.conversations.contains(&id));
         for (id, row) in rows {
-            let (Ok(id), Some(What::KeptFile(KeptFile { file: Some(file), channels, .. }))) = (FileId::parse(&id), row.what)
+            let (Ok(id), Some(What::KeptFile(KeptFile { file: Some(file), channels, .. }))) =
+                (FileId::parse(&id), row.what)
             else {
                 continue;
             };
@@ -159,21 +170,24 @@ impl<'a> FileSearch<'a> {
     }
 
     async fn check_message(&self, hit: &Hit) -> Result<Checked, Failure> {
-        let (store, log, mut checked) = (&*self.call.context.store, self.call.log(&hit.channel), Checked::default());
+        let (store, log, mut checked) =
+            (&*self.call.context.store, self.call.log(&hit.channel), Checked::default());
         let row = store.message(&log, hit.us).await?.unwrap_or_default();
         let (Some(message), Some(content)) = (Document::of_message(&hit.channel, &row), row.content) else {
             return Ok(checked);
         };
         for file in &content.files {
             // A file without an owner is a link from an archive.
-            let Some(id) = FileId::parse(&file.id).ok().filter(|id| !file.deleted && id.owner().is_some()) else {
+            let Some(id) = FileId::parse(&file.id).ok().filter(|id| !file.deleted && id.owner().is_some())
+            else {
                 continue;
             };
             // The index has found each required word. One that the message itself lacks is in its only file's text.
             let name = self.document(file, "");
             let mut is_match = self.excluded.is_empty()
-                && (self.required.iter())
-                    .all(|words| words.matches(&name) || (content.files.len() == 1 && !words.matches(&message)));
+                && (self.required.iter()).all(|words| {
+                    words.matches(&name) || (content.files.len() == 1 && !words.matches(&message))
+                });
             if !is_match {
                 let text = text::of_share(store, &log, file, hit.us).await?.unwrap_or_default();
                 checked.text_bytes += text.len();

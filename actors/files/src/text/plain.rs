@@ -38,7 +38,10 @@ fn decode_narrow(bytes: &[u8], is_cut: bool) -> String {
     if valid >= invalid * VALID_PER_INVALID || bytes.starts_with(b"\xef\xbb\xbf") {
         // Stray bytes in a log usually come from a program that writes Windows-1252.
         let stray = |bytes| WINDOWS_1252.decode_without_bom_handling(bytes).0;
-        return whole.utf8_chunks().flat_map(|chunk| [chunk.valid().into(), stray(chunk.invalid())]).collect();
+        return whole
+            .utf8_chunks()
+            .flat_map(|chunk| [chunk.valid().into(), stray(chunk.invalid())])
+            .collect();
     }
     let encoding = declared(bytes).unwrap_or_else(|| guessed(bytes));
     // Several programs may have written to one file. In a multi-byte encoding, a line can be valid UTF-8 by chance.

@@ -25,7 +25,8 @@ impl WideEncoding {
         }
         let all = [(2, true), (2, false), (4, true), (4, false)];
         let all = all.map(|(unit_bytes, is_big_endian)| Self { unit_bytes, is_big_endian });
-        let rated = all.into_iter().filter_map(|encoding| Some((evidence(&encoding.decode(head))?, encoding)));
+        let rated =
+            all.into_iter().filter_map(|encoding| Some((evidence(&encoding.decode(head))?, encoding)));
         rated.max_by_key(|(evidence, _)| *evidence).map(|(_, encoding)| encoding)
     }
 
@@ -51,7 +52,8 @@ fn evidence(text: &str) -> Option<usize> {
         return (strays * MARKED_CHARS_PER_STRAY <= all).then_some(usize::MAX);
     }
     // From Latin to Arabic, the high bytes are control codes that other encodings do not use.
-    let (alphabetic, separators) = (text.matches(|c| c < '\u{700}').count(), text.matches(SEPARATORS).count());
+    let (alphabetic, separators) =
+        (text.matches(|c| c < '\u{700}').count(), text.matches(SEPARATORS).count());
     let is_likely = alphabetic * 2 > all || separators * CHARS_PER_SEPARATOR >= all;
     (is_likely && all > 2 && strays * CHARS_PER_STRAY <= all).then_some(alphabetic + 2 * separators)
 }

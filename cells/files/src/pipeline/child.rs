@@ -19,7 +19,8 @@ const ERROR_BYTES_MAX: u64 = 500;
 /// Returns a subcommand of this binary, without the node's environment. Dropping the child ends it.
 pub(super) fn command(name: &str) -> Result<Command, ExtractError> {
     // On Linux, this path stays valid when an upgrade replaces the binary.
-    let program = if cfg!(target_os = "linux") { Ok("/proc/self/exe".into()) } else { std::env::current_exe() };
+    let program =
+        if cfg!(target_os = "linux") { Ok("/proc/self/exe".into()) } else { std::env::current_exe() };
     let mut command = Command::new(program.map_err(unavailable)?);
     // The allocator's default reservation would exceed the memory limit.
     command.arg(name).env_clear().env("MIMALLOC_ARENA_RESERVE", "32MiB");

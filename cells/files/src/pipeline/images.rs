@@ -75,7 +75,8 @@ async fn run_child(host: &Host, program: PathBuf, image: HeifImage) -> Result<Ve
     child::finish(command.spawn().map_err(unavailable)?).await?;
     // libheif numbers its outputs if the file has several images.
     let read = move |name| std::fs::read(folder.path().join(format!("{name}.{format}")));
-    let output = host.blocking(move || read("out").or_else(|_| read("out-1"))).await.ok_or_else(interrupted)?;
+    let output =
+        host.blocking(move || read("out").or_else(|_| read("out-1"))).await.ok_or_else(interrupted)?;
     output.map_err(|error| ExtractError::Unreadable(format!("the converter wrote no image: {error}")))
 }
 

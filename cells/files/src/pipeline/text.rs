@@ -6,7 +6,9 @@ mod pdf;
 
 use super::child::{self, unavailable};
 use actors_files::blobs::BlobReader;
-use actors_files::text::{DOCUMENT_BYTES_MAX, ExtractError, TEXT_BYTES_MAX, TextExtractor, TextFormat, decode};
+use actors_files::text::{
+    DOCUMENT_BYTES_MAX, ExtractError, TEXT_BYTES_MAX, TextExtractor, TextFormat, decode,
+};
 use clap::{Args, ValueEnum};
 use cluster::host::Host;
 use futures::{FutureExt, StreamExt, future::BoxFuture};
@@ -48,12 +50,16 @@ async fn read_plain(host: Host, content: BlobReader) -> Result<String, ExtractEr
 
 async fn run_child(format: &'static str, content: BlobReader) -> Result<String, ExtractError> {
     let mut command = child::command("extract-text")?;
-    let mut child = command.arg(format).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(unavailable)?;
+    let mut child =
+        command.arg(format).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(unavailable)?;
     let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
         return Err(unavailable("the child process has no pipes"));
     };
-    let (fed, text, ended) =
-        tokio::join!(feed(stdin, content), child::collect(stdout, TEXT_BYTES_MAX as u64), child::finish(child));
+    let (fed, text, ended) = tokio::join!(
+        feed(stdin, content),
+        child::collect(stdout, TEXT_BYTES_MAX as u64),
+        child::finish(child)
+    );
     fed.and(ended).map(|()| text)
 }
 

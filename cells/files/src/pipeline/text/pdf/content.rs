@@ -33,7 +33,14 @@ impl Matrix {
 
     fn then(self, Self([g, h, i, j, k, l]): Self) -> Self {
         let [a, b, c, d, e, f] = self.0;
-        Self([a * g + b * i, a * h + b * j, c * g + d * i, c * h + d * j, e * g + f * i + k, e * h + f * j + l])
+        Self([
+            a * g + b * i,
+            a * h + b * j,
+            c * g + d * i,
+            c * h + d * j,
+            e * g + f * i + k,
+            e * h + f * j + l,
+        ])
     }
 
     fn shift(&mut self, x: f32, y: f32) {
@@ -169,7 +176,11 @@ impl<'a> Reader<'a> {
                 }
                 "Do" => {
                     if let Some(Object::Stream(form)) = self.resource(b"XObject", operands.first())
-                        && form.dict.get(b"Subtype").and_then(Object::as_name).is_ok_and(|kind| kind == b"Form")
+                        && form
+                            .dict
+                            .get(b"Subtype")
+                            .and_then(Object::as_name)
+                            .is_ok_and(|kind| kind == b"Form")
                     {
                         self.read_form(form, state.clone());
                     }
@@ -177,7 +188,10 @@ impl<'a> Reader<'a> {
                 _ => {}
             }
             ensure!(self.glyphs.len() < GLYPHS_MAX, "a page has more than {GLYPHS_MAX} glyphs");
-            ensure!(saved.len() + spans.len() < STATES_MAX, "a page has more than {STATES_MAX} nested states");
+            ensure!(
+                saved.len() + spans.len() < STATES_MAX,
+                "a page has more than {STATES_MAX} nested states"
+            );
         }
         Ok(())
     }
@@ -218,7 +232,8 @@ impl<'a> Reader<'a> {
                     let text = font.text(code);
                     let width = font.width(code, &text);
                     self.glyphs.push(state.place(text, width, font.height));
-                    let spacing = state.character_spacing + if code == b" " { state.word_spacing } else { 0.0 };
+                    let spacing =
+                        state.character_spacing + if code == b" " { state.word_spacing } else { 0.0 };
                     state.position.shift((width * state.size + spacing) * state.horizontal_scale, 0.0);
                 }
             }

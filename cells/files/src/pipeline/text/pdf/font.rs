@@ -36,7 +36,8 @@ pub(super) struct Font<'a> {
 impl<'a> Font<'a> {
     pub(super) fn read(document: &'a Document, font: &'a Dictionary) -> Self {
         let get = |key: &[u8]| look_up(document, font, &[key]);
-        let name = |key| String::from_utf8_lossy(get(key).and_then(|name| name.as_name().ok()).unwrap_or(b""));
+        let name =
+            |key| String::from_utf8_lossy(get(key).and_then(|name| name.as_name().ok()).unwrap_or(b""));
         let descendant = elements(document, get(b"DescendantFonts")).find_map(|font| font.as_dict().ok());
         let (cmap, has_map) = (name(b"Encoding"), matches!(get(b"ToUnicode"), Some(Object::Stream(_))));
         let codes = match LEGACY_CMAPS.iter().find(|(part, _)| cmap.contains(part)) {
@@ -50,14 +51,17 @@ impl<'a> Font<'a> {
             name: name(b"BaseFont").into_owned(),
             codes,
             // lopdf falls back to a Latin encoding, which would turn glyph numbers into arbitrary letters.
-            encoding: encoding.filter(|map| codes == Codes::OneByte || matches!(map, Encoding::UnicodeMapEncoding(_))),
+            encoding: encoding
+                .filter(|map| codes == Codes::OneByte || matches!(map, Encoding::UnicodeMapEncoding(_))),
             named: if has_map { BTreeMap::new() } else { named_texts(document, font) },
             widths: BTreeMap::new(),
             default_width: None,
             unit: 0.001,
             height: 1.0,
         };
-        if let Some(descendant) = descendant.filter(|_| codes == Codes::Identity || cmap.starts_with("Identity")) {
+        if let Some(descendant) =
+            descendant.filter(|_| codes == Codes::Identity || cmap.starts_with("Identity"))
+        {
             read.add_composite_widths(document, descendant);
         }
         let first = get(b"FirstChar").and_then(|code| code.as_i64().ok()).unwrap_or(0);
@@ -130,7 +134,9 @@ impl<'a> Font<'a> {
         let listed = self.widths.range(..=number).next_back().filter(|(_, (last, _))| number <= *last);
         match listed.map(|(_, (_, width))| *width).or(self.default_width) {
             Some(width) => width * self.unit,
-            None if self.codes == Codes::OneByte => text.chars().map(|c| standard_widths::of(&self.name, c)).sum(),
+            None if self.codes == Codes::OneByte => {
+                text.chars().map(|c| standard_widths::of(&self.name, c)).sum()
+            }
             None if text.is_ascii() => 0.5,
             None => 1.0,
         }

@@ -34,7 +34,8 @@ impl Text {
             let end = &stem[stem.floor_char_boundary(stem.len().saturating_sub(CONTEXT_BYTES_MAX))..];
             let end = end.rmatch_indices(' ').nth(1).map_or(end, |(at, _)| &end[at + 1..]).to_owned();
             let is_between_letters = first.is_alphabetic() && end.ends_with(char::is_alphabetic);
-            let is_one_word = is_between_letters && !(first.is_uppercase() && end.ends_with(char::is_lowercase));
+            let is_one_word =
+                is_between_letters && !(first.is_uppercase() && end.ends_with(char::is_lowercase));
             let (likely, other) = if is_one_word { ("", "-") } else { ("-", "") };
             self.body.pop();
             self.body.push_str(likely);

@@ -17,7 +17,8 @@ const LETTER_GAP_MAX: f32 = 0.6;
 const SPACED_LETTERS_MIN: usize = 4;
 /// The accents that TeX draws as separate glyphs before their letters, and their combining forms.
 const ACCENTS: &str = "`´ˆ˜¯˘˙¨˚˝ˇ¸";
-const COMBINING_ACCENTS: &str = "\u{300}\u{301}\u{302}\u{303}\u{304}\u{306}\u{307}\u{308}\u{30a}\u{30b}\u{30c}\u{327}";
+const COMBINING_ACCENTS: &str =
+    "\u{300}\u{301}\u{302}\u{303}\u{304}\u{306}\u{307}\u{308}\u{30a}\u{30b}\u{30c}\u{327}";
 
 /// A glyph on a page. Its coordinates run along its baseline and across it.
 pub(super) struct Glyph {

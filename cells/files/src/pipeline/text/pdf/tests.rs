@@ -13,7 +13,10 @@ fn paragraphs_from_libreoffice_are_read_as_written() {
         let read = text(&std::fs::read(format!("{folder}/{name}.pdf")).unwrap()).unwrap();
         let paragraph = paragraph.replace(is_vowel_mark, "");
         assert!(read.replace('-', "").contains(&paragraph.replace('-', "")), "{paragraph} in {read}");
-        assert!(paragraph.split(' ').all(|word| read.contains(word)), "the compounds of {paragraph} in {read}");
+        assert!(
+            paragraph.split(' ').all(|word| read.contains(word)),
+            "the compounds of {paragraph} in {read}"
+        );
     }
 }
 
@@ -37,7 +40,8 @@ fn file(content: &str) -> Vec<u8> {
     let resources = dictionary! { "Font" => fonts, "XObject" => dictionary! { "Form" => form } };
     let content = Stream::new(dictionary! {}, format!("BT /Plain 10 Tf 12 TL {content} ET").into_bytes());
     let (content, pages) = (document.add_object(content), document.new_object_id());
-    let page = document.add_object(dictionary! { "Type" => "Page", "Parent" => pages, "Contents" => content });
+    let page =
+        document.add_object(dictionary! { "Type" => "Page", "Parent" => pages, "Contents" => content });
     let tree = dictionary! { "Type" => "Pages", "Kids" => vec![page.into()], "Resources" => resources };
     document.set_object(pages, tree);
     let root = document.add_object(dictionary! { "Type" => "Catalog", "Pages" => pages });
@@ -60,7 +64,10 @@ fn glyphs_become_words() {
         ("(a) Tj /Span <</ActualText (ct)>> BDC (#) Tj EMC (ion) Tj", "action"),
         ("(page) Tj ET /Form Do BT", "page stamp"),
         ("/Jis 10 Tf <4189ef> Tj /Ucs 10 Tf <8b70> ' /Unmapped 10 Tf <0041> Tj", "A会議"),
-        ("(see the infra-) Tj (structure plan now) '", "see the infrastructure plan now\nthe infra-structure plan"),
+        (
+            "(see the infra-) Tj (structure plan now) '",
+            "see the infrastructure plan now\nthe infra-structure plan",
+        ),
         ("(OPS-) Tj (1234 -) ' (5) '", "OPS-1234 - 5"),
         ("(bud-) Tj (7) ' (Header) ' (get) '", "bud-7 Header get\nbudget"),
     ] {
