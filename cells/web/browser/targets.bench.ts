@@ -1,18 +1,23 @@
 // Measures the client against its targets. `tests/benches/run browser` runs this and collects the `SAMPLE` lines.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Page } from "@playwright/test";
+import type { CDPSession, Page } from "@playwright/test";
 import { Client } from "@waggle/client";
 import { WebSocket } from "ws";
-import { importHistory, linkTo } from "../testing/archive";
+import { importHistory, importWorkspace } from "../testing/archive";
 import { type Person, Server } from "../testing/server";
 import { composer, expect, list, message, test } from "./fixtures";
 
 const SCALE = Number(process.env.WAGGLE_BENCH_SCALE);
 const REPEATS = Number(process.env.WAGGLE_BENCH_REPEATS ?? 1);
-const CHANNELS = 50;
-const HISTORY = Math.ceil(100_000 * SCALE);
-const SCROLLED_FRAMES = Math.ceil(600 * SCALE);
+const CPU_SLOWDOWN = 4;
+/** The channels that have a screenful of messages, and are switched between. */
+const BUSY_CHANNELS = 8;
+const scaled = (count: number): number => Math.max(2 * BUSY_CHANNELS, Math.ceil(count * SCALE));
+const WORKSPACES = { small: { users: scaled(30), channels: scaled(50) }, large: { users: scaled(32_000), channels: scaled(500) } };
+const HISTORY = scaled(50_000);
+/** Memory is measured after each of this many parts of the history. */
+const STAGES = 5;
 const MESSAGES_PER_S = 1000;
 const SENDERS = 4;
 const KEYS = Math.max(20, Math.ceil(100 * SCALE));
@@ -34,45 +39,65 @@ function installProbe(): void {
   Object.assign(window, { painted, firstPaint: painted("") });
 }
 
-async function firstLoad(page: Page, channel: string) {
+async function firstLoad(page: Page, devtools: CDPSession, channel: string) {
   await page.goto("about:blank");
-  await (await page.context().newCDPSession(page)).send("Network.clearBrowserCache");
+  await devtools.send("Network.clearBrowserCache");
   await page.goto(`/client/${channel}`);
   const first_paint_ms = Math.round(await page.evaluate<number>("firstPaint"));
   await expect(message(page, "🎉").last()).toBeVisible();
-  const bytes = await page.evaluate(() =>
-    performance.getEntries().reduce((sum, entry) => sum + ((entry as PerformanceResourceTiming).transferSize ?? 0), 0),
-  );
-  return { first_paint_ms, first_load_kib: Math.round(bytes / 1024) };
+  await page.waitForLoadState("networkidle");
+  const sizes = await page.evaluate((paintMs) => {
+    const all = performance.getEntries() as PerformanceResourceTiming[];
+    const kib = (some: typeof all) => Math.round(some.reduce((sum, one) => sum + (one.transferSize ?? 0), 0) / 1024);
+    const scripts = all.filter(({ name }) => /\.m?js($|\?)/.test(name));
+    return {
+      first_script_kib: kib(scripts.filter(({ startTime }) => startTime < paintMs)),
+      idle_script_kib: kib(scripts),
+      first_load_kib: kib(all),
+      requests: all.filter(({ transferSize }) => transferSize).length,
+    };
+  }, first_paint_ms);
+  return { first_paint_ms, ...sizes };
 }
 
 async function switching(page: Page, channels: string[]) {
   const times: number[] = [];
-  for (let turn = 1; turn <= 22; turn++) {
-    const click = `document.querySelector('a[href="/client/${channels[turn % 2]}"]').click()`;
-    times.push(
-      await page.evaluate(
-        `(async (start) => (${click}, await painted("in room ${turn % 2}") - start))(performance.now())`,
-      ),
-    );
-    await sleep(100);
+  for (let turn = 1; turn < 3 * BUSY_CHANNELS; turn++) {
+    const room = turn % BUSY_CHANNELS;
+    const click = `document.getElementById("sidebar-${channels[room]}").click()`;
+    times.push(await page.evaluate(`(async (start) => (${click}, await painted("in room ${room}") - start))(performance.now())`));
+    await page.evaluate(() => new Promise((done) => setTimeout(() => requestIdleCallback(done), 100)));
   }
-  // The first two turns fill the cache.
-  return { switch_ms: quantile(times.slice(2), 0.5), switch_max_ms: quantile(times.slice(2), 1) };
+  const uncached = times.splice(0, BUSY_CHANNELS - 1);
+  return { switch_uncached_ms: quantile(uncached, 0.5), switch_ms: quantile(times, 0.5), switch_max_ms: quantile(times, 1) };
 }
 
-async function scrolling(page: Page, channel: string) {
-  await page.goto(linkTo(channel, Math.ceil(HISTORY / 2)));
-  const rows_max = await list(page).evaluate(async (scroller, frames) => {
-    let rows = 0;
-    for (let frame = 0; frame < frames; frame++) {
-      scroller.scrollTop += frame < frames * 0.7 ? -700 : 700;
-      await new Promise(requestAnimationFrame);
-      rows = Math.max(rows, document.querySelectorAll("article").length);
-    }
-    return rows;
-  }, SCROLLED_FRAMES);
-  return { rows_max };
+/** Runs in the page. Drags the list to its top until a message is reached, and returns the most rows that it had. */
+async function scrollBackTo(scroller: Element, number: number): Promise<number> {
+  for (let rows = 0; ; ) {
+    scroller.scrollTop = 0;
+    await new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
+    const all = scroller.querySelectorAll("article .message-text");
+    rows = Math.max(rows, all.length);
+    if (Number(all[0]?.textContent?.match(/message (\d+)/)?.[1]) <= number) return rows;
+  }
+}
+
+/** Loads every message of the history. Heap and nodes are counted after a garbage collection. */
+async function scrolling(page: Page, devtools: CDPSession, channel: string) {
+  await page.goto(`/client/${channel}`);
+  await expect(message(page, `message ${HISTORY}`)).toBeVisible();
+  const start = performance.now();
+  const heaps: Record<string, number> = {};
+  let [rows_max, nodes_max] = [0, 0];
+  for (let stage = 0; stage <= STAGES; stage++) {
+    const passed = Math.round((HISTORY * stage) / STAGES);
+    if (passed) rows_max = Math.max(rows_max, await list(page).evaluate(scrollBackTo, HISTORY - passed + 1));
+    await devtools.send("HeapProfiler.collectGarbage");
+    heaps[`heap_kib_at_${passed}`] = Math.round((await devtools.send("Runtime.getHeapUsage")).usedSize / 1024);
+    nodes_max = Math.max(nodes_max, (await devtools.send("Memory.getDOMCounters")).nodes);
+  }
+  return { rows_max, nodes_max, ...heaps, scroll_s: Math.round((performance.now() - start) / 1000) };
 }
 
 async function typing(page: Page, server: Server, sender: Person, channel: string) {
@@ -112,40 +137,33 @@ async function typing(page: Page, server: Server, sender: Person, channel: strin
   return { messages_per_s, key_p50_ms: quantile(delays, 0.5), key_p95_ms: quantile(delays, 0.95) };
 }
 
-test("targets", async ({ visit }) => {
-  test.setTimeout(300_000);
-  const server = await Server.start([
-    "serve",
-    "--set",
-    "actors.rate_per_s=100000",
-    "--set",
-    "actors.rate_burst=100000",
-  ]);
-  try {
-    const [ada, bob] = [await server.person("ada"), await server.person("bob")];
-    const channels: string[] = [];
-    for (let room = 0; room < CHANNELS; room++) {
-      const channel = await server.channel(`room-${room}`, bob, ada);
-      let ts = "";
-      for (let line = 0; line < (room < 2 ? 60 : 1); line++) {
-        ts = await server.post(line % 3 ? bob : ada, channel, `Line *${line}* in room ${room} :tada:`);
+for (const [name, size] of Object.entries(WORKSPACES)) {
+  const report = (sample: object): void =>
+    console.log(`SAMPLE ${JSON.stringify(Object.fromEntries(Object.entries(sample).map(([key, value]) => [`${name}_${key}`, value])))}`);
+
+  test(`targets in a ${name} workspace`, async ({ visit }) => {
+    test.setTimeout(600_000);
+    const server = await Server.start(["serve", "--set", "actors.rate_per_s=100000", "--set", "actors.rate_burst=100000"]);
+    try {
+      const start = performance.now();
+      const [{ reader, writer, channels }, history] = [await importWorkspace(server, { ...size, busy: BUSY_CHANNELS }), await importHistory(server, "history", HISTORY)];
+      // Imported messages are never unread, so every fifth channel gets a new one.
+      for (let room = BUSY_CHANNELS; room < channels.length; room += 5) await server.post(writer, channels[room] ?? "", "News");
+      report({ ...size, setup_s: Math.round((performance.now() - start) / 1000) });
+      const page = await visit("/client/search", { as: reader, on: server });
+      await expect(page.locator("[data-channel^=C0ROOM]")).toHaveCount(size.channels);
+      await page.addInitScript(installProbe);
+      const devtools = await page.context().newCDPSession(page);
+      await devtools.send("Emulation.setCPUThrottlingRate", { rate: CPU_SLOWDOWN });
+      for (let repeat = 0; repeat < REPEATS; repeat++) {
+        report({ ...(await firstLoad(page, devtools, channels[0] ?? "")), ...(await switching(page, channels)) });
       }
-      await server.api(ada, "conversations.mark", { channel, ts });
-      channels.push(channel);
+      report(await scrolling(page, devtools, history));
+      // The target for typing under load applies at full speed.
+      await devtools.send("Emulation.setCPUThrottlingRate", { rate: 1 });
+      report(await typing(page, server, writer, channels.at(-1) ?? ""));
+    } finally {
+      await server.stop();
     }
-    const history = await importHistory(server, "history", HISTORY);
-    const page = await visit("/client/people", { as: ada, on: server });
-    await page.addInitScript(installProbe);
-    for (let repeat = 0; repeat < REPEATS; repeat++) {
-      const sample = {
-        ...(await firstLoad(page, channels[0] ?? "")),
-        ...(await switching(page, channels)),
-        ...(await scrolling(page, history)),
-        ...(await typing(page, server, bob, channels[2 + repeat] ?? "")),
-      };
-      console.log(`SAMPLE ${JSON.stringify(sample)}`);
-    }
-  } finally {
-    await server.stop();
-  }
-});
+  });
+}

@@ -1,8 +1,8 @@
-// Long histories, which are imported because posting them would take too long.
+// Long histories and large workspaces, which are imported because creating them would take too long.
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Server } from "./server";
+import type { Person, Server } from "./server";
 
 const FIRST_S = 1_700_000_000;
 const INTERVAL_S = 400;
@@ -28,4 +28,29 @@ export async function importHistory(server: Server, name: string, count: number)
   for (const [day, messages] of days) write(`${name}/${day}.json`, messages);
   await server.admin("import", directory);
   return id;
+}
+
+const BUSY_MESSAGES = 60;
+const BUSY_MEMBERS = 12;
+
+/** Imports users, and channels that `reader` and `writer` are in. The first `busy` channels have messages by several people. */
+export async function importWorkspace(server: Server, size: { users: number; channels: number; busy: number }): Promise<{ reader: Person; writer: Person; channels: string[] }> {
+  const directory = join(server.directory, "workspace");
+  const write = (path: string, value: unknown): void => writeFileSync(join(directory, path), JSON.stringify(value));
+  const userId = (number: number): string => `U0USER${String(number % size.users).padStart(6, "0")}`;
+  const channels = Array.from({ length: size.channels }, (_, room) => {
+    const others = Array.from({ length: room < size.busy ? BUSY_MEMBERS : 0 }, (_, n) => room * BUSY_MEMBERS + n);
+    const members = [...new Set([0, 1, ...others].map(userId))];
+    return { id: `C0ROOM${String(room).padStart(5, "0")}`, name: `room-${room}`, created: FIRST_S, members };
+  });
+  for (const [room, { name, members }] of channels.slice(0, size.busy).entries()) {
+    mkdirSync(join(directory, name), { recursive: true });
+    const line = (n: number): object => ({ type: "message", ts: `${FIRST_S + n + 1}.000100`, user: members[(n >> 1) % members.length], text: `Line *${n}* in room ${room} :tada:` });
+    write(`${name}/2023-11-14.json`, Array.from({ length: BUSY_MESSAGES }, (_, n) => line(n)));
+  }
+  write("channels.json", channels);
+  write("users.json", Array.from({ length: size.users }, (_, n) => ({ id: userId(n), name: `user${n}`, real_name: `Given Family${n}` })));
+  await server.admin("import", directory);
+  const person = async (n: number): Promise<Person> => ({ id: userId(n), name: `user${n}`, token: await server.admin("token", "create", "--user", userId(n)) });
+  return { reader: await person(0), writer: await person(1), channels: channels.map(({ id }) => id) };
 }
