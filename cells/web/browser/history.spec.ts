@@ -64,6 +64,18 @@ test("history loads in both directions from a permalink, without jumps", async (
   await say(page, "Sending returns to the end");
   await expect(message(page, "Sending returns to the end")).toBeInViewport();
 
+  await page.goto(linkTo(channel, 500));
+  await numbered(page, 500).focus();
+  for (const key of ["PageUp", "PageUp", "PageUp", "ArrowDown"]) await page.keyboard.press(key);
+  await expect(numbered(page, 471)).toBeFocused();
+  await expect(numbered(page, 471)).toBeInViewport();
+  await list(page).evaluate((scroller) => scroller.scrollBy(0, 3000));
+  await expect(numbered(page, 472)).toHaveCount(0);
+  await page.keyboard.press("ArrowDown");
+  await expect(numbered(page, 472)).toBeInViewport();
+  await page.keyboard.press("End");
+  await expect(message(page, "Sending returns to the end")).toBeFocused();
+
   await page.goto(linkTo(channel, 1));
   await expect(page.getByRole("heading", { name: "Welcome to #chronicle" })).toBeInViewport();
   await page.goto("/client/C0000000404");

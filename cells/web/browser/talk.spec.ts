@@ -140,7 +140,7 @@ test("unread counts, notifications and read state are shared by devices", async 
   await expect(sidebarLink(laptop, name)).toHaveAccessibleName(name);
   await act(phone, "For @Ada", "More actions", "Mark unread");
   await expect(sidebarLink(laptop, `${name} 1 unread`)).toBeVisible();
-  await sidebarLink(laptop, "Mentions").click();
+  await sidebarLink(laptop, "Activity").click();
   await expect(laptop.locator("article .message-text")).toHaveText(["For @Ada"]);
   const other = await visit("/client/people", { as: bob });
   await expect(sidebarLink(laptop, "online Bob")).toBeVisible();

@@ -207,3 +207,14 @@ test("groups an author's messages until a pause, another author, a new day or th
   assert.deepEqual(having("startsDay"), ["40", "60"]);
   assert.deepEqual(having("startsUnread"), ["49"]);
 });
+
+test("an excerpt gets the changes since its request, and no other message", async (t) => {
+  const page = await Page.open(t);
+  const since = page.app.eventCount();
+  await page.deliver(GENERAL, edited(10, "fixed"), posted(20, "other"));
+  const excerpt = new page.app.Excerpt(GENERAL, 0, [{ us: 10, user: BOB, kind: "plain", text: "typo" }]);
+  excerpt.watch(since);
+  assert.deepEqual(texts(excerpt), ["fixed"]);
+  await page.deliver(GENERAL, deleted(10), posted(30, "later"));
+  assert.deepEqual(texts(excerpt), []);
+});

@@ -100,3 +100,48 @@ test("a joined channel counts from the join, and a left one counts nothing", asy
   await page.deliver(MY_LOG, { conversationLeft: { channel } });
   assert.deepEqual(counts(page, channel), { unread: 0, mentions: 0 });
 });
+
+const deletion = (n: number, countable: number, more: EventBody = {}): EventBody => ({ deleted: { targetUs: String(n * 10) }, countable: String(countable), ...more });
+
+test("a deleted message leaves no count, and a deleted reply or read message takes none away", async (t) => {
+  const page = await Page.open(t);
+  const all = { broadcast: "1" };
+  await page.deliver(GENERAL, nth(1), nth(2, { sender: ME }), nth(3), nth(4, all));
+  await page.deliver(GENERAL, nth(5, { ...all, countable: "4", posted: { threadUs: "10" } }));
+  await page.deliver(GENERAL, deletion(5, 4, all), deletion(1, 4, all));
+  assert.deepEqual(counts(page), { unread: 2, mentions: 1 });
+  await page.deliver(GENERAL, deletion(4, 4, all));
+  await page.deliver(MY_LOG, mention(40));
+  assert.deepEqual(counts(page), { unread: 1, mentions: 0 });
+});
+
+test("asks once about deleted messages that it never received, and subtracts none twice", async (t) => {
+  const page = await Page.open(t, { conversations: [{ id: GENERAL, seq: 0, countable: 3 }] });
+  const answer = t.mock.fn(() => ({ channels: [{ id: GENERAL, seq: 4, countable: 4, read_countable: 3 }] }));
+  page.methods["conversations.counts"] = answer;
+  await page.deliver(GENERAL, nth(4), deletion(1, 4), deletion(2, 4));
+  await page.advance(1000);
+  await page.deliver(GENERAL, deletion(4, 4));
+  await page.advance(1000);
+  assert.deepEqual([counts(page).unread, answer.mock.callCount()], [1, 1]);
+});
+
+test("a mention in a reply does not count for the conversation, whichever event is first", async (t) => {
+  const page = await Page.open(t);
+  const reply = { countable: "0", posted: { threadUs: "5" } };
+  await page.deliver(MY_LOG, mention(10));
+  await page.deliver(GENERAL, nth(1, reply), nth(2, reply));
+  await page.deliver(MY_LOG, mention(20));
+  assert.deepEqual(counts(page), { unread: 0, mentions: 0 });
+});
+
+test("posts, @channel and joins cause no request, and notify no reader of another conversation", async (t) => {
+  const page = await Page.open(t);
+  await page.advance(1000);
+  const other = () => page.app.trackCounts(page.app.ensureConversation(DIRECT));
+  const [before, request] = [other(), t.mock.fn(() => ({}))];
+  for (const name of ["inbox.counts", "conversations.counts", "conversations.info"]) page.methods[name] = request;
+  await page.deliver(GENERAL, { joined: { user: "UNEW" } }, nth(1), nth(2, { broadcast: "1" }));
+  await page.advance(1000);
+  assert.deepEqual([other(), request.mock.callCount()], [before, 0]);
+});
