@@ -47,7 +47,9 @@ test("a reply is unread on every device until it is read on one", async ({ serve
   await expectBadge([a, b], "Threads");
   await expect(cards(b)).not.toContainText("One more thing");
 
-  await message(a, "Friday").getByRole("link", { name: /4 replies/ }).click();
+  await message(a, "Friday")
+    .getByRole("link", { name: /4 replies/ })
+    .click();
   await a.locator("article", { hasText: "Support knows" }).press("u");
   await expect(cards(b)).toContainText("2 new replies");
   await reply("Still there?");
@@ -63,7 +65,8 @@ test("a reply is unread on every device until it is read on one", async ({ serve
   await expect(cards(b)).toHaveCount(0);
 
   await a.setViewportSize({ width: 1280, height: 1400 });
-  for (let n = 1; n <= 11; n++) await server.post(bob, channel, "Answer", { thread_ts: await server.post(ada, channel, `Question ${n}.`) });
+  for (let n = 1; n <= 11; n++)
+    await server.post(bob, channel, "Answer", { thread_ts: await server.post(ada, channel, `Question ${n}.`) });
   await expectBadge([a, b], "Threads", "9+ unread");
   await expect(a.locator(".thread-summary .new-count")).toHaveCount(11);
   await expect(cards(b).first()).toContainText("Question 11.");
@@ -75,7 +78,10 @@ test("a reply is unread on every device until it is read on one", async ({ serve
 
 test("Activity and Unreads leave out what is deleted, muted or no longer visible", async ({ server, visit }) => {
   const { ada, bob, channel, name } = await team(server);
-  const [noisy, other] = [await server.channel(`noisy-${ada.name}`, bob, ada), await server.channel(`other-${ada.name}`, bob, ada)];
+  const [noisy, other] = [
+    await server.channel(`noisy-${ada.name}`, bob, ada),
+    await server.channel(`other-${ada.name}`, bob, ada),
+  ];
   await server.api(ada, "users.prefs.set", { prefs: { muted_channels: noisy, highlight_words: "invoice" } });
   const timestamp = await server.post(ada, channel, "The new logo is ready");
   const mistake = await server.post(bob, channel, `Wrong room, <@${ada.id}>`);
@@ -136,7 +142,10 @@ test("a message that is marked unread stays so, and receipts follow the setting"
   await expect(seen).toBeVisible();
 
   await button(a, /^Account/).click();
-  await a.getByRole("menuitem", { name: /Preferences|Settings/i }).first().click();
+  await a
+    .getByRole("menuitem", { name: /Preferences|Settings/i })
+    .first()
+    .click();
   await button(a, "Preferences").click();
   await a.getByLabel("Read receipts").uncheck();
   await expect.poll(async () => (await server.api(ada, "users.prefs.get")).prefs.read_receipts).toBe(false);

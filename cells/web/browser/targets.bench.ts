@@ -14,7 +14,10 @@ const CPU_SLOWDOWN = 4;
 /** The channels that have a screenful of messages, and are switched between. */
 const BUSY_CHANNELS = 8;
 const scaled = (count: number): number => Math.max(2 * BUSY_CHANNELS, Math.ceil(count * SCALE));
-const WORKSPACES = { small: { users: scaled(30), channels: scaled(50) }, large: { users: scaled(32_000), channels: scaled(500) } };
+const WORKSPACES = {
+  small: { users: scaled(30), channels: scaled(50) },
+  large: { users: scaled(32_000), channels: scaled(500) },
+};
 const HISTORY = scaled(50_000);
 /** Memory is measured after each of this many parts of the history. */
 const STAGES = 5;
@@ -65,11 +68,17 @@ async function switching(page: Page, channels: string[]) {
   for (let turn = 1; turn < 3 * BUSY_CHANNELS; turn++) {
     const room = turn % BUSY_CHANNELS;
     const click = `document.getElementById("sidebar-${channels[room]}").click()`;
-    times.push(await page.evaluate(`(async (start) => (${click}, await painted("in room ${room}") - start))(performance.now())`));
+    times.push(
+      await page.evaluate(`(async (start) => (${click}, await painted("in room ${room}") - start))(performance.now())`),
+    );
     await page.evaluate(() => new Promise((done) => setTimeout(() => requestIdleCallback(done), 100)));
   }
   const uncached = times.splice(0, BUSY_CHANNELS - 1);
-  return { switch_uncached_ms: quantile(uncached, 0.5), switch_ms: quantile(times, 0.5), switch_max_ms: quantile(times, 1) };
+  return {
+    switch_uncached_ms: quantile(uncached, 0.5),
+    switch_ms: quantile(times, 0.5),
+    switch_max_ms: quantile(times, 1),
+  };
 }
 
 /** Runs in the page. Drags the list to its top until a message is reached, and returns the most rows that it had. */
@@ -139,16 +148,28 @@ async function typing(page: Page, server: Server, sender: Person, channel: strin
 
 for (const [name, size] of Object.entries(WORKSPACES)) {
   const report = (sample: object): void =>
-    console.log(`SAMPLE ${JSON.stringify(Object.fromEntries(Object.entries(sample).map(([key, value]) => [`${name}_${key}`, value])))}`);
+    console.log(
+      `SAMPLE ${JSON.stringify(Object.fromEntries(Object.entries(sample).map(([key, value]) => [`${name}_${key}`, value])))}`,
+    );
 
   test(`targets in a ${name} workspace`, async ({ visit }) => {
     test.setTimeout(600_000);
-    const server = await Server.start(["serve", "--set", "actors.rate_per_s=100000", "--set", "actors.rate_burst=100000"]);
+    const server = await Server.start([
+      "serve",
+      "--set",
+      "actors.rate_per_s=100000",
+      "--set",
+      "actors.rate_burst=100000",
+    ]);
     try {
       const start = performance.now();
-      const [{ reader, writer, channels }, history] = [await importWorkspace(server, { ...size, busy: BUSY_CHANNELS }), await importHistory(server, "history", HISTORY)];
+      const [{ reader, writer, channels }, history] = [
+        await importWorkspace(server, { ...size, busy: BUSY_CHANNELS }),
+        await importHistory(server, "history", HISTORY),
+      ];
       // Imported messages are never unread, so every fifth channel gets a new one.
-      for (let room = BUSY_CHANNELS; room < channels.length; room += 5) await server.post(writer, channels[room] ?? "", "News");
+      for (let room = BUSY_CHANNELS; room < channels.length; room += 5)
+        await server.post(writer, channels[room] ?? "", "News");
       report({ ...size, setup_s: Math.round((performance.now() - start) / 1000) });
       const page = await visit("/client/search", { as: reader, on: server });
       await expect(page.locator("[data-channel^=C0ROOM]")).toHaveCount(size.channels);

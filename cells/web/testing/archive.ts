@@ -34,7 +34,10 @@ const BUSY_MESSAGES = 60;
 const BUSY_MEMBERS = 12;
 
 /** Imports users, and channels that `reader` and `writer` are in. The first `busy` channels have messages by several people. */
-export async function importWorkspace(server: Server, size: { users: number; channels: number; busy: number }): Promise<{ reader: Person; writer: Person; channels: string[] }> {
+export async function importWorkspace(
+  server: Server,
+  size: { users: number; channels: number; busy: number },
+): Promise<{ reader: Person; writer: Person; channels: string[] }> {
   const directory = join(server.directory, "workspace");
   const write = (path: string, value: unknown): void => writeFileSync(join(directory, path), JSON.stringify(value));
   const userId = (number: number): string => `U0USER${String(number % size.users).padStart(6, "0")}`;
@@ -45,12 +48,27 @@ export async function importWorkspace(server: Server, size: { users: number; cha
   });
   for (const [room, { name, members }] of channels.slice(0, size.busy).entries()) {
     mkdirSync(join(directory, name), { recursive: true });
-    const line = (n: number): object => ({ type: "message", ts: `${FIRST_S + n + 1}.000100`, user: members[(n >> 1) % members.length], text: `Line *${n}* in room ${room} :tada:` });
-    write(`${name}/2023-11-14.json`, Array.from({ length: BUSY_MESSAGES }, (_, n) => line(n)));
+    const line = (n: number): object => ({
+      type: "message",
+      ts: `${FIRST_S + n + 1}.000100`,
+      user: members[(n >> 1) % members.length],
+      text: `Line *${n}* in room ${room} :tada:`,
+    });
+    write(
+      `${name}/2023-11-14.json`,
+      Array.from({ length: BUSY_MESSAGES }, (_, n) => line(n)),
+    );
   }
   write("channels.json", channels);
-  write("users.json", Array.from({ length: size.users }, (_, n) => ({ id: userId(n), name: `user${n}`, real_name: `Given Family${n}` })));
+  write(
+    "users.json",
+    Array.from({ length: size.users }, (_, n) => ({ id: userId(n), name: `user${n}`, real_name: `Given Family${n}` })),
+  );
   await server.admin("import", directory);
-  const person = async (n: number): Promise<Person> => ({ id: userId(n), name: `user${n}`, token: await server.admin("token", "create", "--user", userId(n)) });
+  const person = async (n: number): Promise<Person> => ({
+    id: userId(n),
+    name: `user${n}`,
+    token: await server.admin("token", "create", "--user", userId(n)),
+  });
   return { reader: await person(0), writer: await person(1), channels: channels.map(({ id }) => id) };
 }

@@ -81,7 +81,9 @@ export function ActivityPage({ section }: Route): JSX.Element {
     const fresh = page.items.filter(({ ts }) => toUs(ts) > toUs(page.last_read));
     visit.readUs = Math.min(visit.readUs, toUs(page.last_read));
     for (const item of fresh) if (!item.is_unread) visit.readElsewhere.add(keyOf(item));
-    setUnmarked(cursor || types || !(fresh[0] || page.items.some((item) => item.is_unread)) ? undefined : page.items[0]);
+    setUnmarked(
+      cursor || types || !(fresh[0] || page.items.some((item) => item.is_unread)) ? undefined : page.items[0],
+    );
     const isNew = (item: Item): boolean =>
       item.is_unread || (toUs(item.ts) > visit.readUs && !visit.readElsewhere.has(keyOf(item)));
     return {

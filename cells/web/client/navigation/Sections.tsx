@@ -3,7 +3,7 @@
 import { untracked, useComputed } from "@preact/signals";
 import { BellOff, ChevronDown, Ellipsis, Pencil, Plus } from "lucide";
 import type { JSX } from "preact";
-import { useLayoutEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { ConversationIcon } from "../screens/ConversationIcon";
 import { CreateChannel } from "../screens/channels";
 import { NewMessage } from "../screens/people";
@@ -21,6 +21,9 @@ import { reporting, show } from "../ui/overlay";
 import { accepts, isShown, showConversationMenu, showSectionMenu } from "./menus";
 import { capped } from "./PageLinks";
 import { UserStatus } from "./UserStatus";
+
+const ROWS_PER_STEP = 40;
+const STEP_WAIT_MAX_MS = 200;
 
 let dragged: { channel?: string; section?: string } = {};
 const rowLink = (id: string): HTMLElement | null => document.getElementById(`sidebar-${id}`);
@@ -106,6 +109,18 @@ function dropAction(target: Section): (() => Promise<unknown>) | undefined {
   return section && section !== target.id ? () => moveSection(section, target.id) : undefined;
 }
 
+/** Returns how many rows to render. A long section fills in idle time, so that it does not delay the first screen. */
+function useRenderedCount(channels: string[]): number {
+  const [count, setCount] = useState(() => channels.indexOf(route.peek().channel ?? "") + ROWS_PER_STEP);
+  useEffect(() => {
+    const step = (): void => setCount(count + ROWS_PER_STEP);
+    if (count >= channels.length) setCount(Infinity);
+    else if ("requestIdleCallback" in window) requestIdleCallback(step, { timeout: STEP_WAIT_MAX_MS });
+    else setTimeout(step);
+  }, [count]);
+  return count;
+}
+
 function SectionList({ section }: { section: Section }): JSX.Element {
   const { id, name, channels } = section;
   const [isCollapsed, setCollapsed] = useState(() => Boolean(load(`collapsed:${id}`)));
@@ -128,7 +143,8 @@ function SectionList({ section }: { section: Section }): JSX.Element {
     setOver(event.type === "dragover");
     if (event.type === "drop") reporting(action());
   };
-  const rows = untracked(() => channels.flatMap((channel) => conversation(channel) ?? []));
+  const count = useRenderedCount(channels);
+  const rows = untracked(() => channels.slice(0, count).flatMap((channel) => conversation(channel) ?? []));
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the menus do the same for keyboards.
     <div

@@ -101,7 +101,11 @@ test("a joined channel counts from the join, and a left one counts nothing", asy
   assert.deepEqual(counts(page, channel), { unread: 0, mentions: 0 });
 });
 
-const deletion = (n: number, countable: number, more: EventBody = {}): EventBody => ({ deleted: { targetUs: String(n * 10) }, countable: String(countable), ...more });
+const deletion = (n: number, countable: number, more: EventBody = {}): EventBody => ({
+  deleted: { targetUs: String(n * 10) },
+  countable: String(countable),
+  ...more,
+});
 
 test("a deleted message leaves no count, and a deleted reply or read message takes none away", async (t) => {
   const page = await Page.open(t);
