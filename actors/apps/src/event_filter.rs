@@ -8,6 +8,7 @@ use actors_context::app_registry::{APP, app_settings, domain_of, is_uninstalled}
 use actors_conversations::user_events;
 use actors_model::command::EventContext;
 use actors_model::login::Login;
+use actors_model::message_text::MessageText;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
 use actors_slack::json::stored::StoredJson;
@@ -305,8 +306,12 @@ fn app_mention(message: &Object, bot: &str) -> Option<Object> {
     let text = |key| message.get(key).and_then(Value::as_str).unwrap_or_default();
     let is_post =
         ["", "bot_message", "me_message", "thread_broadcast", "file_share"].contains(&text("subtype"));
-    let is_named = text("text").contains(&format!("<@{bot}>"));
-    if text("type") != "message" || !is_post || !is_named || text("user") == bot {
+    let json = |key| message.get(key).unwrap_or(&Value::Null);
+    let is_named = || {
+        let all = MessageText::of_json(text("text"), json("blocks"), json("attachments"));
+        all.named_users().any(|user| user.as_str() == bot)
+    };
+    if text("type") != "message" || !is_post || text("user") == bot || !is_named() {
         return None;
     }
     let mut mention = message.clone();
@@ -406,6 +411,7 @@ mod tests {
         let version = |message| app_mention(&object(message), "U1").is_some();
         let message = json!({ "type": "message", "user": "U2", "text": "<@U1> hi" });
         assert!(version(message.clone()));
+        assert!(version(json!({ "type": "message", "text": "Alert", "attachments": [{ "text": "<@U1|bot>" }] })));
         for (key, value) in [
             ("text", "<@U11> hi"),
             ("user", "U1"),

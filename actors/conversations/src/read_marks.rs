@@ -4,7 +4,7 @@
 use actors_channel::overload::{OVERLOADED, Shed};
 use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_model::conversation::mentions_everyone;
+use actors_model::message_text::Mentions;
 use actors_model::login::Login;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
 use proto::id::ConversationId;
@@ -70,9 +70,9 @@ async fn counts_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<(
         range.to_us = last.us.saturating_sub(1);
         left = left.saturating_sub(shown.len() as u64);
         for message in shown.iter().filter(|message| is_countable(message)) {
-            let text = message.content.as_ref().map_or("", |content| content.text.as_str());
+            let mentions = message.content.as_ref().map(Mentions::of).unwrap_or_default();
             countable = countable.saturating_sub(1);
-            broadcast = broadcast.saturating_sub(u64::from(mentions_everyone(text)));
+            broadcast = broadcast.saturating_sub(u64::from(mentions.is_broadcast()));
         }
     }
     Ok((countable, broadcast))

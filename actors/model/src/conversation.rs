@@ -289,9 +289,7 @@ pub fn check_content(content: &Content, limits: &ConversationLimits) -> Result<(
 
 /// Returns whether a text mentions everyone: `<!channel>`, `<!here>` or `<!everyone>`.
 pub fn mentions_everyone(text: &str) -> bool {
-    let is_mark =
-        |at: usize| ["<!channel", "<!here", "<!everyone"].iter().any(|mark| text[at..].starts_with(mark));
-    memchr::memchr_iter(b'<', text.as_bytes()).any(is_mark)
+    crate::message_text::Mentions::in_markup([text]).is_broadcast()
 }
 
 #[cfg(test)]

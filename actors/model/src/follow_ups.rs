@@ -3,6 +3,7 @@
 
 use crate::command::{Command, Operation};
 use crate::item_table::PutCondition;
+use crate::message_text::Mentions;
 use actors_store::LogId;
 use proto::id::{self, ChannelId, ConversationId, UserId};
 use proto::refusal::Refusal;
@@ -13,7 +14,6 @@ use proto::v1::{
     Content, ConversationAdded, ConversationKind, Created, Event, FellDue, ItemKept, ItemKind, ItemRow,
     Posted, Reminder, Scheduled, Settled,
 };
-use std::collections::BTreeSet;
 
 /// Maximum number of users that one message can mention by name. Further mentions are ignored.
 pub const MENTIONS_MAX: usize = 50;
@@ -212,13 +212,11 @@ fn mentions(
     posted: &Posted,
     is_member: impl Fn(&UserId) -> bool,
 ) -> Vec<(LogId, Command)> {
-    let text = posted.content.as_ref().map_or("", |content| content.text.as_str());
-    let users = mentioned(text);
+    let users = posted.content.as_ref().map(Mentions::of).unwrap_or_default().users;
     if users.is_empty() {
         return Vec::new();
     }
-    let users = users.into_iter().filter(|user| *user != event.sender);
-    let members = users.filter_map(|user| UserId::parse(user).ok()).filter(|user| is_member(user));
+    let members = users.into_iter().filter(|user| user.as_str() != event.sender && is_member(user));
     // A user's state does not show whether a mention was already recorded, so deduplication relies on the key.
     let key = timestamped_key(&format!("mention:{channel}:{}", event.seq), event);
     let verb = Operation::NoteMention { channel: channel.clone(), target_us: event.us };
@@ -239,18 +237,6 @@ fn timestamped_key(name: &str, event: &Event) -> String {
         0x8000 | (high >> 16 & 0x3fff),
         low & 0xffff_ffff_ffff
     )
-}
-
-/// Returns the users that a text mentions as `<@U…>` or `<@U…|name>`.
-fn mentioned(text: &str) -> BTreeSet<&str> {
-    let from_first_reference = &text[memchr::memchr(b'<', text.as_bytes()).unwrap_or(text.len())..];
-    from_first_reference
-        .split("<@")
-        .skip(1)
-        .filter_map(|rest| rest.split_once('>'))
-        .map(|(inside, _)| inside.split('|').next().unwrap_or(inside))
-        .take(MENTIONS_MAX)
-        .collect()
 }
 
 #[cfg(test)]
@@ -283,14 +269,15 @@ mod tests {
 
     #[test]
     fn users_are_mentioned_by_id_each_once() {
-        let found = |text| mentioned(text).into_iter().collect::<Vec<_>>();
+        let found = |text: &str| Vec::from_iter(Mentions::in_markup([text]).users.iter().map(UserId::to_string));
         assert_eq!(found("hi <@U1>, <@U2|bob> and <@U1>"), ["U1", "U2"]);
         assert_eq!(found("<@U1><@U2>"), ["U1", "U2"]);
-        assert_eq!(found("<@> <@|x>"), [""], "an empty id, which later fails to parse as a user");
+        assert!(found("<@> <@|x>").is_empty());
+        assert_eq!(found(&format!("{}<@U2>", "<@U1>".repeat(80))), ["U1", "U2"]);
         assert_eq!(found("no @U1, no <#C1>, no <!here>, no <@U1"), Vec::<&str>::new());
         assert_eq!(found("<@U1 <@U2>"), ["U2"]);
         let many: String = (0..80).map(|number| format!("<@U{number:04}>")).collect();
-        assert_eq!(mentioned(&many).len(), MENTIONS_MAX);
+        assert_eq!(found(&many).len(), MENTIONS_MAX);
     }
 
     #[test]

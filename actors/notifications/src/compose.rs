@@ -1,10 +1,11 @@
 //! Writes the text of emails and push messages. Names and messages are plain text in both.
 
-use super::facts::{mentioned_users, plain_text};
+use super::facts::usergroup;
 use super::transport::Mail;
 use super::unread::Unread;
 use super::{Notifier, logs, unsubscribe};
 use actors_context::Context;
+use actors_model::message_text::{Mentions, MessageText, plain};
 use actors_slack::json::real_name;
 use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
@@ -59,7 +60,11 @@ async fn show(
 ) -> Result<Shown, StoreError> {
     let Unread { channel, channel_name, row } = unread;
     let content = row.content.clone().unwrap_or_default();
-    let mut users = mentioned_users(&content.text);
+    let Mentions { mut users, groups, .. } = Mentions::of(&content);
+    for id in groups {
+        let group = usergroup(context, workspace, &id).await?;
+        names.extend(group.map(|group| (id, one_line(&group.handle))));
+    }
     users.extend(UserId::parse(&row.sender).ok());
     for user in users {
         if !names.contains_key(user.as_str()) {
@@ -75,8 +80,9 @@ async fn show(
     if let Some(name) = channel_name {
         heading = format!("{heading} in #{}", one_line(name));
     }
+    let preview = MessageText::of(&content).preview();
     let text = match content.files.iter().find(|file| !file.deleted) {
-        _ if !content.text.is_empty() => plain_text(&content.text, names),
+        _ if !preview.is_empty() => plain(&preview, names),
         Some(file) => format!("Shared the file {}", file.name),
         None => "Sent an attachment".to_owned(),
     };

@@ -3,12 +3,13 @@
 //! With it, a message that concerns nobody needs no read per member. The directory has a log of its own, whose tail
 //! shows whether a cached copy is current.
 
-use super::facts::{Facts, tokens};
+use super::facts::Facts;
 use super::prefs::Prefs;
 use super::{devices, logs, run_all};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
+use actors_model::words::keyword::Keyword;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use futures::{FutureExt, TryFutureExt};
 use proto::id::{UserId, WorkspaceId};
@@ -33,7 +34,7 @@ pub(super) struct Directory {
     pub(super) push_since_us: Option<Micros>,
     pub(super) devices: BTreeMap<UserId, Vec<ListenerDevice>>,
     /// The users' keywords by their first token.
-    keywords: BTreeMap<String, Vec<(UserId, Vec<String>)>>,
+    keywords: BTreeMap<String, Vec<(UserId, Keyword)>>,
     everywhere: Vec<UserId>,
     by_channel: BTreeMap<String, Vec<UserId>>,
 }
@@ -59,8 +60,8 @@ impl Directory {
     }
 
     fn add(&mut self, user: UserId, listener: Listener) {
-        for keyword in listener.keywords.iter().map(|keyword| tokens(keyword)) {
-            let first = keyword.first().cloned().unwrap_or_default();
+        for keyword in listener.keywords.iter().map(|keyword| Keyword::new(keyword)) {
+            let first = keyword.key().to_owned();
             self.keywords.entry(first).or_default().push((user.clone(), keyword));
         }
         for channel in listener.channels {
@@ -82,10 +83,10 @@ impl Directory {
             users.extend(self.by_channel.get(shown.channel.as_str()).into_iter().flatten().cloned());
         }
         for facts in messages.iter().filter(|_| !self.keywords.is_empty()) {
-            let distinct: BTreeSet<&String> = facts.tokens().iter().collect();
+            let distinct: BTreeSet<&str> = facts.text().keys().collect();
             let keywords = distinct.into_iter().filter_map(|token| self.keywords.get(token)).flatten();
             users.extend(
-                keywords.filter(|(_, keyword)| facts.contains(keyword)).map(|(user, _)| user.clone()),
+                keywords.filter(|(_, keyword)| facts.text().contains(keyword)).map(|(user, _)| user.clone()),
             );
         }
         users

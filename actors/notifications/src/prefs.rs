@@ -1,10 +1,11 @@
 //! A user's notification settings, which are values of `users.prefs.set` under Slack's names, and the rule that decides
 //! whether a message notifies the user. An invalid setting has its default.
 
-use super::facts::{Facts, tokens};
+use super::facts::Facts;
 use super::logs;
 use actors_channel::channel::load;
 use actors_context::Context;
+use actors_model::words::keyword::Keyword;
 use actors_store::{READ_ROWS_MAX, StoreError};
 use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
@@ -68,8 +69,8 @@ struct QuietHours {
 pub struct Prefs {
     level: Level,
     channels: BTreeMap<String, ChannelPrefs>,
-    /// Each keyword, and its tokens.
-    keywords: Vec<(String, Vec<String>)>,
+    /// Each keyword, as written and as analysed.
+    keywords: Vec<(String, Keyword)>,
     ignores_threads: bool,
     quiet_hours: Option<QuietHours>,
     /// Whether the user has turned email off.
@@ -149,7 +150,7 @@ impl Prefs {
             return;
         }
         if self.keywords.len() < KEYWORDS_MAX && keyword.chars().count() <= KEYWORD_CHARS_MAX {
-            self.keywords.push((keyword.to_owned(), tokens(keyword)));
+            self.keywords.push((keyword.to_owned(), Keyword::new(keyword)));
         } else {
             self.problems
                 .push(format!("only {KEYWORDS_MAX} keywords of up to {KEYWORD_CHARS_MAX} characters notify"));
@@ -168,7 +169,7 @@ impl Prefs {
             || (facts.is_broadcast && !channel.ignores_broadcasts)
             || (facts.followers.contains(user) && !self.ignores_threads)
             || (facts.is_in_channel && level == Level::Everything)
-            || self.keywords.iter().any(|(_, keyword)| facts.contains(keyword))
+            || self.keywords.iter().any(|(_, keyword)| facts.text().contains(keyword))
     }
 
     /// Returns the summary for the workspace's directory, without devices.

@@ -288,7 +288,7 @@ fn new_post(event: &Event, floor_us: Micros) -> Option<MessageRow> {
     (!event.past && event.us >= floor_us).then(|| MessageRow {
         us: event.us,
         sender: event.sender.clone(),
-        content: Some(proto::v1::Content { text: content.text.clone(), ..Default::default() }),
+        content: Some(content.clone()),
         thread_us: posted.thread_us,
         reply_broadcast: posted.reply_broadcast,
         ..MessageRow::default()

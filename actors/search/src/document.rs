@@ -2,20 +2,17 @@
 
 use crate::{stems, words};
 use actors_model::markup;
-use actors_model::nesting::{STORED_DEPTH_MAX, flattened};
+use actors_model::message_text::MessageText;
 use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::{Content, MessageKind, MessageRow};
-use serde_json::Value;
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 /// Maximum number of a message's words that are searchable.
 const WORDS_MAX: usize = 100_000;
 /// The word between separate parts of a message. No query contains it, so no phrase spans two parts.
 const SEPARATOR: &str = "|";
-/// The fields of blocks and attachments whose strings are shown to readers.
-const SHOWN_FIELDS: [&str; 8] =
-    ["text", "title", "pretext", "footer", "author_name", "alt_text", "url", "title_link"];
 
 /// The tags of documents. A tag is matched exactly.
 pub mod tag {
@@ -80,7 +77,11 @@ impl Document {
         let content =
             row.content.as_ref().filter(|content| !content.redacted && row.kind() == MessageKind::Plain)?;
         let thread_us = if row.thread_us == 0 && row.reply_count > 0 { row.us } else { row.thread_us };
-        let mut document = Self::of_parts(channel, row.us, &row.sender, &parts(content));
+        let text = MessageText::of(content);
+        let mut document = Self::of_parts(channel, row.us, &row.sender, &parts(&text, content));
+        // Literal text and link previews can look like mentions.
+        let named: BTreeSet<String> = text.named_users().map(|user| user.to_string()).collect();
+        document.tags.retain(|tag| tag.strip_prefix("mention:").is_none_or(|user| named.contains(user)));
         if thread_us != 0 {
             document.thread_us = thread_us;
             document.tags.extend([tag::THREADED.to_owned(), tag::thread(channel, thread_us)]);
@@ -134,53 +135,13 @@ pub(crate) fn with_channel_names(text: &str) -> Cow<'_, str> {
 }
 
 /// Returns the texts that a reader sees in a message.
-fn parts(content: &Content) -> Vec<String> {
-    let mut parts = vec![markup::unescaped(&content.text)];
-    for json in [&content.blocks, &content.attachments].into_iter().filter(|json| !json.is_empty()) {
-        let json = flattened(json, STORED_DEPTH_MAX);
-        collect_texts(&serde_json::from_str(&json).unwrap_or_default(), &mut parts);
-    }
+fn parts(text: &MessageText<'_>, content: &Content) -> Vec<String> {
+    let mut parts: Vec<String> = text.searchable().map(markup::unescaped).collect();
     for file in content.files.iter().filter(|file| !file.deleted) {
         parts.extend([file.name.clone(), file.title.clone(), file.alt_text.clone()]);
     }
     parts.retain(|part| !part.is_empty());
     parts
-}
-
-fn collect_texts(value: &Value, parts: &mut Vec<String>) {
-    match value {
-        Value::Array(values) => values.iter().for_each(|value| collect_texts(value, parts)),
-        // The spans of a rich-text paragraph form one text.
-        Value::Object(fields) if fields.get("type").is_some_and(|kind| kind == "rich_text_section") => {
-            let spans = value["elements"].as_array().into_iter().flatten();
-            parts.push(spans.map(span_text).collect());
-        }
-        Value::Object(fields) => {
-            // An attachment's field shows its value. A button's or option's value is hidden.
-            let shows_value = fields.get("title").is_some_and(Value::is_string);
-            for (name, value) in fields {
-                match value {
-                    Value::String(text)
-                        if SHOWN_FIELDS.contains(&name.as_str()) || (shows_value && name == "value") =>
-                    {
-                        parts.push(markup::unescaped(text));
-                    }
-                    _ => collect_texts(value, parts),
-                }
-            }
-        }
-        _ => {}
-    }
-}
-
-fn span_text(span: &Value) -> String {
-    let field = |name: &str| span[name].as_str().unwrap_or_default();
-    match field("type") {
-        "user" => format!("<@{}>", field("user_id")),
-        "link" => format!("{} {} ", field("url"), field("text")),
-        "emoji" => format!(":{}:", field("name")),
-        _ => field("text").to_owned(),
-    }
 }
 
 #[cfg(test)]

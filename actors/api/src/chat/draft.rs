@@ -89,7 +89,7 @@ impl Draft {
             None => None,
         };
         let of = |name| args::text(&call.args, name).unwrap_or_default();
-        let draft = Self {
+        let mut draft = Self {
             text,
             blocks: list_argument(&call.args, &BLOCKS, limits.json_bytes_max)?,
             attachments: list_argument(&call.args, &ATTACHMENTS, limits.json_bytes_max)?,
@@ -101,6 +101,8 @@ impl Draft {
         if draft.text.is_none() && draft.blocks.is_none() && draft.attachments.is_none() {
             return Err(Failure::named("no_text"));
         }
+        link_names::linkify_list(call, &mut draft.blocks).await?;
+        link_names::linkify_list(call, &mut draft.attachments).await?;
         Ok(draft)
     }
 

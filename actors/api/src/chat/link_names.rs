@@ -6,6 +6,7 @@ use actors_model::names;
 use actors_slack::failure::Failure;
 use proto::v1::Usergroup;
 use proto::v1::item_row::What;
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// Maximum number of distinct names looked up per text. Further names are left unchanged.
@@ -22,22 +23,62 @@ enum TextSegment<'a> {
     Url(&'a str),
 }
 
+fn is_requested(call: &Call) -> Result<bool, Failure> {
+    Ok(args::text(&call.args, "parse").is_some_and(|parse| parse == "full") || args::flag(&call.args, "link_names", false)?)
+}
+
 /// Returns the text with names linked as the call's arguments request.
-pub(super) async fn linkify(call: &Call, text: String) -> Result<String, Failure> {
-    let is_full = args::text(&call.args, "parse").is_some_and(|parse| parse == "full");
-    if !is_full && !args::flag(&call.args, "link_names", false)? {
-        return Ok(text);
+pub(super) async fn linkify(call: &Call, mut text: String) -> Result<String, Failure> {
+    if is_requested(call)? {
+        link_all(call, vec![&mut text]).await?;
     }
-    let pieces = split_segments(&text);
+    Ok(text)
+}
+
+/// Like [`linkify`], for the markup in a JSON list of blocks or attachments.
+pub(super) async fn linkify_list(call: &Call, list: &mut Option<String>) -> Result<(), Failure> {
+    if let Some(json) = list
+        && is_requested(call)?
+        && let Ok(mut value) = serde_json::from_str::<Value>(json)
+    {
+        link_all(call, markup_in(&mut value)).await?;
+        *json = value.to_string();
+    }
+    Ok(())
+}
+
+/// Returns the strings that are markup. Attachments and their fields are the objects without a type.
+fn markup_in(value: &mut Value) -> Vec<&mut String> {
+    let names: &[&str] = match value["type"].as_str() {
+        Some("mrkdwn") if value["verbatim"] != true => &["text"],
+        None if value["text"].is_null() => &["pretext", "value"],
+        None => &["pretext", "text"],
+        Some(_) => &[],
+    };
+    match value {
+        Value::Array(items) => items.iter_mut().flat_map(markup_in).collect(),
+        Value::Object(fields) => fields
+            .iter_mut()
+            .flat_map(|(name, inner)| match (name.as_str(), inner) {
+                (name, Value::String(text)) if names.contains(&name) => vec![text],
+                ("text" | "fields" | "elements" | "blocks" | "child_blocks", inner) => markup_in(inner),
+                _ => Vec::new(),
+            })
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+async fn link_all(call: &Call, texts: Vec<&mut String>) -> Result<(), Failure> {
     let mut known: BTreeMap<(char, String), Option<String>> = BTreeMap::new();
-    for piece in &pieces {
+    for piece in texts.iter().flat_map(|text| split_segments(text)) {
         if let TextSegment::Name(sigil, name) = piece
             && known.len() < NAMES_MAX
         {
             let name = names::fold(name);
-            let is_special = *sigil == '@' && SPECIAL_MENTIONS.contains(&name.as_str());
+            let is_special = sigil == '@' && SPECIAL_MENTIONS.contains(&name.as_str());
             let special = is_special.then(|| format!("<!{name}>"));
-            known.insert((*sigil, name), special);
+            known.insert((sigil, name), special);
         }
     }
     look_up(call, &mut known).await?;
@@ -48,7 +89,10 @@ pub(super) async fn linkify(call: &Call, text: String) -> Result<String, Failure
             found.unwrap_or_else(|| format!("{sigil}{name}"))
         }
     };
-    Ok(pieces.iter().map(render).collect())
+    for text in texts {
+        *text = split_segments(text).iter().map(render).collect();
+    }
+    Ok(())
 }
 
 /// Resolves names to users, user groups, and conversations that the caller can see.

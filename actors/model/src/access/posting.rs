@@ -3,7 +3,7 @@
 
 use super::settings::{Audience, Settings};
 use super::{Actor, InWorkspace, Role, Verdict, require};
-use crate::conversation::mentions_everyone;
+use crate::message_text::Mentions;
 use proto::ts::Micros;
 use proto::v1::{Content, ConversationKind, ConversationRow, PostingRule};
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ impl Requirements {
     pub fn of_message(row: &ConversationRow, sender: &str, is_in_thread: bool, content: &Content) -> Self {
         let is_channel = matches!(row.kind(), ConversationKind::Public | ConversationKind::Private);
         Self {
-            mentions_everyone: is_channel && addresses_everyone(content),
+            mentions_everyone: is_channel && Mentions::of(content).is_broadcast(),
             ..Self::of_change(row, sender, is_in_thread)
         }
     }
@@ -72,7 +72,7 @@ impl Requirements {
     /// not bind bots, because apps update their messages to show a state.
     pub(crate) fn replacing(self, before: &Content, age_us: Micros) -> Self {
         Self {
-            mentions_everyone: self.mentions_everyone && !addresses_everyone(before),
+            mentions_everyone: self.mentions_everyone && !Mentions::of(before).is_broadcast(),
             edit_after_us: before.bot_id.is_empty().then_some(age_us),
             ..self
         }
@@ -108,28 +108,5 @@ impl Rights {
             self.actor.may_under(&self.settings, InWorkspace::MentionEveryone)?;
         }
         Ok(())
-    }
-}
-
-/// Returns whether a message mentions everyone in its text, blocks or attachments.
-fn addresses_everyone(content: &Content) -> bool {
-    let in_json = |json: &str| {
-        // Most documents need no parsing. An escape can hide a letter of the other two patterns.
-        ["<!", "broadcast", "\\u00"].into_iter().any(|sign| json.contains(sign))
-            && serde_json::from_str::<Value>(json).is_ok_and(|value| has_mention(&value))
-    };
-    mentions_everyone(&content.text) || in_json(&content.blocks) || in_json(&content.attachments)
-}
-
-fn has_mention(value: &Value) -> bool {
-    match value {
-        Value::String(text) => mentions_everyone(text),
-        Value::Array(items) => items.iter().any(has_mention),
-        Value::Object(fields) => match value["type"].as_str() {
-            Some("broadcast") => true,
-            Some("plain_text" | "text") => false,
-            _ => fields.values().any(has_mention),
-        },
-        _ => false,
     }
 }

@@ -1,10 +1,11 @@
 //! Decides posts, edits and deletions.
 
 use super::message_cache::MessageLookup;
-use super::{Conversation, append_silent, check_content, files, mentions_everyone};
+use super::{Conversation, append_silent, check_content, files};
 use crate::access::{Actor, OnMessage, Verdict};
 use crate::aggregate::{Decision, EventDraft, MissingRow};
 use crate::command::Command;
+use crate::message_text::Mentions;
 use actors_store::INLINE_BODY_MAX;
 use proto::ts::Micros;
 use proto::v1::event::Body;
@@ -28,7 +29,7 @@ impl Conversation {
         let shown = thread_us == 0 || (reply_broadcast && !cluster::planted!(BroadcastNotCounted));
         Decision::Append(Box::new(EventDraft {
             countable: shown,
-            broadcast: shown && mentions_everyone(&content.text),
+            broadcast: shown && Mentions::of(content).is_broadcast(),
             at_us: 0,
             body: Body::Posted(v1::Posted {
                 content: Some(stored_content(content)),
