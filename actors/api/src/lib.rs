@@ -36,6 +36,7 @@ pub mod scan;
 pub mod search;
 pub mod stars;
 pub mod threads;
+pub mod time_zone;
 mod unread;
 pub mod usergroups;
 pub mod users;

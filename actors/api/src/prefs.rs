@@ -2,9 +2,10 @@
 //! end-user clients call them on startup.
 
 use crate::items::{ITEMS_MAX, ItemErrors};
-use crate::{ApiResult, Call, args, items};
+use crate::{ApiResult, Call, args, items, time_zone};
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
+use actors_model::time_zone::{FIELD as ZONE, name_of};
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
@@ -29,7 +30,7 @@ pub async fn get(call: &Call) -> ApiResult {
 /// `users.prefs.set`: sets one setting by `name` and `value`, or several through the `prefs` object.
 pub async fn set(call: &Call) -> ApiResult {
     let invalid = || Failure::named(INVALID);
-    let changes: BTreeMap<String, String> = match args::json(&call.args, "prefs").map_err(|_| invalid())? {
+    let mut changes: BTreeMap<String, String> = match args::json(&call.args, "prefs").map_err(|_| invalid())? {
         Some(Value::Object(changes)) => {
             changes.into_iter().map(|(name, value)| (name, value.to_string())).collect()
         }
@@ -46,7 +47,14 @@ pub async fn set(call: &Call) -> ApiResult {
     }
     changes.iter().try_for_each(|(name, value)| args::check_depth(INVALID, name, value))?;
     let log = Context::user(call.workspace(), call.user());
+    let zone = changes.remove(ZONE);
     check_capacity(call, &log, &changes).await?;
+    let sets_zone = zone.is_some();
+    if let Some(json) = zone {
+        let name = serde_json::from_str::<Option<String>>(&json).map_or(json, Option::unwrap_or_default);
+        time_zone::check(INVALID, &name)?;
+        Box::pin(time_zone::set(call, name)).await?;
+    }
     let is_about_notifications =
         changes.keys().any(|name| actors_notifications::prefs::NAMES.contains(&name.as_str()));
     for (name, value) in changes {
@@ -59,7 +67,11 @@ pub async fn set(call: &Call) -> ApiResult {
                 .await?;
         changed.problems.into_iter().for_each(|problem| call.warn(INVALID, problem));
     }
-    get(call).await
+    let mut answer = get(call).await?;
+    if sets_zone && let Some(user) = call.context.store.user(call.workspace(), call.user()).await? {
+        answer["prefs"][ZONE] = name_of(&user).into();
+    }
+    Ok(answer)
 }
 
 /// Fails if the caller has too many settings, or if these changes make them grow beyond [`PREFS_BYTES_MAX`].
@@ -95,5 +107,10 @@ pub async fn all(call: &Call) -> Result<Value, Failure> {
         }
     };
     items::each(call, &log, ItemKind::Preference, add).await?;
+    // The zone is stored in the profile, where other users see it.
+    let name = name_of(&call.me.user);
+    if !name.is_empty() {
+        prefs.insert(ZONE.to_owned(), name.into());
+    }
     Ok(prefs.into())
 }

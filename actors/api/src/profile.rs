@@ -1,6 +1,6 @@
 //! `users.profile.set`: edits a user's profile. `users.profile.get` reads it.
 
-use crate::{ApiResult, Call, args, users};
+use crate::{ApiResult, Call, args, time_zone, users};
 use actors_context::Context;
 use actors_model::access::InWorkspace;
 use actors_model::command::{Command, Operation};
@@ -20,6 +20,8 @@ pub async fn set(call: &Call) -> ApiResult {
     let (id, before) = users::require_user(call, &user).await?;
     let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(call)?);
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
+    let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);
+    let sets_zone = zone.map(|(_, name)| time_zone::check("invalid_profile", name)).transpose()?.is_some();
     let address = fields.iter().find(|(name, _)| name == "email").map(|(_, value)| value.trim().to_owned());
     if address.is_some() {
         call.me.actor().may(InWorkspace::Administer)?;
@@ -32,6 +34,9 @@ pub async fn set(call: &Call) -> ApiResult {
         let args = json!({ "user": id.as_str() });
         Box::pin(actors_audit::record(context, call.workspace(), call.user(), "user.set_email", args))
             .await?;
+    }
+    if sets_zone {
+        Box::pin(time_zone::follow(context, call.workspace(), &id)).await?;
     }
     let (id, row) = users::require_user(call, &user).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))

@@ -1,6 +1,9 @@
 //! `reminders.*`. When a personal reminder is due, it is posted in the user's conversation with themselves.
 
 mod parse_time;
+#[cfg(test)]
+mod tests;
+mod words;
 
 use crate::items::{ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items};
@@ -9,17 +12,21 @@ use actors_conversations::create_conversation;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_model::markup;
+use actors_model::schedule::recurrence::recurs;
+use actors_model::time_zone::{self, Zone};
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use actors_slack::{json, rtm};
 use actors_store::LogId;
-use parse_time::ReminderTime;
+use parse_time::Present;
 use proto::id::ConversationId;
 use proto::v1::item_row::What;
 use proto::v1::{Content, ItemKind, ItemRow, Reminder};
 use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "not_found", missing: "not_found" };
+/// The value of `time` which says that the text starts or ends with the time, as it does after `/remind`.
+const IN_TEXT: &str = "in_text";
 
 /// `reminders.add`: adds a reminder for the caller or, like Slack's `/remind #channel`, for a conversation. A
 /// conversation's reminder is announced there.
@@ -30,16 +37,7 @@ pub async fn add(call: &Call) -> ApiResult {
     if args::text(&call.args, "user").is_some_and(|user| user != call.user().as_str()) {
         return Err(Failure::named("cannot_add_others"));
     }
-    let text = markup::escaped(&args::required(&call.args, "text")?);
-    if text.chars().count() > call.context.config.text_chars_max / 2 {
-        return Err(Failure::named("msg_too_long"));
-    }
-    let cannot_parse = || Failure::named("cannot_parse");
-    let now = call.context.called_us();
-    let time = args::required(&call.args, "time")?;
-    let recurrence = args::json(&call.args, "recurrence").map_err(|_| cannot_parse())?;
-    let ReminderTime { at_us, weekdays } =
-        parse_time::read(&time, recurrence.as_ref(), now).ok_or_else(cannot_parse)?;
+    let reminder = requested(call)?;
     items::check_capacity(call, &user_log(call), ItemKind::Reminder).await?;
     // The conversation in which the reminder will be posted.
     let target = match args::text(&call.args, "channel") {
@@ -47,7 +45,7 @@ pub async fn add(call: &Call) -> ApiResult {
             // Both the announcement and the reminder are posted as the caller.
             call.require_scope("chat:write")?;
             let conversation = access::writable_conversation(call, &channel).await?;
-            let content = Content { text: text.clone(), ..Content::default() };
+            let content = Content { text: reminder.text.clone(), ..Content::default() };
             access::check_post(call, &conversation, false, &content).await?;
             Some(conversation.id)
         }
@@ -58,7 +56,7 @@ pub async fn add(call: &Call) -> ApiResult {
     };
     let channel = target.as_ref().map(ToString::to_string).unwrap_or_default();
     let id = format!("Rm{}", &call.context.mint('0')[1..]);
-    let reminder = Reminder { text, at_us, weekdays, channel, ..Reminder::default() };
+    let reminder = Reminder { channel, ..reminder };
     let creator = call.user().to_string();
     let row = ItemRow { creator, what: Some(What::Reminder(reminder.clone())), ..ItemRow::default() };
     let announcement = format!("set up a reminder to “{}” in this channel.", reminder.text);
@@ -69,6 +67,21 @@ pub async fn add(call: &Call) -> ApiResult {
         announce(call, &target, &id, announcement).await?;
     }
     Ok(json::object(json!({ "reminder": reminder_json(&id, &row) })))
+}
+
+/// Reads a new reminder's text and times from the arguments.
+fn requested(call: &Call) -> Result<Reminder, Failure> {
+    let (text, time) = (markup::escaped(&args::required(&call.args, "text")?), args::required(&call.args, "time")?);
+    if text.chars().count() > call.context.config.text_chars_max / 2 {
+        return Err(Failure::named("msg_too_long"));
+    }
+    let cannot_parse = || Failure::named("cannot_parse");
+    let now = Present { us: call.context.called_us(), zone: Zone::of(&call.me.user) };
+    let (text, time) = if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, &*time) };
+    let recurrence = args::json(&call.args, "recurrence").map_err(|_| cannot_parse())?;
+    let when = now.read(time, recurrence.as_ref()).ok_or_else(cannot_parse)?;
+    let tz = if when.first_local.is_empty() { "" } else { time_zone::name_of(&call.me.user) };
+    Ok(Reminder { text: text.to_owned(), tz: tz.to_owned(), ..when })
 }
 
 /// Announces a new reminder in its conversation.
@@ -85,7 +98,7 @@ pub async fn complete(call: &Call) -> ApiResult {
     let id = args::required(&call.args, "reminder")?;
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, &id).await?;
     let Some(What::Reminder(reminder)) = row.what else { return Err(Failure::named(ITEM_ERRORS.missing)) };
-    if reminder.weekdays != 0 {
+    if recurs(&reminder) {
         return Err(Failure::named("cannot_complete_recurring"));
     }
     if reminder.complete_us == 0 {
@@ -122,7 +135,7 @@ fn user_log(call: &Call) -> LogId {
 
 fn reminder_json(id: &str, row: &ItemRow) -> Value {
     let Some(What::Reminder(reminder)) = &row.what else { return Value::Null };
-    let recurring = reminder.weekdays != 0;
+    let recurring = recurs(reminder);
     let mut shape = json!({
         "id": id,
         "creator": row.creator,

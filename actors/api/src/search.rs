@@ -11,6 +11,7 @@ use actors_search::index::{HITS_MAX, Hit, Order};
 use actors_search::query::resolve::{Resolved, resolve};
 use actors_search::query::{Query, QueryError};
 use actors_search::service::{Search, Searchable};
+use actors_model::time_zone::Zone;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::stored::{JsonList, StoredJson};
@@ -74,13 +75,13 @@ pub async fn all(call: &Call) -> ApiResult {
 /// Parses and resolves the call's query. Dates are in the time zone `tz_offset`, or else in that of the profile.
 async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
     let text = args::required(&call.args, "query")?;
-    let offset_s = match args::text(&call.args, "tz_offset") {
-        Some(offset) => offset.parse().ok().filter(|offset| (-OFFSET_S_MAX..=OFFSET_S_MAX).contains(offset)),
-        None => Some(call.me.user.profile.as_ref().map_or(0, |profile| profile.tz_offset)),
+    let zone = match args::text(&call.args, "tz_offset") {
+        Some(offset) => offset.parse().ok().filter(|offset| (-OFFSET_S_MAX..=OFFSET_S_MAX).contains(offset)).map(Zone::fixed),
+        None => Some(Zone::of(&call.me.user)),
     };
-    let offset_s = offset_s.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;
+    let zone = zone.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;
     let language = actors_search::language::read(&call.context, call.workspace()).await?;
-    let query = Query::parse_in(&text, call.context.host.now_us(), offset_s, language).map_err(|error| {
+    let query = Query::parse_in(&text, call.context.host.now_us(), &zone, language).map_err(|error| {
         let code = if error == QueryError::TooLong { "query_too_long" } else { "invalid_query" };
         Failure::validation(code, &[error.to_string()])
     })?;

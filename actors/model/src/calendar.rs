@@ -2,17 +2,18 @@
 
 use proto::ts::Micros;
 use std::ops::{Range, RangeInclusive};
-use time::{Date, Duration, Month, OffsetDateTime};
+use jiff::ToSpan;
+use jiff::civil::Date;
 
 /// Length of a day.
 pub const DAY_US: Micros = 86_400_000_000;
 /// The years that a date may have.
-const YEARS: RangeInclusive<i32> = 1970..=9999;
+const YEARS: RangeInclusive<i16> = 1970..=9999;
 /// The Gregorian calendar repeats after this many years.
 const CYCLE_YEARS: u64 = 400;
 /// Number of days in [`CYCLE_YEARS`].
 const CYCLE_DAYS: u64 = 146_097;
-const EPOCH: Date = OffsetDateTime::UNIX_EPOCH.date();
+const EPOCH: Date = Date::constant(1970, 1, 1);
 
 /// Returns the times of a day, or `None` if the date does not exist or is not in the years 1970 to 9999.
 pub fn day(year: u64, month: u64, day: u64) -> Option<Range<Micros>> {
@@ -23,7 +24,7 @@ pub fn day(year: u64, month: u64, day: u64) -> Option<Range<Micros>> {
 /// Returns the times of a month, or `None` as for [`day`].
 pub fn month(year: u64, month: u64) -> Option<Range<Micros>> {
     let first = date(year, month, 1)?;
-    span(first, first.replace_day(first.month().length(first.year())).ok()?)
+    span(first, first.last_of_month())
 }
 
 /// Returns the times of a year, or `None` as for [`day`].
@@ -35,19 +36,18 @@ pub fn year(year: u64) -> Option<Range<Micros>> {
 pub fn format_day(us: Micros) -> String {
     // `Date` ends with the year 9999 and timestamps do not, so whole cycles are counted separately.
     let (cycles, days) = (us / DAY_US / CYCLE_DAYS, us / DAY_US % CYCLE_DAYS);
-    let (year, month, day) = (EPOCH + Duration::days(days as i64)).to_calendar_date();
-    format!("{:04}-{:02}-{day:02}", year as u64 + cycles * CYCLE_YEARS, u8::from(month))
+    let date = EPOCH.saturating_add((days as i64).days());
+    format!("{:04}-{:02}-{:02}", date.year() as u64 + cycles * CYCLE_YEARS, date.month(), date.day())
 }
 
 fn date(year: u64, month: u64, day: u64) -> Option<Date> {
-    let year = i32::try_from(year).ok().filter(|year| YEARS.contains(year))?;
-    let month = Month::try_from(u8::try_from(month).ok()?).ok()?;
-    Date::from_calendar_date(year, month, u8::try_from(day).ok()?).ok()
+    let year = i16::try_from(year).ok().filter(|year| YEARS.contains(year))?;
+    Date::new(year, month.try_into().ok()?, day.try_into().ok()?).ok()
 }
 
 /// Returns the times from the start of `first` to the end of `last`.
 fn span(first: Date, last: Date) -> Option<Range<Micros>> {
-    let start = |date: Date| Micros::try_from((date - EPOCH).whole_microseconds()).ok();
+    let start = |date: Date| Micros::try_from(date.duration_since(EPOCH).as_micros()).ok();
     Some(start(first)?..start(last)? + DAY_US)
 }
 

@@ -183,7 +183,14 @@ fn decide_put(id: &str, item: &ItemRow, when: PutCondition, existing: Option<&It
     }
     let (creator, created_us) =
         existing.map_or_else(Default::default, |existing| (existing.creator.clone(), existing.created_us));
-    let item = ItemRow { creator, created_us, what: item.what.clone(), ..ItemRow::default() };
+    let what = match (existing.and_then(|existing| existing.what.as_ref()), &item.what) {
+        // Only the zone of such a reminder can change. It may have recurred since the sender read it.
+        (Some(What::Reminder(current)), Some(What::Reminder(sent))) if !current.tz.is_empty() => {
+            Some(What::Reminder(crate::schedule::recurrence::moved(current, &sent.tz)))
+        }
+        _ => item.what.clone(),
+    };
+    let item = ItemRow { creator, created_us, what, ..ItemRow::default() };
     let (users_before, before_us) = match existing {
         Some(ItemRow { what: Some(What::Usergroup(group)), updated_us, .. }) => {
             (group.users.clone(), *updated_us)

@@ -23,6 +23,7 @@ pub mod operation_codec;
 pub mod row_cache;
 pub mod schedule;
 pub mod scopes;
+pub mod time_zone;
 pub mod user_log;
 pub mod words;
 pub mod workspace_log;

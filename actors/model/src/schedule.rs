@@ -8,6 +8,8 @@
 //! - with a time: the timer fires at that time, and again until the entry is removed;
 //! - with [`ALWAYS`]: the actor stays active while the entry exists, on whichever node owns the slot.
 
+pub mod recurrence;
+
 use crate::user_log::notification_queue;
 use actors_store::row_keys::ALWAYS;
 use proto::ts::Micros;
@@ -128,9 +130,9 @@ pub fn remaining_after_due(item: &ItemRow, now: Micros) -> Option<ItemRow> {
         return Some(ItemRow { what: Some(leased), ..item.clone() });
     }
     let Some(What::Reminder(reminder)) = &item.what else { return None };
-    let next = match reminder.weekdays {
-        0 => Reminder { told: true, ..reminder.clone() },
-        weekdays => Reminder { at_us: next_occurrence(weekdays, reminder.at_us, now), ..reminder.clone() },
+    let next = match recurrence::next(reminder, now) {
+        None => Reminder { told: true, ..reminder.clone() },
+        Some(at_us) => Reminder { at_us, ..reminder.clone() },
     };
     Some(ItemRow { what: Some(What::Reminder(next)), ..item.clone() })
 }
@@ -138,12 +140,9 @@ pub fn remaining_after_due(item: &ItemRow, now: Micros) -> Option<ItemRow> {
 /// Returns the first time after both `at_us` and `now` that is on one of these weekdays, at the same UTC time of day.
 /// Missed occurrences are skipped.
 pub fn next_occurrence(weekdays: u32, at_us: Micros, now: Micros) -> Micros {
-    let after = at_us.max(now);
-    let first = after / DAY_US;
-    let days = (first..=first + 7).filter(|day| weekdays >> weekday(*day) & 1 == 1);
-    let mut times = days.map(|day| day * DAY_US + at_us % DAY_US);
+    let next = recurrence::next(&Reminder { weekdays, at_us, ..Reminder::default() }, now);
     // Fall back to one week later if no weekday is set. A valid recurring reminder always has one.
-    times.find(|time| *time > after).unwrap_or(after + 7 * DAY_US)
+    next.unwrap_or(at_us.max(now) + 7 * DAY_US)
 }
 
 /// Returns the weekday of a day counted from 1970, with 0 for Monday.

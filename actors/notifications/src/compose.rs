@@ -6,6 +6,7 @@ use super::unread::Unread;
 use super::{Notifier, logs, unsubscribe};
 use actors_context::Context;
 use actors_model::message_text::{Mentions, MessageText, plain};
+use actors_model::time_zone::Zone;
 use actors_slack::json::real_name;
 use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
@@ -128,7 +129,8 @@ pub(super) async fn mail(
     for message in &unread[omitted..] {
         let shown = show(context, workspace, message, MAIL_CHARS_MAX, &mut names).await?;
         parts.push(format!(
-            "{}:\n> {}\n{base}/{}",
+            "{}\n{}:\n> {}\n{base}/{}",
+            Zone::of(row).format(message.row.us),
             shown.heading,
             shown.text.replace('\n', "\n> "),
             shown.path

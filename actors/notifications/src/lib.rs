@@ -13,6 +13,7 @@ mod directory;
 mod facts;
 mod logs;
 pub mod prefs;
+mod quiet_hours;
 mod sender;
 mod sink;
 pub mod threads;

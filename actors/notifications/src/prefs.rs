@@ -3,6 +3,9 @@
 
 use super::facts::Facts;
 use super::logs;
+use super::quiet_hours::QuietHours;
+use actors_model::time_zone::Zone;
+use jiff::civil::Time;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_model::words::keyword::Keyword;
@@ -26,7 +29,8 @@ const KEYWORDS: &str = "highlight_words";
 const DND_ENABLED: &str = "dnd_enabled";
 const DND_START: &str = "dnd_start_hour";
 const DND_END: &str = "dnd_end_hour";
-const DND_OFFSET: &str = "dnd_tz_offset";
+/// The setting that gives the schedule a fixed offset from UTC, instead of the user's time zone.
+pub const DND_OFFSET: &str = "dnd_tz_offset";
 /// The names of all settings that affect notifications.
 pub const NAMES: [&str; 9] =
     [ALL, MUTED, KEYWORDS, EMAIL, DND_ENABLED, DND_START, DND_END, DND_OFFSET, DND_ENDED];
@@ -52,16 +56,6 @@ struct ChannelPrefs {
     level: Option<Level>,
     is_muted: bool,
     ignores_broadcasts: bool,
-}
-
-/// A daily period of Do Not Disturb.
-#[derive(Debug, Clone, Copy)]
-struct QuietHours {
-    /// The start, in seconds after midnight UTC. It may be negative or more than a day.
-    start_s: i64,
-    length_s: i64,
-    /// No period that ends by this time applies.
-    ended_s: i64,
 }
 
 /// A user's settings.
@@ -92,7 +86,11 @@ impl Prefs {
                 values.insert(name, value.unwrap_or_default());
             }
         }
-        Ok(Self::parse(&Value::Object(values)))
+        let mut prefs = Self::parse(&Value::Object(values));
+        if let Some(QuietHours { zone: zone @ None, .. }) = &mut prefs.quiet_hours {
+            *zone = context.store.user(workspace, user).await?.as_ref().map(Zone::of);
+        }
+        Ok(prefs)
     }
 
     /// Parses an object of settings by name.
@@ -185,12 +183,7 @@ impl Prefs {
 
     /// Returns the start and end of the current or next scheduled period of Do Not Disturb.
     pub fn quiet_period(&self, now_us: Micros) -> Option<(Micros, Micros)> {
-        let QuietHours { start_s, length_s, ended_s } = self.quiet_hours?;
-        let now_s = (now_us / 1_000_000) as i64;
-        let latest = now_s - (now_s - start_s).rem_euclid(DAY_S);
-        let start =
-            if latest + length_s > now_s && latest + length_s != ended_s { latest } else { latest + DAY_S };
-        Some((u64::try_from(start).ok()? * 1_000_000, u64::try_from(start + length_s).ok()? * 1_000_000))
+        self.quiet_hours.as_ref()?.period(now_us)
     }
 }
 
@@ -199,19 +192,15 @@ impl QuietHours {
         let time = |name: &str, default: &str| {
             let text = if values[name].is_null() { default } else { values[name].as_str()? };
             let (hours, minutes) = text.split_once(':')?;
-            let (hours, minutes): (u8, u8) = (hours.parse().ok()?, minutes.parse().ok()?);
-            (hours < 24 && minutes < 60).then(|| i64::from(hours) * 3600 + i64::from(minutes) * 60)
+            Time::new(hours.parse().ok()?, minutes.parse().ok()?, 0, 0).ok()
         };
-        let (start_s, end_s) = (time(DND_START, "22:00")?, time(DND_END, "08:00")?);
-        let offset = unquoted(&values[DND_OFFSET]);
-        let offset_s = if offset.is_null() { 0 } else { offset.as_i64()? };
-        let ended_s = unquoted(&values[DND_ENDED]).as_i64().unwrap_or(0);
-        let is_valid = start_s != end_s && (1 - DAY_S..DAY_S).contains(&offset_s);
-        is_valid.then(|| Self {
-            start_s: start_s - offset_s,
-            length_s: (end_s - start_s).rem_euclid(DAY_S),
-            ended_s,
-        })
+        let (start, end) = (time(DND_START, "22:00")?, time(DND_END, "08:00")?);
+        let zone = match unquoted(&values[DND_OFFSET]) {
+            Value::Null => None,
+            offset => Some(Zone::fixed(offset.as_i64().filter(|offset| (1 - DAY_S..DAY_S).contains(offset))? as i32)),
+        };
+        let ended_us = unquoted(&values[DND_ENDED]).as_u64().unwrap_or(0).saturating_mul(1_000_000);
+        (start != end).then_some(Self { start, end, zone, ended_us })
     }
 }
 

@@ -9,6 +9,7 @@ use crate::condition::Condition;
 use crate::document::tag;
 use crate::words::language::Language;
 use actors_model::calendar::{self, DAY_US};
+use actors_model::time_zone::Zone;
 use proto::ts::Micros;
 use std::ops::Range;
 
@@ -66,14 +67,14 @@ pub struct Query {
 impl Query {
     /// Parses a query without stemming. Dates are in the time zone that is `offset_s` seconds ahead of UTC.
     pub fn parse(text: &str, now_us: Micros, offset_s: i32) -> Result<Self, QueryError> {
-        Self::parse_in(text, now_us, offset_s, Language::NONE)
+        Self::parse_in(text, now_us, &Zone::fixed(offset_s), Language::NONE)
     }
 
     /// Parses a query in which a word without quotes also finds its other forms in this language.
     pub fn parse_in(
         text: &str,
         now_us: Micros,
-        offset_s: i32,
+        zone: &Zone,
         language: Language,
     ) -> Result<Self, QueryError> {
         if text.chars().count() > QUERY_CHARS_MAX {
@@ -87,8 +88,8 @@ impl Query {
         for token in tokens {
             // `--force` and `->next` are terms.
             match token.strip_prefix('-').filter(|rest| !rest.starts_with(['-', '>'])) {
-                Some(rest) => query.excluded.extend(term(rest, now_us, offset_s, language)?),
-                None => query.required.extend(term(token, now_us, offset_s, language)?),
+                Some(rest) => query.excluded.extend(term(rest, now_us, zone, language)?),
+                None => query.required.extend(term(token, now_us, zone, language)?),
             }
         }
         if query == Self::default() {
@@ -114,7 +115,7 @@ fn tokens(text: &str) -> Vec<&str> {
     text.split(is_boundary).map(str::trim).filter(|token| !token.is_empty()).collect()
 }
 
-fn term(token: &str, now_us: Micros, offset_s: i32, language: Language) -> Result<Option<Term>, QueryError> {
+fn term(token: &str, now_us: Micros, zone: &Zone, language: Language) -> Result<Option<Term>, QueryError> {
     // `has::tada:` is a modifier, but `from::parse` is a path.
     let is_modifier = |(name, value): &(&str, &str)| {
         !value.is_empty() && (!value.starts_with(':') || name.eq_ignore_ascii_case("has"))
@@ -141,7 +142,7 @@ fn term(token: &str, now_us: Micros, offset_s: i32, language: Language) -> Resul
         (when @ ("before" | "after" | "on" | "during"), date) => {
             let expected =
                 "a date is today, yesterday, 2026-12-21, 12/21/2026, 2026-12, 2026 or a month's name";
-            let span = local_span(date, now_us, offset_s).ok_or_else(|| unsupported(expected))?;
+            let span = local_span(date, now_us, zone).ok_or_else(|| unsupported(expected))?;
             Term::Condition(Condition::Time(match when {
                 "before" => 0..span.start,
                 "after" => span.end..Micros::MAX,
@@ -155,10 +156,10 @@ fn term(token: &str, now_us: Micros, offset_s: i32, language: Language) -> Resul
     }))
 }
 
-fn local_span(text: &str, now_us: Micros, offset_s: i32) -> Option<Range<Micros>> {
-    let offset_us = i64::from(offset_s) * 1_000_000;
-    let span = span(text, now_us.saturating_add_signed(offset_us))?;
-    Some(span.start.saturating_add_signed(-offset_us)..span.end.saturating_add_signed(-offset_us))
+/// Each end of the span has its own offset from UTC, so a day may have 23 or 25 hours.
+fn local_span(text: &str, now_us: Micros, zone: &Zone) -> Option<Range<Micros>> {
+    let span = span(text, Zone::UTC.instant(zone.local(now_us)))?;
+    Some(zone.instant(Zone::UTC.local(span.start))..zone.instant(Zone::UTC.local(span.end)))
 }
 
 /// Parses a day, month or year. A month's name means its latest occurrence.

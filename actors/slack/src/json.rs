@@ -8,6 +8,7 @@ pub mod stored;
 use actors_model::access::Role;
 use actors_model::login;
 use proto::id::{UserId, WorkspaceId};
+use actors_model::time_zone::{self, Zone};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Emoji, ItemRow, Preference, UserProfile, UserRow, Usergroup, View, WorkspaceRow};
@@ -62,13 +63,16 @@ pub fn user(workspace: &WorkspaceId, id: &UserId, row: &UserRow, viewer: Viewer)
         return base;
     }
     let mut user = base;
-    let zone = row.profile.as_ref().filter(|profile| !profile.tz.is_empty());
+    let (zone, name) = (Zone::of(row), time_zone::name_of(row));
+    let offset_s = zone.offset_s(viewer.now_us);
+    // An archive's label applies in the season of its offset.
+    let imported = row.profile.as_ref().filter(|profile| !profile.tz_label.is_empty() && profile.tz_offset == offset_s);
     user.extend(object(json!({
         "color": "9f69e7",
         "real_name": real_name(row),
-        "tz": zone.map_or("Etc/UTC", |zone| &zone.tz),
-        "tz_label": zone.map_or("Coordinated Universal Time", |zone| &zone.tz_label),
-        "tz_offset": zone.map_or(0, |zone| zone.tz_offset),
+        "tz": if name.is_empty() { "Etc/UTC" } else { name },
+        "tz_label": imported.map_or_else(|| zone.label(viewer.now_us), |profile| profile.tz_label.clone()),
+        "tz_offset": offset_s,
         "is_admin": row.admin,
         "is_owner": Role::of(row) == Role::Owner,
         "is_primary_owner": false,

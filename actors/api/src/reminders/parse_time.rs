@@ -1,240 +1,211 @@
-//! Parses the time of a reminder: a number, as in Slack, or a simple English phrase. Days and hours are in UTC, which
-//! is every user's time zone.
+//! Parses the time of a reminder: a number, as in Slack, or an English phrase in the user's time zone.
 //!
-//! Examples: `in 5 minutes`, `in an hour`; `tomorrow`, `thursday`, `on friday at 9:30`, `at 5pm`, `today at noon`;
-//! `every day`, `every weekday at 9am`, `every monday and thursday`. The default time is 09:00, as in Slack. A phrase
-//! that does not parse completely is rejected.
+//! A phrase has a day, a time of day, or both in either order. The default time is 09:00, as in Slack. A phrase that
+//! does not parse completely is rejected. `docs/using/time-zones.md` lists the forms.
 
-use actors_model::schedule::{next_occurrence, weekday};
+use super::words::{EVERY_DAY, clock, count, day_of_month, month, span, weekday, weekdays};
+use actors_model::schedule::recurrence::{INTERVAL_DAYS_MAX, recurs, weekday_bit};
+use actors_model::time_zone::Zone;
+use jiff::ToSpan;
+use jiff::civil::{Date, DateTime, Time, time};
 use proto::ts::Micros;
+use proto::v1::Reminder;
 use serde_json::Value;
 
 const SECOND_US: Micros = 1_000_000;
-const MINUTE_US: Micros = 60 * SECOND_US;
-const HOUR_US: Micros = 60 * MINUTE_US;
-const DAY_US: Micros = 24 * HOUR_US;
 /// Numbers below this are seconds from now; others are Unix timestamps (Slack's rule).
 const SECONDS_AHEAD_MAX: u64 = 24 * 3600;
 /// How far ahead a reminder may be set: five years (Slack's limit).
-const AHEAD_MAX_US: Micros = 5 * 366 * DAY_US;
-const MORNING_US: Micros = 9 * HOUR_US;
+const AHEAD_DAYS_MAX: u64 = 5 * 366;
+/// Maximum number of words in a phrase.
+const WORDS_MAX: usize = 16;
 
-const DAYS: [&str; 7] = ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
-const EVERY_DAY: u32 = 0b111_1111;
-const WEEKDAYS: u32 = 0b001_1111;
-
-/// A reminder's time and the weekdays on which it recurs; see `Reminder` in `item.proto`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct ReminderTime {
-    pub at_us: Micros,
-    pub weekdays: u32,
+/// The caller's present.
+pub(super) struct Present {
+    pub us: Micros,
+    pub zone: Zone,
 }
 
-/// Parses the `time` and `recurrence` arguments. Returns `None` if they are invalid, or the time is past or too far
-/// ahead.
-pub(super) fn read(time: &str, recurrence: Option<&Value>, now: Micros) -> Option<ReminderTime> {
-    let when = match time.trim().parse::<u64>() {
-        Ok(seconds) if seconds < SECONDS_AHEAD_MAX => once(now + seconds * SECOND_US),
-        Ok(seconds) => once(seconds.checked_mul(SECOND_US)?),
-        Err(_) => parse_phrase(&time.to_lowercase(), now)?,
-    };
-    let when = match recurrence {
-        None => when,
-        Some(recurrence) => ReminderTime { weekdays: recurring(recurrence, when.at_us)?, ..when },
-    };
-    let is_ahead = when.at_us > now && when.at_us - now <= AHEAD_MAX_US;
-    is_ahead.then_some(when)
-}
+impl Present {
+    /// Parses the `time` and `recurrence` arguments into a reminder without text. Returns `None` if they are invalid,
+    /// or the time is past or too far ahead.
+    pub(super) fn read(&self, time: &str, recurrence: Option<&Value>) -> Option<Reminder> {
+        let (first, mut when) = match time.trim().parse::<u64>() {
+            Ok(seconds) if seconds < SECONDS_AHEAD_MAX => self.exactly(self.us + seconds * SECOND_US),
+            Ok(seconds) => self.exactly(seconds.checked_mul(SECOND_US)?),
+            Err(_) => self.phrase(time)?,
+        };
+        if let Some(recurrence) = recurrence {
+            when = Reminder { at_us: when.at_us, ..recurring(recurrence, first.date())? };
+        }
+        // Without a zone's name, a reminder recurs in UTC at the time of `at_us`.
+        if recurs(&when) && self.zone.name().is_some() {
+            when.first_local = first.to_string();
+        }
+        let ahead_max_us = AHEAD_DAYS_MAX * SECONDS_AHEAD_MAX * SECOND_US;
+        (when.at_us > self.us && when.at_us - self.us <= ahead_max_us).then_some(when)
+    }
 
-fn once(at_us: Micros) -> ReminderTime {
-    ReminderTime { at_us, weekdays: 0 }
-}
+    /// Splits `to call Bob tomorrow at 9am` or `in an hour to call Bob` into the text and the time.
+    pub(super) fn split<'a>(&self, sentence: &'a str) -> Option<(&'a str, &'a str)> {
+        let sentence = sentence.trim();
+        let cuts = || sentence.match_indices(char::is_whitespace).map(|(at, _)| sentence.split_at(at));
+        let is_time = |(_, time): &(&str, &str)| self.phrase(time).is_some();
+        let shorter = |(text, _): &(&str, &str)| text.len();
+        let leading = cuts().take(WORDS_MAX).map(|(time, text)| (text.trim(), time)).filter(is_time).min_by_key(shorter);
+        let trailing = cuts().rev().take(WORDS_MAX).filter(is_time).min_by_key(shorter);
+        let introduced = leading.filter(|(text, _)| subject(text) != *text);
+        let (text, time) = introduced.or(trailing).or(leading).filter(|_| self.phrase(sentence).is_none())?;
+        Some((subject(text.trim()), time.trim())).filter(|(text, _)| !text.is_empty())
+    }
 
-/// Parses Slack's `recurrence`: daily, or weekly on the given days. Weekly defaults to the weekday of the first
-/// occurrence.
-fn recurring(recurrence: &Value, at_us: Micros) -> Option<u32> {
-    match recurrence["frequency"].as_str()? {
-        "daily" => Some(EVERY_DAY),
-        "weekly" => match recurrence["weekdays"].as_array() {
-            Some(days) if !days.is_empty() => {
-                days.iter().try_fold(0, |mask, day| Some(mask | day_of(&day.as_str()?.to_lowercase())?))
+    fn exactly(&self, at_us: Micros) -> (DateTime, Reminder) {
+        (self.zone.local(at_us), Reminder { at_us, ..Reminder::default() })
+    }
+
+    fn phrase(&self, text: &str) -> Option<(DateTime, Reminder)> {
+        let text = text.trim().trim_end_matches('.').to_lowercase().replace(',', " ");
+        let text = if text.contains("tonight") { format!("today night {}", text.replacen("tonight", "", 1)) } else { text };
+        let words: Vec<&str> = text.split_whitespace().take(WORDS_MAX + 1).collect();
+        if words.is_empty() || words.len() > WORDS_MAX {
+            return None;
+        }
+        if let ["in", amount @ ..] = &words[..]
+            && let Some((calendar, seconds)) = span(amount)
+        {
+            // Days keep the time of day across a change of the clocks. Hours are elapsed time.
+            let day = self.zone.local(self.us).checked_add(calendar).ok()?;
+            let start_us = if calendar.is_zero() { self.us } else { self.zone.instant(day) };
+            return Some(self.exactly(start_us.checked_add(seconds.checked_mul(SECOND_US)?)?));
+        }
+        let halves = (0..=words.len()).map(|at| words.split_at(at));
+        halves.flat_map(|(first, second)| [(first, second), (second, first)]).find_map(|(day, hour)| {
+            let hour = if hour.is_empty() { time(9, 0, 0, 0) } else { clock(hour)? };
+            // `every morning` has a time of day, and `every` alone does not.
+            let day = if day == ["every"] && words.len() > 1 { &["daily"][..] } else { day };
+            let (date, rule) = self.series(day, hour).or_else(|| Some((self.date(day, hour)?, Reminder::default())))?;
+            let first = date.to_datetime(hour);
+            Some((first, Reminder { at_us: self.zone.instant(first), ..rule }))
+        })
+    }
+
+    /// Returns the first matching day on which this time is still ahead.
+    fn next(&self, hour: Time, matches: impl Fn(Date) -> bool) -> Option<Date> {
+        let mut days = self.zone.local(self.us).date().series(1.day()).take(AHEAD_DAYS_MAX as usize);
+        days.find(|date| matches(*date) && self.zone.instant(date.to_datetime(hour)) > self.us)
+    }
+
+    fn date(&self, words: &[&str], hour: Time) -> Option<Date> {
+        let today = self.zone.local(self.us).date();
+        let on = |mask: u32, earliest: Date| self.next(hour, |date| date >= earliest && weekday_bit(date) & mask != 0);
+        match words {
+            [] => on(EVERY_DAY, today),
+            ["on" | "the", rest @ ..] if !rest.is_empty() => self.date(rest, hour),
+            ["today"] if hour != Time::midnight() => Some(today),
+            ["today" | "tomorrow"] => today.tomorrow().ok(),
+            ["day", "after", "tomorrow"] => today.checked_add(2.days()).ok(),
+            ["next", "week"] => on(1, today.tomorrow().ok()?),
+            ["next", "month"] => today.last_of_month().tomorrow().ok(),
+            ["next", "year"] => today.last_of_year().tomorrow().ok(),
+            ["next", day] => on(weekday(day)?, today.tomorrow().ok()?),
+            ["in", amount @ ..] => today.checked_add(span(amount).filter(|(_, seconds)| *seconds == 0)?.0).ok(),
+            [day] | ["this", day] if weekday(day).is_some() => on(weekday(day)?, today),
+            [day, rest @ ..] if weekday(day).is_some() => {
+                self.calendar_date(rest, hour).filter(|date| Some(weekday_bit(*date)) == weekday(day))
             }
-            _ => Some(1 << weekday(at_us / DAY_US)),
-        },
-        _ => None,
-    }
-}
-
-fn parse_phrase(text: &str, now: Micros) -> Option<ReminderTime> {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    let today = now / DAY_US;
-    match words[..] {
-        ["in", count, unit] => return now.checked_add(amount(count)?.checked_mul(unit_of(unit)?)?).map(once),
-        ["at", ..] => {
-            let hour = hour(&words)?;
-            let at_us = today * DAY_US + hour;
-            return Some(once(if at_us > now { at_us } else { at_us + DAY_US }));
+            _ => self.calendar_date(words, hour),
         }
-        _ => {}
     }
-    let at = words.iter().position(|word| *word == "at").unwrap_or(words.len());
-    let (day, hour) = (&words[..at], if at < words.len() { hour(&words[at..])? } else { MORNING_US });
-    match day {
-        ["today"] => Some(once(today * DAY_US + hour)),
-        ["tomorrow"] => Some(once((today + 1) * DAY_US + hour)),
-        [day] | ["on", day] => Some(once(next_occurrence(day_of(day)?, hour, now))),
-        ["every", days @ ..] => {
-            let weekdays = days_of(days)?;
-            Some(ReminderTime { at_us: next_occurrence(weekdays, hour, now), weekdays })
+
+    /// Parses `2027-03-14`, `3/14`, `march 14th 2027`, `14th of march` or `14th`.
+    fn calendar_date(&self, words: &[&str], hour: Time) -> Option<Date> {
+        let (month, day, year): (i8, i8, Vec<&str>) = match words {
+            [date] if date.len() == "2027-03-14".len() && date.contains('-') => return date.parse().ok(),
+            [date] if date.contains('/') => {
+                let mut numbers = date.split('/');
+                (numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?, numbers.collect())
+            }
+            [ordinal] if ordinal.ends_with(char::is_alphabetic) => {
+                let day = day_of_month(ordinal)?;
+                return self.next(hour, |date| date.day() == day);
+            }
+            [name, day, year @ ..] | [day, name, year @ ..] | [day, "of", name, year @ ..] if month(name).is_some() => {
+                (month(name)?, day_of_month(day)?, year.to_vec())
+            }
+            _ => return None,
+        };
+        match year[..] {
+            [] => self.next(hour, |date| (date.month(), date.day()) == (month, day)),
+            [year] if year.len() == 4 => Date::new(year.parse().ok()?, month, day).ok(),
+            _ => None,
         }
-        _ => None,
+    }
+
+    /// Parses the days of a recurring reminder into its first date and its rule.
+    fn series(&self, words: &[&str], hour: Time) -> Option<(Date, Reminder)> {
+        let weekly = |days: &[&str]| {
+            let weekdays = weekdays(days)?;
+            Some((self.next(hour, |date| weekday_bit(date) & weekdays != 0)?, Reminder { weekdays, ..Reminder::default() }))
+        };
+        match words {
+            ["daily" | "everyday"] => weekly(&["day"]),
+            ["every", days @ ..] if weekdays(days).is_some() => weekly(days),
+            ["every", "other", day] if weekday(day).is_some() => self.interval(2, "week", &[*day], hour),
+            ["every", rest @ ..] => {
+                let number = count(rest.first()?);
+                let (unit, start) = rest[usize::from(number.is_some())..].split_first()?;
+                let yearly = || self.interval(1, "year", rest, hour).filter(|_| rest.iter().any(|word| month(word).is_some()));
+                self.interval(number.unwrap_or(1), unit, start, hour).or_else(yearly)
+            }
+            [unit @ ("weekly" | "monthly" | "yearly"), start @ ..] => self.interval(1, unit.strip_suffix("ly")?, start, hour),
+            [start @ .., "of", "every", "month"] => self.interval(1, "month", start, hour),
+            _ => {
+                let days = words.strip_prefix(&["on"]).unwrap_or(words);
+                let is_plural = |day: &&str| day.ends_with("days") || matches!(*day, "weekends" | "and");
+                weekly(days).filter(|_| days.iter().all(is_plural))
+            }
+        }
+    }
+
+    /// Without a start, an interval is counted from today.
+    fn interval(&self, number: u32, unit: &str, start: &[&str], hour: Time) -> Option<(Date, Reminder)> {
+        let (every_days, every_months) = match unit.strip_suffix('s').unwrap_or(unit) {
+            "day" => (number, 0),
+            "week" => (number.checked_mul(7)?, 0),
+            "month" => (0, number),
+            "year" => (0, number.checked_mul(12)?),
+            _ => return None,
+        };
+        if number == 0 || every_days > INTERVAL_DAYS_MAX || every_months > 12 {
+            return None;
+        }
+        let today = self.zone.local(self.us).date();
+        let mut first = self.date(start.strip_prefix(&["starting"]).unwrap_or(start), hour)?;
+        if start.is_empty() && first != today {
+            first = today.checked_add(i64::from(every_months).months().days(i64::from(every_days))).ok()?;
+        }
+        Some((first, Reminder { every_days, every_months, ..Reminder::default() }))
     }
 }
 
-fn amount(text: &str) -> Option<u64> {
-    if ["a", "an"].contains(&text) { Some(1) } else { text.parse().ok() }
+/// Removes the word that introduces a reminder's text, and the quotes around it.
+fn subject(text: &str) -> &str {
+    let is_introduction = |word: &str| ["to", "that", "about"].iter().any(|known| word.eq_ignore_ascii_case(known));
+    let text = text.split_once(' ').filter(|(word, _)| is_introduction(word)).map_or(text, |(_, rest)| rest);
+    text.strip_prefix(['"', '“']).and_then(|rest| rest.strip_suffix(['"', '”'])).unwrap_or(text)
 }
 
-fn unit_of(text: &str) -> Option<Micros> {
-    match text.strip_suffix('s').unwrap_or(text) {
-        "second" | "sec" => Some(SECOND_US),
-        "minute" | "min" => Some(MINUTE_US),
-        "hour" | "hr" => Some(HOUR_US),
-        "day" => Some(DAY_US),
-        "week" => Some(7 * DAY_US),
-        _ => None,
-    }
-}
-
-/// Parses a time of day: `at 9`, `at 9:30 am`, `at 17:05`, `at noon`.
-fn hour(words: &[&str]) -> Option<Micros> {
-    let text = words.get(1..)?.concat();
-    match text.as_str() {
-        "noon" => return Some(12 * HOUR_US),
-        "midnight" => return Some(0),
-        _ => {}
-    }
-    let half = |text: &str, mark| text.strip_suffix(mark).map(str::to_owned);
-    let (clock, afternoon) = match (half(&text, "am"), half(&text, "pm")) {
-        (Some(clock), _) => (clock, Some(false)),
-        (_, Some(clock)) => (clock, Some(true)),
-        _ => (text, None),
-    };
-    let (hours, minutes) = clock.split_once(':').unwrap_or((&clock, "0"));
-    let (hours, minutes): (u64, u64) = (hours.parse().ok()?, minutes.parse().ok()?);
-    let hours = match afternoon {
-        None if hours < 24 => hours,
-        Some(afternoon) if (1..=12).contains(&hours) => hours % 12 + if afternoon { 12 } else { 0 },
+/// Parses Slack's `recurrence`. Weekly defaults to the weekday of the first occurrence.
+fn recurring(recurrence: &Value, first: Date) -> Option<Reminder> {
+    let (weekdays, every_months) = match (recurrence["frequency"].as_str()?, recurrence["weekdays"].as_array()) {
+        ("daily", _) => (EVERY_DAY, 0),
+        ("weekly", Some(days)) if !days.is_empty() => {
+            (days.iter().try_fold(0, |mask, day| Some(mask | weekday(&day.as_str()?.to_lowercase())?))?, 0)
+        }
+        ("weekly", _) => (weekday_bit(first), 0),
+        ("monthly", _) => (0, 1),
+        ("yearly", _) => (0, 12),
         _ => return None,
     };
-    (minutes < 60).then_some(hours * HOUR_US + minutes * MINUTE_US)
-}
-
-/// Parses a set of weekdays: `day`, `weekday`, `monday, thursday and friday`.
-fn days_of(words: &[&str]) -> Option<u32> {
-    match words {
-        ["day"] => return Some(EVERY_DAY),
-        ["weekday"] => return Some(WEEKDAYS),
-        [] => return None,
-        _ => {}
-    }
-    let days = words.iter().filter(|word| **word != "and").map(|word| word.trim_end_matches(','));
-    days.map(day_of).try_fold(0, |mask, day| Some(mask | day?)).filter(|mask| *mask != 0)
-}
-
-/// Parses a weekday's name into a mask with one bit set.
-fn day_of(name: &str) -> Option<u32> {
-    let name = name.strip_suffix('s').unwrap_or(name);
-    DAYS.iter().position(|day| *day == name).map(|day| 1 << day)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    /// Friday, 18 December 2026, 10:00 UTC.
-    const NOW: Micros = 1_797_588_000 * SECOND_US;
-
-    /// Returns the days from today, the time of day in minutes, and the mask of recurring weekdays.
-    fn parsed(text: &str) -> Option<(u64, u64, u32)> {
-        let ReminderTime { at_us, weekdays } = read(text, None, NOW)?;
-        Some((at_us / DAY_US - NOW / DAY_US, at_us % DAY_US / MINUTE_US, weekdays))
-    }
-
-    #[test]
-    fn numbers_are_seconds_from_now_or_a_time() {
-        let at = |text: &str| read(text, None, NOW).map(|when| when.at_us);
-        assert_eq!(at("90"), Some(NOW + 90 * SECOND_US));
-        assert_eq!(at("1797588001"), Some(NOW + SECOND_US));
-        for past_or_too_far in ["0", "1797588000", "86400", "99999999999", "18446744073709551615"] {
-            assert_eq!(at(past_or_too_far), None, "{past_or_too_far}");
-        }
-    }
-
-    #[test]
-    fn parses_simple_phrases() {
-        let cases = [
-            ("in 5 minutes", (0, 605, 0)),
-            ("in an hour", (0, 660, 0)),
-            ("In 2 Days", (2, 600, 0)),
-            ("tomorrow", (1, 540, 0)),
-            ("tomorrow at 14:30", (1, 870, 0)),
-            ("today at 5pm", (0, 1020, 0)),
-            ("at 5:15 pm", (0, 1035, 0)),
-            ("at 9", (1, 540, 0)),
-            ("at 12am", (1, 0, 0)),
-            ("on monday at noon", (3, 720, 0)),
-            ("friday", (7, 540, 0)),
-            ("every Thursday", (6, 540, 0b1000)),
-            ("every friday at 11am", (0, 660, 0b1_0000)),
-            ("every day", (1, 540, 0b111_1111)),
-            ("every weekday at 9:30", (3, 570, 0b1_1111)),
-            ("every monday, tuesday and sunday", (2, 540, 0b100_0011)),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(parsed(text), Some(expected), "{text}");
-        }
-    }
-
-    #[test]
-    fn rejects_partly_understood_phrases() {
-        let invalid = [
-            "",
-            "soon",
-            "in a while",
-            "in 5",
-            "in -5 minutes",
-            "next week",
-            "every",
-            "every and",
-            "every other day",
-            "today",
-            "today at 9",
-            "at 25",
-            "at 13pm",
-            "at 9:60",
-            "at",
-            "tomorrow morning",
-            "on the 5th",
-            "in 99999999999999999 weeks",
-        ];
-        invalid.iter().for_each(|text| assert_eq!(parsed(text), None, "{text}"));
-    }
-
-    #[test]
-    fn recurrence_selects_weekdays() {
-        let weekdays = |recurrence: Value| read("60", Some(&recurrence), NOW).map(|when| when.weekdays);
-        assert_eq!(weekdays(json!({ "frequency": "daily" })), Some(EVERY_DAY));
-        assert_eq!(
-            weekdays(json!({ "frequency": "weekly" })),
-            Some(0b1_0000),
-            "defaults to the weekday of the first occurrence"
-        );
-        let some = json!({ "frequency": "weekly", "weekdays": ["Monday", "sunday"] });
-        assert_eq!(weekdays(some), Some(0b100_0001));
-        for invalid in [json!({ "frequency": "yearly" }), json!({}), json!("daily")] {
-            assert_eq!(weekdays(invalid), None);
-        }
-    }
+    Some(Reminder { weekdays, every_months, ..Reminder::default() })
 }

@@ -1,6 +1,7 @@
 //! User profile fields: their names, their length limits and the dependencies between them.
 
 use crate::access::Role;
+use crate::time_zone::{self, Zone};
 use proto::ts::Micros;
 use proto::v1::{UserAdded, UserChanged, UserProfile, UserRow};
 
@@ -55,7 +56,7 @@ fn profile_mut(row: &mut UserRow) -> &mut UserProfile {
 
 /// Returns whether `name` is a profile field.
 pub fn is_field(name: &str) -> bool {
-    name == STATUS_EXPIRATION || FIELDS.iter().any(|(known, _)| *known == name)
+    [STATUS_EXPIRATION, time_zone::FIELD].contains(&name) || FIELDS.iter().any(|(known, _)| *known == name)
 }
 
 /// Returns whether a user may choose this full name.
@@ -84,6 +85,12 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
     if let Some(until) = new(STATUS_EXPIRATION) {
         let seconds: u64 = if until.is_empty() { Ok(0) } else { until.parse() }.or(Err("invalid_profile"))?;
         profile_mut(&mut next).status_until_us = seconds.saturating_mul(1_000_000);
+    }
+    if let Some(name) = new(time_zone::FIELD).filter(|name| !name.eq_ignore_ascii_case(time_zone::name_of(row))) {
+        let zone = Zone::named(name);
+        let name = if name.is_empty() { "" } else { zone.as_ref().and_then(Zone::name).ok_or("invalid_profile")? };
+        let profile = profile_mut(&mut next);
+        (profile.tz, profile.tz_label, profile.tz_offset) = (name.to_owned(), String::new(), 0);
     }
     if let Some(url) = new(PHOTO_URL).filter(|url| !url.is_empty() || row.profile.is_some()) {
         url.clone_into(&mut profile_mut(&mut next).photo_url);

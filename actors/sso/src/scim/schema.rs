@@ -37,6 +37,7 @@ const USER: &[Attribute] = &[
     ),
     ("displayName", Type::Text),
     ("title", Type::Text),
+    ("timezone", Type::Text),
     ("active", Type::Boolean),
     ("emails", Type::List(CONTACT, CONTACTS_MAX)),
     ("phoneNumbers", Type::List(CONTACT, CONTACTS_MAX)),

@@ -13,6 +13,7 @@ use actors_context::Context;
 use actors_edge::edge_cache;
 use actors_model::command::{Command, Operation};
 use actors_model::names;
+use actors_model::time_zone::{self, Zone};
 use actors_model::workspace_log::profile;
 use actors_notifications::account;
 use actors_slack::failure::Failure;
@@ -339,6 +340,12 @@ async fn store(tenant: Tenant<'_>, id: &UserId, before: &Value, record: &Record)
     Ok(())
 }
 
+/// Returns the zone that the directory has newly set. An unknown name, such as one of Windows, is not copied, because
+/// refusing it would stop the rest of the change.
+fn new_zone<'a>(before: &Value, wanted: &'a Value) -> Option<&'a str> {
+    wanted["timezone"].as_str().filter(|name| before["timezone"] != *name && Zone::named(name).is_some())
+}
+
 /// Returns the profile's fields that the directory has changed. A person's own edits of the others stay.
 fn changed_fields(before: &Value, wanted: &Value) -> Vec<(String, String)> {
     let mut names = full_names(before).into_iter().zip(full_names(wanted));
@@ -346,6 +353,7 @@ fn changed_fields(before: &Value, wanted: &Value) -> Vec<(String, String)> {
     let others = [
         ("email", email(before), email(wanted)),
         ("title", text(&before["title"]), text(&wanted["title"])),
+        (time_zone::FIELD, "", new_zone(before, wanted).unwrap_or_default()),
         ("phone", primary(&before["phoneNumbers"]), primary(&wanted["phoneNumbers"])),
     ];
     let others = others
@@ -369,6 +377,9 @@ async fn copy_to_profile(
     }
     let change = Operation::ChangeUser { user: user.id.clone(), fields: changed_fields(before, wanted) };
     Box::pin(context.execute(Context::workspace(tenant.workspace), Command::system("", change))).await?;
+    if new_zone(before, wanted).is_some() {
+        Box::pin(actors_api::time_zone::follow(context, tenant.workspace, &user.id)).await?;
+    }
     if is_moved && user.record.is_provisioned && people::is_unused(context, person).await? {
         Box::pin(account::mark_verified(context, person, address)).await?;
     } else if is_moved {
