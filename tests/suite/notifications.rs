@@ -2,9 +2,11 @@
 
 mod durability;
 mod mail;
+mod message_text;
 mod push;
 mod rules;
 pub(crate) mod servers;
+mod time_zones;
 
 use crate::accounts::browser::{Browser, code};
 use crate::native::fixture::{NodeFixture, TestUser, WORKSPACE, serve_options};

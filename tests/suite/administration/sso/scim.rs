@@ -35,6 +35,11 @@ async fn users_are_found_changed_and_deleted() -> Result<()> {
     let (node, mut owner, directory) = set_up().await?;
     let (ann, bob) = (directory.add("ann").await?, directory.add("bob").await?);
     let path = format!("Users/{ann}");
+    for zone in ["Asia/Tokyo", "Pacific Standard Time"] {
+        directory.patch(200, &path, json!([{ "op": "add", "path": "timezone", "value": zone }])).await?;
+        let reply = node.ok("users.info", &owner.token().await?, json!({ "user": ann })).await?;
+        assert_eq!(reply["user"]["tz"], "Asia/Tokyo");
+    }
     let department = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:department";
     let operations = json!([
         { "op": "Add", "path": "emails[type eq \"work\"].value", "value": "lee@example.org" },

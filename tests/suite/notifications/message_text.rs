@@ -1,0 +1,82 @@
+//! Mentions and keywords in every part of a message. The web client's tests read the same cases.
+
+use super::servers::MailServer;
+use super::{Office, QUEUED, mention, options};
+use crate::native::fixture::WORKSPACE;
+use actors_model::message_text::{Mentions, MessageText, plain};
+use actors_model::words::keyword::{Keyword, Text};
+use actors_search::document::{Document, tag};
+use anyhow::Result;
+use proto::v1::{Content, MessageKind, MessageRow};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use tests::harness::http;
+
+fn cases(name: &str) -> Vec<Value> {
+    let mut all: Value = serde_json::from_str(include_str!("../../golden/message-text.json")).unwrap();
+    serde_json::from_value(all[name].take()).unwrap()
+}
+
+#[test]
+fn every_reader_sees_the_same_mentions_and_text() {
+    for case in cases("messages") {
+        let (blocks, attachments) = (case["blocks"].to_string(), case["attachments"].to_string());
+        let content = Content { text: case["text"].as_str().unwrap().into(), blocks, attachments, ..Content::default() };
+        let (found, text) = (Mentions::of(&content), MessageText::of(&content));
+        let mut names: Vec<&str> = found.users.iter().map(proto::id::UserId::as_str).collect();
+        let tags: Vec<String> = names.iter().copied().map(tag::mention).collect();
+        names.extend(found.groups.iter().map(String::as_str).chain(found.is_broadcast().then_some("all")));
+        assert_eq!(names.join(" "), case["mentions"], "{case}");
+        assert_eq!(plain(&text.preview(), &BTreeMap::new()), case["preview"], "{case}");
+        assert_eq!(Text::new(&text.for_keywords()).contains(&Keyword::new("disk full")), case["disk full"], "{case}");
+
+        let row = MessageRow { kind: MessageKind::Plain.into(), content: Some(content), ..MessageRow::default() };
+        let mut document = Document::of_message(&"C1".parse().unwrap(), &row).unwrap();
+        document.tags.retain(|tag| tag.starts_with("mention:"));
+        assert_eq!(document.tags, tags, "{case}");
+        assert_eq!(document.words.iter().filter(|word| *word == "disk").count(), case["indexed disks"], "{case}");
+    }
+}
+
+#[test]
+fn keywords_match_in_any_spelling() {
+    for case in cases("keywords") {
+        let [keyword, matching, other]: [String; 3] = serde_json::from_value(case).unwrap();
+        let found = [matching, other].map(|text| Text::new(&text).contains(&Keyword::new(&keyword)));
+        assert_eq!(found, [true, false], "{keyword}");
+    }
+}
+
+#[tokio::test]
+async fn alerts_notify_once_and_are_counted() -> Result<()> {
+    let mail = MailServer::start().await?;
+    let office = Office::open(options(Some(&mail), &[])).await?;
+    let (ann, bob, node) = (&office.ann, office.person("bob").await?, &office.server.node);
+    let tea = office.channel("tea", &[&bob]).await?;
+    office.set_prefs(&bob, json!({ "highlight_words": "straße" })).await?;
+    office.snooze(&bob).await?;
+    let section = |kind: &str, text: &str| json!([{ "type": "section", "text": { "type": kind, "text": text } }]);
+    let (named, mut last) = (mention(&bob, "look"), Value::Null);
+    for mut message in [
+        json!({ "text": "literal", "blocks": section("plain_text", &named) }),
+        json!({ "text": named, "blocks": section("mrkdwn", &named) }),
+        json!({ "text": "all", "blocks": section("mrkdwn", "<!channel>") }),
+        json!({ "text": "keyword", "attachments": [{ "footer": "STRASSE" }] }),
+        json!({ "text": "withdrawn", "attachments": [{ "text": named }] }),
+    ] {
+        message["channel"] = tea.as_str().into();
+        last = office.call(ann, "chat.postMessage", message).await?["ts"].take();
+    }
+    let bot = Box::pin(node.admin(&["user", "create", "--workspace", WORKSPACE, "alerts", "--bot"])).await?;
+    office.call(ann, "conversations.invite", json!({ "channel": tea, "users": bot })).await?;
+    let hook = ["webhook", "create", "--workspace", WORKSPACE, "--channel", &tea, "--user", "alerts"];
+    let hook = Box::pin(node.admin(&hook)).await?;
+    let alert = json!({ "link_names": true, "attachments": [{ "fields": [{ "title": "On call", "value": "@bob" }] }] });
+    Box::pin(http::send("POST", &hook, &[("content-type", "application/json")], alert.to_string().into())).await?;
+    office.until(QUEUED, 5).await?;
+    let counts = office.call(&bob, "conversations.counts", json!({ "channels": tea })).await?;
+    assert_eq!(counts["channels"][0]["broadcast"], 1, "{counts}");
+    office.call(ann, "chat.update", json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] })).await?;
+    office.resume(&bob).await?;
+    mail.expect("bob", &["@bob look", "all", "@channel", "keyword", "STRASSE", "On call", "@bob"]).await
+}
