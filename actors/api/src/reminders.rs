@@ -71,13 +71,15 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// Reads a new reminder's text and times from the arguments.
 fn requested(call: &Call) -> Result<Reminder, Failure> {
-    let (text, time) = (markup::escaped(&args::required(&call.args, "text")?), args::required(&call.args, "time")?);
+    let (text, time) =
+        (markup::escaped(&args::required(&call.args, "text")?), args::required(&call.args, "time")?);
     if text.chars().count() > call.context.config.text_chars_max / 2 {
         return Err(Failure::named("msg_too_long"));
     }
     let cannot_parse = || Failure::named("cannot_parse");
     let now = Present { us: call.context.called_us(), zone: Zone::of(&call.me.user) };
-    let (text, time) = if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, &*time) };
+    let (text, time) =
+        if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, &*time) };
     let recurrence = args::json(&call.args, "recurrence").map_err(|_| cannot_parse())?;
     let when = now.read(time, recurrence.as_ref()).ok_or_else(cannot_parse)?;
     let tz = if when.first_local.is_empty() { "" } else { time_zone::name_of(&call.me.user) };

@@ -6,12 +6,12 @@ use crate::page::{self, NumberedPage};
 use crate::{ApiResult, Call, args, chat};
 use actors_access::visibility;
 use actors_model::access::InConversation;
+use actors_model::time_zone::Zone;
 use actors_search::highlight::highlight;
 use actors_search::index::{HITS_MAX, Hit, Order};
 use actors_search::query::resolve::{Resolved, resolve};
 use actors_search::query::{Query, QueryError};
 use actors_search::service::{Search, Searchable};
-use actors_model::time_zone::Zone;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::stored::{JsonList, StoredJson};
@@ -76,7 +76,11 @@ pub async fn all(call: &Call) -> ApiResult {
 async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
     let text = args::required(&call.args, "query")?;
     let zone = match args::text(&call.args, "tz_offset") {
-        Some(offset) => offset.parse().ok().filter(|offset| (-OFFSET_S_MAX..=OFFSET_S_MAX).contains(offset)).map(Zone::fixed),
+        Some(offset) => offset
+            .parse()
+            .ok()
+            .filter(|offset| (-OFFSET_S_MAX..=OFFSET_S_MAX).contains(offset))
+            .map(Zone::fixed),
         None => Some(Zone::of(&call.me.user)),
     };
     let zone = zone.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;

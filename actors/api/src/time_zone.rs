@@ -25,7 +25,8 @@ pub(crate) fn check(code: &'static str, name: &str) -> Result<(), Failure> {
 
 /// Sets the caller's zone.
 pub(crate) async fn set(call: &Call, name: String) -> Result<(), Failure> {
-    let change = Operation::ChangeUser { user: call.user().clone(), fields: vec![(time_zone::FIELD.into(), name)] };
+    let change =
+        Operation::ChangeUser { user: call.user().clone(), fields: vec![(time_zone::FIELD.into(), name)] };
     call.execute(Context::workspace(call.workspace()), Command::by(call.user(), change)).await?;
     Ok(follow(&call.context, call.workspace(), call.user()).await?)
 }
@@ -42,7 +43,10 @@ pub async fn follow(context: &Context, workspace: &WorkspaceId, user: &UserId) -
             && reminder.channel.is_empty()
             && !["", tz].contains(&reminder.tz.as_str())
         {
-            let item = ItemRow { what: Some(What::Reminder(recurrence::moved(&reminder, tz))), ..ItemRow::default() };
+            let item = ItemRow {
+                what: Some(What::Reminder(recurrence::moved(&reminder, tz))),
+                ..ItemRow::default()
+            };
             changes.push(Operation::Keep { id, item, when: PutCondition::Present });
         }
     }

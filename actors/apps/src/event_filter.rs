@@ -411,7 +411,9 @@ mod tests {
         let version = |message| app_mention(&object(message), "U1").is_some();
         let message = json!({ "type": "message", "user": "U2", "text": "<@U1> hi" });
         assert!(version(message.clone()));
-        assert!(version(json!({ "type": "message", "text": "Alert", "attachments": [{ "text": "<@U1|bot>" }] })));
+        assert!(version(
+            json!({ "type": "message", "text": "Alert", "attachments": [{ "text": "<@U1|bot>" }] })
+        ));
         for (key, value) in [
             ("text", "<@U11> hi"),
             ("user", "U1"),

@@ -4,8 +4,8 @@
 use actors_channel::overload::{OVERLOADED, Shed};
 use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
-use actors_model::message_text::Mentions;
 use actors_model::login::Login;
+use actors_model::message_text::Mentions;
 use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
 use proto::id::ConversationId;
 use proto::refusal::Refusal;

@@ -1,9 +1,9 @@
 //! Converts between timestamps and calendar dates in UTC.
 
-use proto::ts::Micros;
-use std::ops::{Range, RangeInclusive};
 use jiff::ToSpan;
 use jiff::civil::Date;
+use proto::ts::Micros;
+use std::ops::{Range, RangeInclusive};
 
 /// Length of a day.
 pub const DAY_US: Micros = 86_400_000_000;

@@ -269,7 +269,8 @@ mod tests {
 
     #[test]
     fn users_are_mentioned_by_id_each_once() {
-        let found = |text: &str| Vec::from_iter(Mentions::in_markup([text]).users.iter().map(UserId::to_string));
+        let found =
+            |text: &str| Vec::from_iter(Mentions::in_markup([text]).users.iter().map(UserId::to_string));
         assert_eq!(found("hi <@U1>, <@U2|bob> and <@U1>"), ["U1", "U2"]);
         assert_eq!(found("<@U1><@U2>"), ["U1", "U2"]);
         assert!(found("<@> <@|x>").is_empty());

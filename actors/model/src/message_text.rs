@@ -39,7 +39,8 @@ pub struct Mentions {
 impl Mentions {
     /// Finds a message's mentions. JSON is parsed only if it may contain one.
     pub fn of(content: &Content) -> Self {
-        let may_mention = |json: &str| !json.is_empty() && MENTION_SIGNS.iter().any(|sign| json.contains(sign));
+        let may_mention =
+            |json: &str| !json.is_empty() && MENTION_SIGNS.iter().any(|sign| json.contains(sign));
         if may_mention(&content.blocks) || may_mention(&content.attachments) {
             Self::in_markup(MessageText::of(content).own())
         } else {
@@ -179,7 +180,9 @@ pub fn plain(markup: &str, names: &BTreeMap<String, String>) -> String {
             Some(id) => format!("@{}", names.get(id).map_or(label.trim_start_matches('@'), String::as_str)),
             None if target.starts_with('#') => format!("#{label}"),
             None if !label.is_empty() => label.to_owned(),
-            None if target.starts_with('!') => format!("@{}", target[1..].split('^').next().unwrap_or_default()),
+            None if target.starts_with('!') => {
+                format!("@{}", target[1..].split('^').next().unwrap_or_default())
+            }
             None => target.to_owned(),
         };
         plain.push_str(&unescaped(&shown));

@@ -93,7 +93,11 @@ pub(super) fn is_direct(row: &ConversationRow) -> bool {
 }
 
 /// Reads a user group.
-pub(super) async fn usergroup(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<Option<Usergroup>, StoreError> {
+pub(super) async fn usergroup(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &str,
+) -> Result<Option<Usergroup>, StoreError> {
     let item = context.store.item(&Context::workspace(workspace), ItemKind::Usergroup, id).await?;
     let Some(What::Usergroup(group)) = item.and_then(|item| item.what) else { return Ok(None) };
     Ok(Some(group))

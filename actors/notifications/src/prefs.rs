@@ -4,12 +4,12 @@
 use super::facts::Facts;
 use super::logs;
 use super::quiet_hours::QuietHours;
-use actors_model::time_zone::Zone;
-use jiff::civil::Time;
 use actors_channel::channel::load;
 use actors_context::Context;
+use actors_model::time_zone::Zone;
 use actors_model::words::keyword::Keyword;
 use actors_store::{READ_ROWS_MAX, StoreError};
+use jiff::civil::Time;
 use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
@@ -197,7 +197,9 @@ impl QuietHours {
         let (start, end) = (time(DND_START, "22:00")?, time(DND_END, "08:00")?);
         let zone = match unquoted(&values[DND_OFFSET]) {
             Value::Null => None,
-            offset => Some(Zone::fixed(offset.as_i64().filter(|offset| (1 - DAY_S..DAY_S).contains(offset))? as i32)),
+            offset => Some(Zone::fixed(
+                offset.as_i64().filter(|offset| (1 - DAY_S..DAY_S).contains(offset))? as i32,
+            )),
         };
         let ended_us = unquoted(&values[DND_ENDED]).as_u64().unwrap_or(0).saturating_mul(1_000_000);
         (start != end).then_some(Self { start, end, zone, ended_us })

@@ -24,7 +24,8 @@ impl QuietHours {
         let mut days = zone.local(now_us).date().yesterday().ok()?.series(1.day()).take(4);
         days.find_map(|first| {
             let last = if self.end > self.start { first } else { first.tomorrow().ok()? };
-            let (start, end) = (zone.instant(first.to_datetime(self.start)), zone.instant(last.to_datetime(self.end)));
+            let (start, end) =
+                (zone.instant(first.to_datetime(self.start)), zone.instant(last.to_datetime(self.end)));
             (end > now_us.max(start) && end != self.ended_us).then_some((start, end))
         })
     }

@@ -71,12 +71,7 @@ impl Query {
     }
 
     /// Parses a query in which a word without quotes also finds its other forms in this language.
-    pub fn parse_in(
-        text: &str,
-        now_us: Micros,
-        zone: &Zone,
-        language: Language,
-    ) -> Result<Self, QueryError> {
+    pub fn parse_in(text: &str, now_us: Micros, zone: &Zone, language: Language) -> Result<Self, QueryError> {
         if text.chars().count() > QUERY_CHARS_MAX {
             return Err(QueryError::TooLong);
         }

@@ -7,8 +7,8 @@ pub mod stored;
 
 use actors_model::access::Role;
 use actors_model::login;
-use proto::id::{UserId, WorkspaceId};
 use actors_model::time_zone::{self, Zone};
+use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Emoji, ItemRow, Preference, UserProfile, UserRow, Usergroup, View, WorkspaceRow};
@@ -66,7 +66,8 @@ pub fn user(workspace: &WorkspaceId, id: &UserId, row: &UserRow, viewer: Viewer)
     let (zone, name) = (Zone::of(row), time_zone::name_of(row));
     let offset_s = zone.offset_s(viewer.now_us);
     // An archive's label applies in the season of its offset.
-    let imported = row.profile.as_ref().filter(|profile| !profile.tz_label.is_empty() && profile.tz_offset == offset_s);
+    let imported =
+        row.profile.as_ref().filter(|profile| !profile.tz_label.is_empty() && profile.tz_offset == offset_s);
     user.extend(object(json!({
         "color": "9f69e7",
         "real_name": real_name(row),

@@ -54,7 +54,7 @@ test("notification settings are stored, shared and obeyed", async ({ server, vis
   await page.getByLabel("Until").press("Enter");
   await expect
     .poll(stored)
-    .toMatchObject({ highlight_words: "green tea, <b>c++", dnd_end_hour: "07:30", dnd_tz_offset: 9 * 3600 });
+    .toMatchObject({ highlight_words: "green tea, <b>c++", dnd_end_hour: "07:30", tz: "Asia/Tokyo" });
   expect((await dnd()).next_dnd_end_ts % 86_400).toBe(22.5 * 3600);
   await page.screenshot({ path: "build/browser/notification-settings.png" });
   // A change on another device appears at once.

@@ -21,20 +21,34 @@ fn cases(name: &str) -> Vec<Value> {
 fn every_reader_sees_the_same_mentions_and_text() {
     for case in cases("messages") {
         let (blocks, attachments) = (case["blocks"].to_string(), case["attachments"].to_string());
-        let content = Content { text: case["text"].as_str().unwrap().into(), blocks, attachments, ..Content::default() };
+        let content = Content {
+            text: case["text"].as_str().unwrap().into(),
+            blocks,
+            attachments,
+            ..Content::default()
+        };
         let (found, text) = (Mentions::of(&content), MessageText::of(&content));
         let mut names: Vec<&str> = found.users.iter().map(proto::id::UserId::as_str).collect();
         let tags: Vec<String> = names.iter().copied().map(tag::mention).collect();
         names.extend(found.groups.iter().map(String::as_str).chain(found.is_broadcast().then_some("all")));
         assert_eq!(names.join(" "), case["mentions"], "{case}");
         assert_eq!(plain(&text.preview(), &BTreeMap::new()), case["preview"], "{case}");
-        assert_eq!(Text::new(&text.for_keywords()).contains(&Keyword::new("disk full")), case["disk full"], "{case}");
+        assert_eq!(
+            Text::new(&text.for_keywords()).contains(&Keyword::new("disk full")),
+            case["disk full"],
+            "{case}"
+        );
 
-        let row = MessageRow { kind: MessageKind::Plain.into(), content: Some(content), ..MessageRow::default() };
+        let row =
+            MessageRow { kind: MessageKind::Plain.into(), content: Some(content), ..MessageRow::default() };
         let mut document = Document::of_message(&"C1".parse().unwrap(), &row).unwrap();
         document.tags.retain(|tag| tag.starts_with("mention:"));
         assert_eq!(document.tags, tags, "{case}");
-        assert_eq!(document.words.iter().filter(|word| *word == "disk").count(), case["indexed disks"], "{case}");
+        assert_eq!(
+            document.words.iter().filter(|word| *word == "disk").count(),
+            case["indexed disks"],
+            "{case}"
+        );
     }
 }
 
@@ -55,7 +69,8 @@ async fn alerts_notify_once_and_are_counted() -> Result<()> {
     let tea = office.channel("tea", &[&bob]).await?;
     office.set_prefs(&bob, json!({ "highlight_words": "straße" })).await?;
     office.snooze(&bob).await?;
-    let section = |kind: &str, text: &str| json!([{ "type": "section", "text": { "type": kind, "text": text } }]);
+    let section =
+        |kind: &str, text: &str| json!([{ "type": "section", "text": { "type": kind, "text": text } }]);
     let (named, mut last) = (mention(&bob, "look"), Value::Null);
     for mut message in [
         json!({ "text": "literal", "blocks": section("plain_text", &named) }),
@@ -72,11 +87,18 @@ async fn alerts_notify_once_and_are_counted() -> Result<()> {
     let hook = ["webhook", "create", "--workspace", WORKSPACE, "--channel", &tea, "--user", "alerts"];
     let hook = Box::pin(node.admin(&hook)).await?;
     let alert = json!({ "link_names": true, "attachments": [{ "fields": [{ "title": "On call", "value": "@bob" }] }] });
-    Box::pin(http::send("POST", &hook, &[("content-type", "application/json")], alert.to_string().into())).await?;
+    Box::pin(http::send("POST", &hook, &[("content-type", "application/json")], alert.to_string().into()))
+        .await?;
     office.until(QUEUED, 5).await?;
     let counts = office.call(&bob, "conversations.counts", json!({ "channels": tea })).await?;
     assert_eq!(counts["channels"][0]["broadcast"], 1, "{counts}");
-    office.call(ann, "chat.update", json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] })).await?;
+    office
+        .call(
+            ann,
+            "chat.update",
+            json!({ "channel": tea, "ts": last, "text": "withdrawn", "attachments": [] }),
+        )
+        .await?;
     office.resume(&bob).await?;
     mail.expect("bob", &["@bob look", "all", "@channel", "keyword", "STRASSE", "On call", "@bob"]).await
 }

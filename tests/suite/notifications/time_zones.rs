@@ -25,7 +25,10 @@ fn offsets_and_labels_follow_the_season() {
         ("Etc/GMT+3", "2026-07-15", -180, "UTC-03"),
     ] {
         let (zone, us) = (Zone::named(name).unwrap(), Zone::UTC.instant(date.parse().unwrap()));
-        assert_eq!((zone.name(), zone.offset_s(us) / 60, zone.label(us).as_str()), (Some(name), minutes, label));
+        assert_eq!(
+            (zone.name(), zone.offset_s(us) / 60, zone.label(us).as_str()),
+            (Some(name), minutes, label)
+        );
     }
 }
 
@@ -39,7 +42,8 @@ async fn reminders_schedules_and_emails_follow_the_zone() -> Result<()> {
     assert_eq!(office.set_prefs(&bob, json!({ "tz": "asia/kathmandu" })).await?["prefs"]["tz"], east);
     for invalid in [json!("Mars/Olympus"), json!("Etc/Unknown"), json!("+02:00"), json!(7)] {
         for part in ["prefs", "profile"] {
-            let (method, args) = (format!("users.{part}.set"), json!({ part: { "tz": invalid, "title": "x" } }));
+            let (method, args) =
+                (format!("users.{part}.set"), json!({ part: { "tz": invalid, "title": "x" } }));
             let reply = Box::pin(http::api(&office.server.node.api_url, &method, &bob.token, &args)).await?;
             assert_eq!(reply["error"], format!("invalid_{part}"));
         }
@@ -75,12 +79,14 @@ async fn reminders_schedules_and_emails_follow_the_zone() -> Result<()> {
     let daily = office.call(&bob, "reminders.add", daily).await?["reminder"].take();
     office.set_prefs(&bob, json!({ "tz": east })).await?;
     let next = daily["time"].as_u64().context("a time")? + 86_400 - 20_700 - 18_000;
-    let own = office.call(&bob, "conversations.open", json!({ "users": bob.id })).await?["channel"]["id"].take();
+    let own =
+        office.call(&bob, "conversations.open", json!({ "users": bob.id })).await?["channel"]["id"].take();
     Box::pin(eventually("one reminder, and its next time", async || {
         let info = office.call(&bob, "reminders.info", json!({ "reminder": daily["id"] })).await?;
         let history = office.call(&bob, "conversations.history", json!({ "channel": own })).await?;
         let messages = history["messages"].as_array().into_iter().flatten();
-        Ok(info["reminder"]["time"] == next && messages.filter(|one| one["text"] == "Reminder: tea").count() == 1)
+        Ok(info["reminder"]["time"] == next
+            && messages.filter(|one| one["text"] == "Reminder: tea").count() == 1)
     }))
     .await
 }
@@ -91,7 +97,8 @@ async fn reminders_and_offsets_from_before_time_zones_keep_their_times() -> Resu
     let archive = File::open(concat!(env!("CARGO_MANIFEST_DIR"), "/golden/schedules/data.zip"))?;
     zip::ZipArchive::new(archive)?.extract(data.path())?;
     let recorded: Value = serde_json::from_slice(&fs::read(data.path().join("recorded.json"))?)?;
-    let node = Box::pin(Node::serve(ServeOptions { data: Some(Arc::new(data)), ..ServeOptions::default() })).await?;
+    let node =
+        Box::pin(Node::serve(ServeOptions { data: Some(Arc::new(data)), ..ServeOptions::default() })).await?;
     let token = recorded["token"].as_str().context("a token")?;
     let call = |method, args| Box::pin(node.ok(method, token, args));
     let due = async || anyhow::Ok(call("reminders.list", json!({})).await?["reminders"][0]["time"].take());

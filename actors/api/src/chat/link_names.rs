@@ -24,7 +24,8 @@ enum TextSegment<'a> {
 }
 
 fn is_requested(call: &Call) -> Result<bool, Failure> {
-    Ok(args::text(&call.args, "parse").is_some_and(|parse| parse == "full") || args::flag(&call.args, "link_names", false)?)
+    Ok(args::text(&call.args, "parse").is_some_and(|parse| parse == "full")
+        || args::flag(&call.args, "link_names", false)?)
 }
 
 /// Returns the text with names linked as the call's arguments request.

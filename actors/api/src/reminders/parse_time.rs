@@ -52,7 +52,11 @@ impl Present {
         let cuts = || sentence.match_indices(char::is_whitespace).map(|(at, _)| sentence.split_at(at));
         let is_time = |(_, time): &(&str, &str)| self.phrase(time).is_some();
         let shorter = |(text, _): &(&str, &str)| text.len();
-        let leading = cuts().take(WORDS_MAX).map(|(time, text)| (text.trim(), time)).filter(is_time).min_by_key(shorter);
+        let leading = cuts()
+            .take(WORDS_MAX)
+            .map(|(time, text)| (text.trim(), time))
+            .filter(is_time)
+            .min_by_key(shorter);
         let trailing = cuts().rev().take(WORDS_MAX).filter(is_time).min_by_key(shorter);
         let introduced = leading.filter(|(text, _)| subject(text) != *text);
         let (text, time) = introduced.or(trailing).or(leading).filter(|_| self.phrase(sentence).is_none())?;
@@ -65,7 +69,11 @@ impl Present {
 
     fn phrase(&self, text: &str) -> Option<(DateTime, Reminder)> {
         let text = text.trim().trim_end_matches('.').to_lowercase().replace(',', " ");
-        let text = if text.contains("tonight") { format!("today night {}", text.replacen("tonight", "", 1)) } else { text };
+        let text = if text.contains("tonight") {
+            format!("today night {}", text.replacen("tonight", "", 1))
+        } else {
+            text
+        };
         let words: Vec<&str> = text.split_whitespace().take(WORDS_MAX + 1).collect();
         if words.is_empty() || words.len() > WORDS_MAX {
             return None;
@@ -83,7 +91,8 @@ impl Present {
             let hour = if hour.is_empty() { time(9, 0, 0, 0) } else { clock(hour)? };
             // `every morning` has a time of day, and `every` alone does not.
             let day = if day == ["every"] && words.len() > 1 { &["daily"][..] } else { day };
-            let (date, rule) = self.series(day, hour).or_else(|| Some((self.date(day, hour)?, Reminder::default())))?;
+            let (date, rule) =
+                self.series(day, hour).or_else(|| Some((self.date(day, hour)?, Reminder::default())))?;
             let first = date.to_datetime(hour);
             Some((first, Reminder { at_us: self.zone.instant(first), ..rule }))
         })
@@ -97,7 +106,9 @@ impl Present {
 
     fn date(&self, words: &[&str], hour: Time) -> Option<Date> {
         let today = self.zone.local(self.us).date();
-        let on = |mask: u32, earliest: Date| self.next(hour, |date| date >= earliest && weekday_bit(date) & mask != 0);
+        let on = |mask: u32, earliest: Date| {
+            self.next(hour, |date| date >= earliest && weekday_bit(date) & mask != 0)
+        };
         match words {
             [] => on(EVERY_DAY, today),
             ["on" | "the", rest @ ..] if !rest.is_empty() => self.date(rest, hour),
@@ -108,7 +119,9 @@ impl Present {
             ["next", "month"] => today.last_of_month().tomorrow().ok(),
             ["next", "year"] => today.last_of_year().tomorrow().ok(),
             ["next", day] => on(weekday(day)?, today.tomorrow().ok()?),
-            ["in", amount @ ..] => today.checked_add(span(amount).filter(|(_, seconds)| *seconds == 0)?.0).ok(),
+            ["in", amount @ ..] => {
+                today.checked_add(span(amount).filter(|(_, seconds)| *seconds == 0)?.0).ok()
+            }
             [day] | ["this", day] if weekday(day).is_some() => on(weekday(day)?, today),
             [day, rest @ ..] if weekday(day).is_some() => {
                 self.calendar_date(rest, hour).filter(|date| Some(weekday_bit(*date)) == weekday(day))
@@ -129,7 +142,9 @@ impl Present {
                 let day = day_of_month(ordinal)?;
                 return self.next(hour, |date| date.day() == day);
             }
-            [name, day, year @ ..] | [day, name, year @ ..] | [day, "of", name, year @ ..] if month(name).is_some() => {
+            [name, day, year @ ..] | [day, name, year @ ..] | [day, "of", name, year @ ..]
+                if month(name).is_some() =>
+            {
                 (month(name)?, day_of_month(day)?, year.to_vec())
             }
             _ => return None,
@@ -145,7 +160,10 @@ impl Present {
     fn series(&self, words: &[&str], hour: Time) -> Option<(Date, Reminder)> {
         let weekly = |days: &[&str]| {
             let weekdays = weekdays(days)?;
-            Some((self.next(hour, |date| weekday_bit(date) & weekdays != 0)?, Reminder { weekdays, ..Reminder::default() }))
+            Some((
+                self.next(hour, |date| weekday_bit(date) & weekdays != 0)?,
+                Reminder { weekdays, ..Reminder::default() },
+            ))
         };
         match words {
             ["daily" | "everyday"] => weekly(&["day"]),
@@ -154,10 +172,15 @@ impl Present {
             ["every", rest @ ..] => {
                 let number = count(rest.first()?);
                 let (unit, start) = rest[usize::from(number.is_some())..].split_first()?;
-                let yearly = || self.interval(1, "year", rest, hour).filter(|_| rest.iter().any(|word| month(word).is_some()));
+                let yearly = || {
+                    self.interval(1, "year", rest, hour)
+                        .filter(|_| rest.iter().any(|word| month(word).is_some()))
+                };
                 self.interval(number.unwrap_or(1), unit, start, hour).or_else(yearly)
             }
-            [unit @ ("weekly" | "monthly" | "yearly"), start @ ..] => self.interval(1, unit.strip_suffix("ly")?, start, hour),
+            [unit @ ("weekly" | "monthly" | "yearly"), start @ ..] => {
+                self.interval(1, unit.strip_suffix("ly")?, start, hour)
+            }
             [start @ .., "of", "every", "month"] => self.interval(1, "month", start, hour),
             _ => {
                 let days = words.strip_prefix(&["on"]).unwrap_or(words);
@@ -190,22 +213,25 @@ impl Present {
 
 /// Removes the word that introduces a reminder's text, and the quotes around it.
 fn subject(text: &str) -> &str {
-    let is_introduction = |word: &str| ["to", "that", "about"].iter().any(|known| word.eq_ignore_ascii_case(known));
+    let is_introduction =
+        |word: &str| ["to", "that", "about"].iter().any(|known| word.eq_ignore_ascii_case(known));
     let text = text.split_once(' ').filter(|(word, _)| is_introduction(word)).map_or(text, |(_, rest)| rest);
     text.strip_prefix(['"', '“']).and_then(|rest| rest.strip_suffix(['"', '”'])).unwrap_or(text)
 }
 
 /// Parses Slack's `recurrence`. Weekly defaults to the weekday of the first occurrence.
 fn recurring(recurrence: &Value, first: Date) -> Option<Reminder> {
-    let (weekdays, every_months) = match (recurrence["frequency"].as_str()?, recurrence["weekdays"].as_array()) {
-        ("daily", _) => (EVERY_DAY, 0),
-        ("weekly", Some(days)) if !days.is_empty() => {
-            (days.iter().try_fold(0, |mask, day| Some(mask | weekday(&day.as_str()?.to_lowercase())?))?, 0)
-        }
-        ("weekly", _) => (weekday_bit(first), 0),
-        ("monthly", _) => (0, 1),
-        ("yearly", _) => (0, 12),
-        _ => return None,
-    };
+    let (weekdays, every_months) =
+        match (recurrence["frequency"].as_str()?, recurrence["weekdays"].as_array()) {
+            ("daily", _) => (EVERY_DAY, 0),
+            ("weekly", Some(days)) if !days.is_empty() => (
+                days.iter().try_fold(0, |mask, day| Some(mask | weekday(&day.as_str()?.to_lowercase())?))?,
+                0,
+            ),
+            ("weekly", _) => (weekday_bit(first), 0),
+            ("monthly", _) => (0, 1),
+            ("yearly", _) => (0, 12),
+            _ => return None,
+        };
     Some(Reminder { weekdays, every_months, ..Reminder::default() })
 }

@@ -19,7 +19,9 @@ fn friday() -> Present {
 /// Returns up to three occurrences.
 fn times(now: &Present, phrase: &str, rule: Option<&Value>) -> String {
     let first = now.read(phrase, rule).map(|when| Reminder { tz: now.zone.name().unwrap().into(), ..when });
-    let all = std::iter::successors(first, |last| Some(Reminder { at_us: recurrence::next(last, 0)?, ..last.clone() }));
+    let all = std::iter::successors(first, |last| {
+        Some(Reminder { at_us: recurrence::next(last, 0)?, ..last.clone() })
+    });
     let shown = all.take(3).map(|when| now.zone.local(when.at_us).strftime("%m-%d %H:%M").to_string());
     shown.collect::<Vec<_>>().join(", ")
 }

@@ -32,7 +32,10 @@ pub(super) fn span(words: &[&str]) -> Option<(Span, u64)> {
         Some(token).filter(|token| !token.is_empty())
     };
     while let Some(number) = next() {
-        let number = count(number).map(f64::from).or(number.parse().ok()).filter(|number| (0.0..1e9).contains(number))?;
+        let number = count(number)
+            .map(f64::from)
+            .or(number.parse().ok())
+            .filter(|number| (0.0..1e9).contains(number))?;
         match next()? {
             "s" | "sec" | "secs" | "second" | "seconds" => seconds += number,
             "m" | "min" | "mins" | "minute" | "minutes" => seconds += number * 60.0,
@@ -59,10 +62,14 @@ pub(super) fn clock(words: &[&str]) -> Option<Time> {
         _ => None,
     };
     match words {
-        ["this", part, rest @ ..] | [part, rest @ ..] | [rest @ .., "in", "the", part] | [rest @ .., "this" | "at", part]
+        ["this", part, rest @ ..]
+        | [part, rest @ ..]
+        | [rest @ .., "in", "the", part]
+        | [rest @ .., "this" | "at", part]
             if usual_hour(part).is_some() =>
         {
-            let at = if rest.is_empty() { Time::new(usual_hour(part)?, 0, 0, 0).ok()? } else { digits(rest)? };
+            let at =
+                if rest.is_empty() { Time::new(usual_hour(part)?, 0, 0, 0).ok()? } else { digits(rest)? };
             let earliest = if *part == "night" { 5 } else { 1 };
             let is_late = *part != "morning" && (earliest..12).contains(&at.hour());
             Time::new(at.hour() + if is_late { 12 } else { 0 }, at.minute(), 0, 0).ok()

@@ -5,8 +5,25 @@ use serde_json::Value;
 
 /// The fields that hold a block's main content, in reading order.
 const MAIN: [&str; 19] = [
-    "title", "subtitle", "caption", "label", "text", "body", "fields", "alt_text", "details", "output", "elements",
-    "element", "accessory", "actions", "child_blocks", "tasks", "rows", "items", "block",
+    "title",
+    "subtitle",
+    "caption",
+    "label",
+    "text",
+    "body",
+    "fields",
+    "alt_text",
+    "details",
+    "output",
+    "elements",
+    "element",
+    "accessory",
+    "actions",
+    "child_blocks",
+    "tasks",
+    "rows",
+    "items",
+    "block",
 ];
 /// The fields that mark an attachment as the preview of a page or of another message.
 const QUOTED: [&str; 3] = ["from_url", "is_msg_unfurl", "is_share"];

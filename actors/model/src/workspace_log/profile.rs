@@ -86,9 +86,12 @@ pub(super) fn with_fields(row: &UserRow, fields: &[(String, String)]) -> Result<
         let seconds: u64 = if until.is_empty() { Ok(0) } else { until.parse() }.or(Err("invalid_profile"))?;
         profile_mut(&mut next).status_until_us = seconds.saturating_mul(1_000_000);
     }
-    if let Some(name) = new(time_zone::FIELD).filter(|name| !name.eq_ignore_ascii_case(time_zone::name_of(row))) {
+    if let Some(name) =
+        new(time_zone::FIELD).filter(|name| !name.eq_ignore_ascii_case(time_zone::name_of(row)))
+    {
         let zone = Zone::named(name);
-        let name = if name.is_empty() { "" } else { zone.as_ref().and_then(Zone::name).ok_or("invalid_profile")? };
+        let name =
+            if name.is_empty() { "" } else { zone.as_ref().and_then(Zone::name).ok_or("invalid_profile")? };
         let profile = profile_mut(&mut next);
         (profile.tz, profile.tz_label, profile.tz_offset) = (name.to_owned(), String::new(), 0);
     }

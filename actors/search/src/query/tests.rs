@@ -34,7 +34,10 @@ fn a_time_is_a_day_a_month_or_a_year() {
 #[test]
 fn days_are_in_the_callers_time_zone() {
     let (hour, utc) = (3_600_000_000, span("2026-12-20", NOW).unwrap());
-    assert_eq!(local_span("today", NOW, &Zone::fixed(-8 * 3600)), Some(utc.start + 8 * hour..utc.end + 8 * hour));
+    assert_eq!(
+        local_span("today", NOW, &Zone::fixed(-8 * 3600)),
+        Some(utc.start + 8 * hour..utc.end + 8 * hour)
+    );
     let zone = Zone::named("America/New_York").unwrap();
     for (date, start, end) in [("2026-03-08", 5, 4), ("2026-07", 4, 4), ("2026-11-01", 4, 5)] {
         let utc = span(date, NOW).unwrap();

@@ -9,8 +9,13 @@ const NO_WORDS: &str = "This content can't be displayed.";
 
 /// Returns the words of these blocks as escaped markup of at most `chars_max` characters, with one line per block.
 pub fn fallback_text(blocks: &Value, chars_max: usize) -> String {
-    let lines: Vec<String> =
-        blocks.as_array().into_iter().flatten().map(block_summary).filter(|line| !line.trim().is_empty()).collect();
+    let lines: Vec<String> = blocks
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(block_summary)
+        .filter(|line| !line.trim().is_empty())
+        .collect();
     let text = if lines.is_empty() { NO_WORDS.to_owned() } else { lines.join("\n") };
     if unescaped(&text).chars().count() <= chars_max {
         return text;

@@ -15,7 +15,6 @@ import {
   saveChannel,
   saveGlobal,
   savePrefs,
-  saveSchedule,
   schedule,
   snoozedUntilMs,
 } from "../state/prefs";
@@ -30,22 +29,24 @@ import {
 import { follow, isFollowing, loadFollowing } from "../state/threads";
 import { Button, Field } from "../ui/controls";
 import { dateAndTime } from "../ui/format";
+import { t } from "../ui/i18n";
 import { reporting, toast } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 
 const LEVELS: [Level, string][] = [
-  ["everything", "All new messages"],
-  ["mentions_dms", "Direct messages, mentions and keywords"],
-  ["nothing", "Nothing"],
+  ["everything", t("All new messages")],
+  ["mentions_dms", t("Direct messages, mentions and keywords")],
+  ["nothing", t("Nothing")],
 ];
 const PAUSES: [number, string][] = [
-  [30, "30 minutes"],
-  [120, "2 hours"],
-  [1440, "24 hours"],
+  [30, t("30 minutes")],
+  [120, t("2 hours")],
+  [1440, t("24 hours")],
 ];
 
 /** Every change is stored at once. A failure or a warning appears as a toast. */
-const saving = (save: Promise<string[]>) => reporting(save.then(([warning]) => warning && toast(`Note: ${warning}.`)));
+const saving = (save: Promise<string[]>) =>
+  reporting(save.then(([warning]) => warning && toast(t("Note: {warning}.", { warning }))));
 
 function Toggle(props: { label: string; isOn: boolean; isDisabled?: boolean; onChange(isOn: boolean): void }) {
   return (
@@ -92,15 +93,15 @@ function SavedField(props: { label: string; value: string; type?: "time"; hint?:
 }
 
 function WhileAway({ info: { has_mail, email, push_key } }: { info: NotificationInfo }) {
-  const noMail = has_mail ? !email && "Verify an address under Email first." : "This server sends no email.";
+  const noMail = has_mail ? !email && t("Verify an address under Email first.") : t("This server sends no email.");
   const noPush = push_key
-    ? !isPushSupported && "Push needs HTTPS. On an iPhone or iPad, add Waggle to the home screen first."
-    : "This server sends no push notifications.";
+    ? !isPushSupported && t("Push needs HTTPS. On an iPhone or iPad, add Waggle to the home screen first.")
+    : t("This server sends no push notifications.");
   return (
     <fieldset>
-      <legend>While you are away</legend>
+      <legend>{t("While you are away")}</legend>
       <Toggle
-        label={noMail ? "Send me emails" : `Send emails to ${email}`}
+        label={noMail ? t("Send me emails") : t("Send emails to {email}", { email: email ?? "" })}
         isOn={!noMail && prefs.value?.email_alerts !== "none"}
         isDisabled={Boolean(noMail)}
         onChange={(isOn) => saving(savePrefs({ email_alerts: isOn ? "all" : "none" }))}
@@ -110,7 +111,7 @@ function WhileAway({ info: { has_mail, email, push_key } }: { info: Notification
         <p class="muted">{noPush}</p>
       ) : (
         <Button look="small" onClick={() => reporting(isPushOn.value ? turnPushOff() : turnPushOn(push_key ?? ""))}>
-          {isPushOn.value ? "Turn off push on this device" : "Turn on push on this device"}
+          {isPushOn.value ? t("Turn off push on this device") : t("Turn on push on this device")}
         </Button>
       )}
     </fieldset>
@@ -123,17 +124,19 @@ function DoNotDisturb() {
   const call = (method: string, args = {}) => reporting(api(method, args).then(loadPrefs));
   return (
     <fieldset>
-      <legend>Do not disturb</legend>
+      <legend>{t("Do not disturb")}</legend>
       {isPaused() ? (
         <div class="toolbar">
-          <span role="status">Paused until {untilMs > Date.now() ? dateAndTime(untilMs * 1000) : end}</span>
+          <span role="status">
+            {t("Paused until {time}", { time: untilMs > Date.now() ? dateAndTime(untilMs * 1000) : end })}
+          </span>
           <Button look="small" onClick={() => call("dnd.endDnd")}>
-            Resume
+            {t("Resume")}
           </Button>
         </div>
       ) : (
         <div class="toolbar">
-          Pause for
+          {t("Pause for")}
           {PAUSES.map(([num_minutes, label]) => (
             <Button key={label} look="small" onClick={() => call("dnd.setSnooze", { num_minutes })}>
               {label}
@@ -141,20 +144,20 @@ function DoNotDisturb() {
           ))}
         </div>
       )}
-      <Toggle label="Pause every day" isOn={isOn} onChange={(dnd_enabled) => saving(saveSchedule({ dnd_enabled }))} />
+      <Toggle label={t("Pause every day")} isOn={isOn} onChange={(dnd_enabled) => saving(savePrefs({ dnd_enabled }))} />
       {isOn && (
         <div class="toolbar">
           <SavedField
-            label="From"
+            label={t("From")}
             type="time"
             value={start}
-            onSave={(dnd_start_hour) => saving(saveSchedule({ dnd_start_hour }))}
+            onSave={(dnd_start_hour) => saving(savePrefs({ dnd_start_hour }))}
           />
           <SavedField
-            label="Until"
+            label={t("Until")}
             type="time"
             value={end}
-            onSave={(dnd_end_hour) => saving(saveSchedule({ dnd_end_hour }))}
+            onSave={(dnd_end_hour) => saving(savePrefs({ dnd_end_hour }))}
           />
         </div>
       )}
@@ -169,21 +172,21 @@ export function NotificationSettings() {
   return (
     <div class="form notification-settings">
       <fieldset>
-        <legend>Notify me about</legend>
+        <legend>{t("Notify me about")}</legend>
         <Levels
           options={LEVELS}
           current={global_desktop}
           onSelect={(level) => saving(saveGlobal({ global_desktop: level, global_mobile: level }))}
         />
         <Toggle
-          label="Replies in threads that I follow"
+          label={t("Replies in threads that I follow")}
           isOn={threads_everything}
           onChange={(isOn) => saving(saveGlobal({ threads_everything: isOn }))}
         />
       </fieldset>
       <SavedField
-        label="Keywords"
-        hint="Separate them with commas. They match whole words, in any case."
+        label={t("Keywords")}
+        hint={t("Separate them with commas. They match whole words, in any case.")}
         value={keywords.value.join(", ")}
         onSave={(text) => saving(saveGlobal({ global_keywords: text }, { highlight_words: text }))}
       />
@@ -201,21 +204,21 @@ export function ConversationNotifications({ of }: { of: Conversation }) {
     <div class="form">
       {!isDirect(of) && (
         <fieldset disabled={muted}>
-          <legend>Notify me about</legend>
+          <legend>{t("Notify me about")}</legend>
           <Levels<Level | undefined>
-            options={[[undefined, "The same as in my settings"], ...LEVELS]}
+            options={[[undefined, t("The same as in my settings")], ...LEVELS]}
             current={desktop}
             onSelect={(level) => saving(saveChannel(of.id, { desktop: level, mobile: level }))}
           />
           <Toggle
-            label="Ignore @channel and @here"
+            label={t("Ignore @channel and @here")}
             isOn={suppress_at_channel}
             onChange={(isOn) => saving(saveChannel(of.id, { suppress_at_channel: isOn }))}
           />
         </fieldset>
       )}
       <Toggle
-        label="Mute this conversation"
+        label={t("Mute this conversation")}
         isOn={muted}
         onChange={(isOn) => saving(saveChannel(of.id, { muted: isOn }))}
       />
@@ -229,7 +232,7 @@ export function FollowButton({ channel, threadUs }: { channel: string; threadUs:
   if (isOn === undefined) return null;
   return (
     <Button look="quiet" icon={isOn ? BellOff : Bell} onClick={() => reporting(follow(channel, threadUs, !isOn))}>
-      {isOn ? "Unfollow" : "Follow"}
+      {isOn ? t("Unfollow") : t("Follow")}
     </Button>
   );
 }

@@ -104,8 +104,7 @@ interface Asked {
 
 function ResultPage({ query, sort, page, onPage }: Asked & { page: number; onPage(page: number): void }) {
   const root = useRef<HTMLDivElement>(null);
-  const tz_offset = -60 * new Date().getTimezoneOffset();
-  const args = { query, page, count: PAGE_RESULTS, sort, highlight: true, tz_offset };
+  const args = { query, page, count: PAGE_RESULTS, sort, highlight: true };
   const { value, placeholder } = useLoaded(() => readPage(args), []);
   useLayoutEffect(() => void (root.current && value && highlight(root.current, query, value.messages)));
   if (!value) return placeholder;

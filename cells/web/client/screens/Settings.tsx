@@ -23,6 +23,7 @@ import { PersonalExport } from "./archives";
 import { EmailSettings } from "./EmailSettings";
 import { NotificationSettings } from "./NotificationSettings";
 import { SsoSettings } from "./SingleSignOn";
+import { TimeZoneSetting } from "./TimeZoneSetting";
 import { TwoFactorSettings } from "./TwoFactor";
 
 const PERMISSIONS: Record<string, string> = {
@@ -93,6 +94,7 @@ function Preferences() {
         ))}
       </fieldset>
       <SelectField label={t("Language")} options={Object.entries(LANGUAGES)} value={language} onSelect={setLanguage} />
+      <TimeZoneSetting />
       <ReceiptsSetting />
       <div class="field">
         <strong>{t("Desktop notifications")}</strong>

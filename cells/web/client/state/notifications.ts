@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { plainText } from "../text/markup";
+import { keywordText, mentionsOf, previewOf } from "../text/messageText";
 import { t } from "../ui/i18n";
 import { type Conversation, isDirect, label } from "./conversations";
 import { myId } from "./http";
@@ -9,6 +10,7 @@ import type { Message } from "./message";
 import { channelPrefs, globalPrefs, hasKeyword, isPaused } from "./prefs";
 import { navigate, permalink, route } from "./router";
 import { loadFollowing, setFollowing } from "./threads";
+import { isMyUsergroup } from "./usergroups";
 import { displayName } from "./users";
 
 const BODY_CHARS_MAX = 200;
@@ -33,7 +35,7 @@ function hold(key: string, first: Message | true): void {
   if (named.size > NAMED_MAX) named.delete(named.keys().next().value ?? "");
 }
 
-/** Notifies of a message in which only the server has found the user: in a block, an attachment or a group. */
+/** Notifies of a message in which only the server has found the user, such as through a group that is not loaded. */
 export function notifyOfMention(conversation: Conversation, us: number): void {
   const key = `${conversation.id}/${us}`;
   const first = named.get(key);
@@ -54,8 +56,13 @@ export async function askForNotifications(): Promise<void> {
   permission.value = await Notification.requestPermission();
 }
 
+/** Returns whether a message names the user or one of their groups. */
+export const mentionsMe = (message: Message): boolean =>
+  mentionsOf(message).some((id) => id === myId() || (id.startsWith("S") && isMyUsergroup(id)));
+
 /** Applies the user's settings. The result is `thread` if the message notifies only the followers of its thread. */
-function isWanted(conversation: Conversation, { us, text, threadUs, isBroadcast }: Message): boolean | "thread" {
+function isWanted(conversation: Conversation, message: Message): boolean | "thread" {
+  const { us, threadUs, isBroadcast } = message;
   const { desktop, muted, suppress_at_channel } = channelPrefs(conversation.id);
   const { global_desktop, threads_everything } = globalPrefs.peek();
   const level = desktop ?? global_desktop;
@@ -65,10 +72,10 @@ function isWanted(conversation: Conversation, { us, text, threadUs, isBroadcast 
   const isForMe =
     isDirect(conversation) ||
     conversation.id.startsWith("D") ||
-    new RegExp(`<@${myId()}[|>]`).test(text) ||
+    mentionsMe(message) ||
     named.get(`${conversation.id}/${us}`) === true ||
     (isInChannel && isForAll) ||
-    hasKeyword(() => plainText(text));
+    hasKeyword(() => keywordText(message));
   return isForMe || (Boolean(threadUs) && threads_everything !== false && "thread");
 }
 
@@ -97,7 +104,7 @@ function show(conversation: Conversation, message: Message, isOnScreen: boolean)
   if (Date.now() - (lastMs.get(id) ?? 0) < QUIET_MS) return;
   lastMs.set(id, Date.now());
   const sender = displayName(message.user);
-  const body = plainText(message.text).slice(0, BODY_CHARS_MAX) || t("Sent an attachment");
+  const body = plainText(previewOf(message)).slice(0, BODY_CHARS_MAX) || t("Sent an attachment");
   announcement.value = `${sender}: ${body}`;
   clearTimeout(announcementTimer);
   announcementTimer = setTimeout(() => {

@@ -2,7 +2,8 @@
 
 import { computed, signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
-import { api } from "./http";
+import { containsKeyword } from "../text/keywords";
+import { api, myId } from "./http";
 
 export type Level = "everything" | "mentions_dms" | "nothing";
 
@@ -57,8 +58,6 @@ export function channelPrefs(channel: string): ChannelPrefs {
   return { ...own, muted: own.muted || list(prefs.value?.muted_channels).includes(channel) };
 }
 
-const zoneOffsetS = () => -new Date().getTimezoneOffset() * 60;
-
 export async function loadPrefs(): Promise<void> {
   const [values, dnd] = await Promise.all([
     api<{ prefs: Values }>("users.prefs.get"),
@@ -66,8 +65,6 @@ export async function loadPrefs(): Promise<void> {
   ]);
   if (savesPending === 0) prefs.value = values.prefs;
   snoozedUntilMs.value = (dnd.snooze_endtime ?? 0) * 1000;
-  // The schedule follows the user's time zone and its daylight saving time.
-  if (schedule.peek().isOn && parsed(values.prefs.dnd_tz_offset) !== zoneOffsetS()) await saveSchedule({});
 }
 
 /** Shows a change at once, and stores changes in order. Resolves to the server's warnings. */
@@ -105,7 +102,11 @@ export function saveChannel(channel: string, changes: ChannelPrefs): Promise<str
   });
 }
 
-export const saveSchedule = (changes: Values) => savePrefs({ ...changes, dnd_tz_offset: zoneOffsetS() });
+/** Applies an event of the workspace's log, in which the profile holds the time zone. */
+export function applyToZone({ userChanged }: LogEvent): void {
+  if (userChanged?.user !== myId() || !prefs.peek()) return;
+  prefs.value = { ...prefs.peek(), tz: record(record(userChanged).profile).tz };
+}
 
 /** Applies an event of the user's log. */
 export function applyToPrefs({ itemKept, itemDropped }: LogEvent): void {
@@ -117,25 +118,33 @@ export function applyToPrefs({ itemKept, itemDropped }: LogEvent): void {
   if (itemKept && preference && values && savesPending === 0) {
     prefs.value = { ...values, [itemKept.id]: parsed(preference.value) };
   }
+  if (itemDropped?.kind === "ITEM_KIND_PREFERENCE" && values) prefs.value = { ...values, [itemDropped.id]: undefined };
   if (snooze || itemDropped?.kind === "ITEM_KIND_SNOOZE") snoozedUntilMs.value = Number(snooze?.untilUs ?? 0) / 1000;
+}
+
+/** Returns the time of day in the schedule's zone, as HH:MM. */
+function scheduleTime(): string {
+  const offsetS = parsed(prefs.value?.dnd_tz_offset);
+  const timeZone = typeof offsetS === "number" ? "UTC" : String(prefs.value?.tz || "UTC");
+  try {
+    return new Date(Date.now() + Number(offsetS ?? 0) * 1000).toLocaleTimeString("en-GB", { timeZone }).slice(0, 5);
+  } catch {
+    // The browser does not know the zone.
+    return new Date().toTimeString().slice(0, 5);
+  }
 }
 
 /** Returns whether a snooze or the schedule pauses notifications now. */
 export function isPaused(): boolean {
   const { isOn, start, end } = schedule.value;
-  const time = new Date().toTimeString().slice(0, 5);
+  const time = isOn ? scheduleTime() : "";
   const isInPeriod = start <= end ? start <= time && time < end : start <= time || time < end;
   const isEnded = Date.now() < Number(prefs.value?.dnd_ended_ts ?? 0) * 1000;
   return Date.now() < snoozedUntilMs.value || (isOn && isInPeriod && !isEnded);
 }
 
-const UNSPACED = "\\p{sc=Han}\\p{sc=Hiragana}\\p{sc=Katakana}\\p{sc=Thai}\\p{sc=Lao}\\p{sc=Khmer}\\p{sc=Myanmar}";
-const TOKEN = new RegExp(`(?:(?![${UNSPACED}])[\\p{Alphabetic}\\p{N}])+|\\S`, "gu");
-const tokens = (text: string) => ` ${text.toLowerCase().match(TOKEN)?.join(" ")} `;
-
 /** Returns whether a plain text contains a keyword as whole words, by the server's rule. */
 export function hasKeyword(text: () => string): boolean {
   const wanted = keywords.peek();
-  const words = wanted.length > 0 ? tokens(text()) : "";
-  return wanted.some((keyword) => words.includes(tokens(keyword)));
+  return wanted.length > 0 && containsKeyword(text(), wanted);
 }

@@ -25,12 +25,13 @@ import { startNavigation } from "./navigation";
 import { notify } from "./notifications";
 import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
-import { applyToPrefs, loadPrefs } from "./prefs";
+import { applyToPrefs, applyToZone, loadPrefs } from "./prefs";
 import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
 import { renewPush } from "./push";
 import { ensureSettings, refreshSettings } from "./rights";
 import { applyToThreads } from "./threads";
 import { applyToTimelines, timelines, timelinesOf } from "./timeline";
+import { reportZone } from "./timeZone";
 import { applyToUsergroups, ensureUsergroups } from "./usergroups";
 import { addPushedUsers, addUsers, isUserInUse, refreshUser, type SlackUser } from "./users";
 
@@ -104,6 +105,7 @@ function workspaceEvent(event: LogEvent): void {
   const { userAdded, userChanged, conversationRenamed: renamed, itemKept, itemDropped } = event;
   applyToWorkspaceSettings(event);
   applyToUsergroups(event);
+  applyToZone(event);
   if (userAdded) {
     const { user: id, name, realName, bot, admin } = userAdded;
     addUsers([{ id, name, real_name: realName, is_bot: bot, is_admin: admin }]);
@@ -153,11 +155,12 @@ export async function start(): Promise<void> {
     if (state !== "online") return;
     inBackground(refreshOffers());
     inBackground(ensureSettings());
+    inBackground(reportZone());
     inBackground(ensureUsergroups());
     for (const id of undescribedConversations()) inBackground(refreshConversation(id));
     for (const one of timelines()) if (one.error) void one.open();
   });
   restorePending();
-  inBackground(loadPrefs());
+  inBackground(loadPrefs().then(reportZone));
   inBackground(renewPush());
 }

@@ -12,3 +12,4 @@ export * from "../state/timeline";
 export * from "../text/Markdown";
 export * from "../text/Mrkdwn";
 export * from "../text/markup";
+export * from "../text/messageText";
