@@ -11,6 +11,7 @@ use actors_api::{
     membership, photo, pins, prefs, presence, profile, reactions, reminders, rtm_start, search, stars,
     threads, usergroups, users,
 };
+use actors_api::{inbox, read_state};
 use actors_apps::{block_actions, home, interaction, options, shortcut, token_exchange, uninstall, view};
 use actors_context::rate_limits::Tier;
 use admin::{channels, lists, people};
@@ -77,6 +78,8 @@ macro_rules! admin {
 
 /// All methods, sorted by name.
 pub const METHODS: &[Method] = &[
+    method!("activity.list", T4, HISTORY, [], inbox::activity),
+    method!("activity.mark", T4, HISTORY, ["ts"], inbox::mark_activity),
     admin!("apps.approved.list", "apps:read", [], lists::apps),
     admin!("apps.uninstall", "apps:write", ["app_id"], "app.remove"),
     admin!("conversations.archive", "conversations:write", ["channel_id"], "channel.archive"),
@@ -188,6 +191,7 @@ pub const METHODS: &[Method] = &[
     method!("client.appCommands", T3, &[], [], shortcut::list),
     method!("conversations.archive", T2, MANAGE, ["channel"], changes::archive),
     method!("conversations.close", T2, OPEN, ["channel"], membership::close),
+    method!("conversations.counts", T4, READ, ["channels"], read_state::counts),
     method!("conversations.create", T2, MANAGE, [], membership::create),
     method!("conversations.history", T3, HISTORY, ["channel"], history::history),
     method!("conversations.info", T3, READ, ["channel"], conversations::info),
@@ -197,8 +201,11 @@ pub const METHODS: &[Method] = &[
     method!("conversations.leave", T3, WRITE, ["channel"], membership::leave),
     method!("conversations.list", T2, READ, [], conversations::list),
     method!("conversations.mark", T3, WRITE, ["channel", "ts"], membership::mark),
+    method!("conversations.markAll", T2, WRITE, [], read_state::mark_all),
+    method!("conversations.markUnread", T4, WRITE, ["channel", "ts"], read_state::mark_unread),
     method!("conversations.members", T4, READ, ["channel"], conversations::members),
     method!("conversations.open", T3, OPEN, [], membership::open),
+    method!("conversations.receipts", T4, HISTORY, ["channel"], read_state::receipts),
     method!("conversations.rename", T2, MANAGE, ["channel"], changes::rename),
     method!("conversations.replies", T3, HISTORY, ["channel", "ts"], history::replies),
     method!("conversations.setPurpose", T2, TOPIC, ["channel"], changes::set_purpose),
@@ -225,6 +232,7 @@ pub const METHODS: &[Method] = &[
     method!("files.sharedPublicURL", T3, &["files:write"], ["file"], files::shared_public_url),
     method!("files.upload", T2, &["files:write"], [], files::upload),
     method!("im.open", T3, &["im:write"], ["user"], membership::open_im),
+    method!("inbox.counts", T4, HISTORY, [], inbox::counts),
     Method {
         name: "oauth.v2.access",
         tier: Tier::T4,
@@ -254,7 +262,9 @@ pub const METHODS: &[Method] = &[
     method!("stars.list", T3, &["stars:read"], [], stars::list),
     method!("stars.remove", T2, &["stars:write"], [], stars::remove),
     method!("subscriptions.thread.add", T3, HISTORY, ["channel"], threads::add),
+    method!("subscriptions.thread.list", T4, HISTORY, [], inbox::threads),
     method!("subscriptions.thread.mark", T3, HISTORY, ["channel"], threads::mark),
+    method!("subscriptions.thread.markAll", T2, HISTORY, [], inbox::mark_threads),
     method!("subscriptions.thread.remove", T3, HISTORY, ["channel"], threads::remove),
     method!("team.info", T3, &["team:read"], [], account::team_info),
     method!("team.profile.get", T3, PROFILE, [], account::team_profile_get),

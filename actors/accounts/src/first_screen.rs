@@ -11,7 +11,6 @@ use actors_store::LogId;
 use futures::future::try_join;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::UserId;
-use proto::ts;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow, UserRow};
 use serde_json::{Value, json};
@@ -56,19 +55,14 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
 }
 
 async fn conversation(call: &Call, entry: &Entry) -> ApiResult {
-    let Entry { conversation, members, head, read, mentions } = entry;
+    let Entry { conversation, members, .. } = entry;
     let mut fields = conversations::conversation_json(call, conversation).await?;
     keep_only(&mut fields, CONVERSATION_FIELDS);
     if !members.is_empty() {
         fields.insert("members".into(), members.iter().map(UserId::as_str).collect());
         fields.insert("is_open".into(), membership::is_open(call, conversation).await?.into());
     }
-    fields.extend(json::object(json!({
-        "seq": head.tail, "countable": head.countable, "broadcast": head.broadcast, "latest_us": head.last_us,
-        "last_read": ts::format(read.us), "read_us": read.us,
-        "read_countable": read.countable, "read_broadcast": read.broadcast,
-        "unread_count": entry.unread(), "mentions": mentions, "mention_count": entry.mention_count(),
-    })));
+    fields.extend(actors_api::read_state::count_fields(entry));
     Ok(fields)
 }
 

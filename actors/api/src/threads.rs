@@ -11,7 +11,7 @@ use actors_slack::json::Object;
 use proto::v1::item_row::What;
 use proto::v1::{Thread, ThreadStep};
 
-/// The item id of the thread state. A user has only one such item.
+/// The item id of the user's latest action on any thread. A user has only one such item.
 const THREAD: &str = "thread";
 const MISSING: &str = "thread_not_found";
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: MISSING, missing: MISSING };
@@ -40,11 +40,12 @@ async fn record_step(call: &Call, step: ThreadStep, read: &str) -> ApiResult {
     let read_us = read_us.min(call.context.host.now_us());
     let parent = call.context.store.message(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
+    let log = call.log(&conversation.id);
+    call.mark_applied();
+    Box::pin(actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us))
+        .await?;
     let log = Context::user(call.workspace(), call.user());
     let about = Thread { channel: conversation.id.to_string(), thread_us, step: step.into(), read_us };
     ITEM_ERRORS.put(call, log, (THREAD.to_owned(), What::Thread(about)), PutCondition::Either).await?;
-    let log = call.log(&conversation.id);
-    Box::pin(actors_notifications::threads::record(&call.context, &log, &parent, call.user(), step, read_us))
-        .await?;
     Ok(Object::new())
 }

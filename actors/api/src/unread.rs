@@ -1,6 +1,7 @@
 //! A conversation's unread count and latest message, as fields of its JSON object.
 
 use crate::Call;
+use actors_conversations::unread;
 use actors_slack::failure::Failure;
 use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::{self, Object, message};
@@ -15,16 +16,15 @@ pub(crate) async fn count_fields(
     log: &LogId,
     mark: Option<&MarkRow>,
 ) -> Result<Object, Failure> {
-    let store = &call.context.store;
-    let head = store.head(log).await?.map(|(_, head)| head).unwrap_or_default();
-    let unread = match mark {
-        Some(mark) => head.countable.saturating_sub(mark.countable),
-        // Messages from before the user joined do not count as unread.
+    let store = &*call.context.store;
+    let mark = match mark {
+        Some(mark) => *mark,
         None => {
-            let since = store.member(log, call.user()).await?.map_or(0, |member| member.seq);
-            head.countable.min(head.tail.saturating_sub(since))
+            let joined_seq = store.member(log, call.user()).await?.map_or(0, |member| member.seq);
+            unread::mark_at_join(store, log, joined_seq).await?
         }
     };
+    let unread = unread::count(store, log, mark).await?;
     Ok(json::object(json!({ "unread_count": unread, "unread_count_display": unread })))
 }
 

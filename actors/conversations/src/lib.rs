@@ -2,4 +2,6 @@
 
 pub mod create_conversation;
 pub mod read_marks;
+pub mod receipts;
+pub mod unread;
 pub mod user_events;

@@ -1,6 +1,7 @@
 //! Read marks. A mark names a message; this module looks up the message's seq and the log's running counts at that
 //! point.
 
+use crate::receipts::Receipts;
 use actors_channel::overload::{OVERLOADED, Shed};
 use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
@@ -10,14 +11,14 @@ use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
-use proto::v1::{MessageKind, MessageRow};
+use proto::v1::{MarkRow, MessageKind, MessageRow};
 
 /// Maximum number of messages to count when the log no longer has the running counts. Earlier messages are not counted
 /// as unread.
 const COUNTED_MAX: u64 = 10_000;
 
 /// Moves a user's read mark in a conversation to a message, forwards or backwards. This takes three bounded reads and
-/// one command to the user's log. Refusals: `not_in_channel`, `message_not_found`.
+/// one command to the user's log, apart from read receipts. Refusals: `not_in_channel`, `message_not_found`.
 ///
 /// If retention has removed the message's event, the counts are those of the oldest retained event, minus the channel's
 /// messages between the two. At most `COUNTED_MAX` messages are counted, with one read per thousand. Deleted messages
@@ -40,10 +41,44 @@ pub async fn mark(
     let row = context.store.message(&log, us).await.map_err(unavailable)?;
     let row = row.ok_or(Refusal::Named("message_not_found"))?;
     let (countable, broadcast) = counts_at(&*context.store, &log, &row).await.map_err(unavailable)?;
-    let verb =
-        Operation::Mark { channel: channel.clone(), target_us: us, seq: row.seq, countable, broadcast };
+    Box::pin(store_mark(context, login, channel, key, MarkRow { us, seq: row.seq, countable, broadcast }))
+        .await
+}
+
+/// Moves a user's read mark to just before a message that is shown in the conversation.
+pub async fn mark_before(
+    context: &Context,
+    login: &Login,
+    channel: &ConversationId,
+    row: &MessageRow,
+) -> Result<CommandResult, Refusal> {
+    let log = Context::conversation(&login.workspace, channel);
+    let member = context.store.member(&log, &login.user).await?.ok_or(Refusal::Named("not_in_channel"))?;
+    let before =
+        MessageRow { us: row.us.saturating_sub(1), seq: row.seq.saturating_sub(1), ..MessageRow::default() };
+    let (countable, broadcast) = counts_at(&*context.store, &log, &before).await?;
+    // A lower seq than the join's would mean a mark from an earlier membership.
+    let mark = MarkRow { us: before.us, seq: before.seq.max(member.seq), countable, broadcast };
+    Box::pin(store_mark(context, login, channel, String::new(), mark)).await
+}
+
+async fn store_mark(
+    context: &Context,
+    login: &Login,
+    channel: &ConversationId,
+    key: String,
+    mark: MarkRow,
+) -> Result<CommandResult, Refusal> {
+    let MarkRow { us, seq, countable, broadcast } = mark;
+    let receipts = Receipts::of(context, login, channel).await?;
+    let authors = if let Some(receipts) = &receipts { receipts.authors_up_to(us).await? } else { Vec::new() };
+    let verb = Operation::Mark { channel: channel.clone(), target_us: us, seq, countable, broadcast };
     let user = Context::user(&login.workspace, &login.user);
-    context.execute(user, Command::by(&login.user, verb).keyed(key)).await
+    let done = context.execute(user, Command::by(&login.user, verb).keyed(key)).await?;
+    if let Some(receipts) = receipts.filter(|_| !done.retried) {
+        receipts.announce(authors, us).await;
+    }
+    Ok(done)
 }
 
 /// Returns the running counts at a message: countable messages, and mentions of everyone.

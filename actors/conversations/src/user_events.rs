@@ -129,8 +129,10 @@ async fn marked_frame(
     else {
         return Ok(None);
     };
-    let head = context.store.head(&Context::conversation(&login.workspace, &id)).await?;
-    let unread = head.map_or(0, |(_, head)| head.countable.saturating_sub(marked.countable));
+    let v1::Marked { target_us: us, seq, countable, broadcast, .. } = *marked;
+    let (log, mark) =
+        (Context::conversation(&login.workspace, &id), v1::MarkRow { us, seq, countable, broadcast });
+    let unread = crate::unread::count(&*context.store, &log, mark).await?;
     Ok(Some(object(json!({
         "type": format!("{}_marked", kind_name(row.kind())),
         "channel": id.as_str(),

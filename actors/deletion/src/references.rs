@@ -14,9 +14,9 @@ use serde_json::Value;
 
 /// The kinds of a user's items that can be about a channel or about another user.
 const REFERRING_KINDS: &[ItemKind] =
-    &[ItemKind::Scheduled, ItemKind::Reminder, ItemKind::Star, ItemKind::Credential, ItemKind::FileRecord];
+    &[ItemKind::Scheduled, ItemKind::Reminder, ItemKind::Star, ItemKind::Thread, ItemKind::Credential, ItemKind::FileRecord];
 /// The kinds of items in the logs that hold the notifications of a whole workspace.
-const NOTIFICATION_KINDS: &[ItemKind] = &[ItemKind::Listener, ItemKind::Preference];
+const NOTIFICATION_KINDS: &[ItemKind] = &[ItemKind::Listener, ItemKind::Preference, ItemKind::Thread];
 
 impl Task<'_> {
     pub(crate) async fn erase_in_logs_of(&self, owner: &UserId) -> StepResult {
@@ -106,7 +106,7 @@ impl Task<'_> {
             Some(What::Reminder(reminder)) => reminder.channel == *subject,
             Some(What::Star(star)) => star.channel == *subject,
             Some(What::Credential(credential)) => is_in_id || self.is_in_credential(id, credential),
-            Some(What::Preference(_) | What::Listener(_) | What::Snooze(_) | What::FileRecord(_)) => is_in_id,
+            Some(What::Preference(_) | What::Listener(_) | What::Snooze(_) | What::Thread(_) | What::FileRecord(_)) => is_in_id,
             _ => false,
         }
     }

@@ -1,22 +1,26 @@
 //! Lazy start: reads a user's own conversations with their counts. The cost does not depend on the workspace's size.
 
 use crate::edge_cache::{EdgeCache, query};
-use crate::mentions;
+use crate::mentions::{self, Mentions};
 use actors_access::visibility;
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::workspaces;
 use actors_conversations::create_conversation::DIRECT_MEMBERS_MAX;
+use actors_conversations::unread::{self, Unread};
 use actors_model::access::InConversation;
 use actors_model::login::Login;
+use actors_model::user_log::reference::Role;
+use actors_notifications::inbox::references::References;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX, StoreError};
+use actors_store::{READ_ROWS_MAX, StoreError};
 use futures::future::try_join;
 use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::{ConversationId, UserId};
 use proto::ts::Micros;
-use proto::v1::{ConversationKind, FirstScreen, Head, MarkRow, OwnConversation, UserRow};
+use proto::v1::{ConversationKind, FirstScreen, Head, JoinedRow, MarkRow, OwnConversation, UserRow};
 use std::collections::{BTreeMap, BTreeSet};
+use tokio::sync::OnceCell;
 
 /// Maximum number of conversations on a page of the native first screen.
 pub const CONVERSATIONS_MAX: usize = 100;
@@ -33,9 +37,9 @@ pub struct Entry {
     pub members: Vec<UserId>,
     /// The head of the conversation's log.
     pub head: Head,
-    /// The user's read position.
+    /// The user's read position. Its counts are raised by the deleted messages that follow it.
     pub read: MarkRow,
-    /// The times of the unread messages that mention the user by name.
+    /// The times of the unread messages that mention the user by name, group or keyword.
     pub mentions: Vec<Micros>,
 }
 
@@ -103,36 +107,74 @@ pub async fn entries(
     own_tail: u64,
     (after, limit): (&str, usize),
 ) -> Result<(Vec<Entry>, Option<ConversationId>), StoreError> {
-    let (store, workspace, user) = (&context.store, &login.workspace, &login.user);
-    let joined = load::all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX));
-    let (mut joined, marks) = try_join(joined, store.marks(workspace, user)).await?;
-    joined.retain(|(id, row)| !row.left && id.as_str() > after);
+    let mut joined = joined(context, login).await?;
+    joined.retain(|(id, _)| id.as_str() > after);
     let has_more = joined.len() > limit;
     joined.truncate(limit);
     let next = joined.last().filter(|_| has_more).map(|(id, _)| id.clone());
-    let marks: BTreeMap<_, _> = marks.into_iter().collect();
+    Ok((read_entries(context, login, own_tail, joined).await?, next))
+}
+
+/// Reads those of the user's conversations that have these ids, or all of them.
+pub async fn selected(
+    context: &Context,
+    login: &Login,
+    ids: Option<&BTreeSet<String>>,
+) -> Result<Vec<Entry>, StoreError> {
+    let own_tail = load::tail(&*context.store, &Context::user(&login.workspace, &login.user)).await?;
+    let mut joined = joined(context, login).await?;
+    joined.retain(|(id, _)| ids.is_none_or(|ids| ids.contains(id.as_str())));
+    read_entries(context, login, own_tail, joined).await
+}
+
+async fn joined(context: &Context, login: &Login) -> Result<Vec<(ConversationId, JoinedRow)>, StoreError> {
+    let all =
+        load::all_pages(|after| context.store.joined(&login.workspace, &login.user, after, READ_ROWS_MAX));
+    Ok(all.await?.into_iter().filter(|(_, row)| !row.left).collect())
+}
+
+/// The part of the user's log that only conversations with unread messages need. The first of them reads it.
+struct OwnLog {
+    tail: u64,
+    contents: OnceCell<(References, Mentions)>,
+}
+
+impl OwnLog {
+    async fn read(&self, context: &Context, login: &Login) -> Result<&(References, Mentions), StoreError> {
+        let Login { workspace, user, .. } = login;
+        let read = || async {
+            let references = References::read(context, workspace, user).await?;
+            let mentions =
+                mentions::recent(context, &Context::user(workspace, user), self.tail, &references).await?;
+            Ok((references, mentions))
+        };
+        self.contents.get_or_try_init(read).await
+    }
+}
+
+async fn read_entries(
+    context: &Context,
+    login: &Login,
+    own_tail: u64,
+    joined: Vec<(ConversationId, JoinedRow)>,
+) -> Result<Vec<Entry>, StoreError> {
+    let marks: BTreeMap<_, _> =
+        context.store.marks(&login.workspace, &login.user).await?.into_iter().collect();
+    let own = OwnLog { tail: own_tail, contents: OnceCell::new() };
     let mut reads = Vec::new();
     for (id, row) in joined {
         // A mark from an earlier membership does not count.
         let mark = marks.get(&id).copied().filter(|mark| mark.seq >= row.seq);
-        reads.push(Box::pin(entry(context, login, id, row.seq, mark)));
+        reads.push(Box::pin(entry(context, login, &own, id, row.seq, mark)));
     }
     let entries: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
-    let mut entries: Vec<Entry> = entries.into_iter().flatten().collect();
-    let since_us = entries.iter().filter(|entry| entry.unread() > 0).map(|entry| entry.read.us).min();
-    if let Some(since_us) = since_us {
-        let mentions = mentions::since(context, &Context::user(workspace, user), own_tail, since_us).await?;
-        for entry in entries.iter_mut().filter(|entry| entry.unread() > 0) {
-            let all = mentions.get(entry.conversation.id.as_str()).into_iter().flatten();
-            entry.mentions = all.copied().filter(|us| *us > entry.read.us).collect();
-        }
-    }
-    Ok((entries, next))
+    Ok(entries.into_iter().flatten().collect())
 }
 
 async fn entry(
     context: &Context,
     login: &Login,
+    own: &OwnLog,
     id: ConversationId,
     joined_seq: u64,
     mark: Option<MarkRow>,
@@ -150,33 +192,28 @@ async fn entry(
     }
     let read = match mark {
         Some(mark) => mark,
-        None => mark_at_join(context, &log, joined_seq).await?,
+        None => unread::mark_at_join(&**store, &log, joined_seq).await?,
     };
-    let read = skip_if_nothing_to_read(context, &login.user, &log, &head, read).await?;
-    Ok(Some(Entry { conversation, members, head, read, mentions: Vec::new() }))
-}
-
-/// Moves a mark to the head if the messages after it were deleted, or if the newest one is the user's own.
-async fn skip_if_nothing_to_read(
-    context: &Context,
-    user: &UserId,
-    log: &LogId,
-    head: &Head,
-    mark: MarkRow,
-) -> Result<MarkRow, StoreError> {
-    if head.countable <= mark.countable {
-        return Ok(mark);
+    let mut entry = Entry { conversation, members, head, read, mentions: Vec::new() };
+    if entry.unread() == 0 {
+        return Ok(Some(entry));
     }
-    let range = MessageRange { from_us: mark.us + 1, to_us: head.last_us, newest_first: true, limit: 1 };
-    let us = match context.store.messages(log, range).await?.pop() {
-        Some(newest) if newest.sender != user.as_str() => return Ok(mark),
-        newest => newest.map_or(mark.us, |own| own.us),
-    };
-    Ok(MarkRow { us, seq: head.tail, countable: head.countable, broadcast: head.broadcast })
-}
-
-/// Returns a mark at the user's join, because earlier messages do not count as unread.
-async fn mark_at_join(context: &Context, log: &LogId, seq: u64) -> Result<MarkRow, StoreError> {
-    let join = context.store.log(log, seq.saturating_sub(1), 1).await?.events.pop().unwrap_or_default();
-    Ok(MarkRow { us: join.us, seq: join.seq, countable: join.countable, broadcast: join.broadcast })
+    let (id, head, (references, mentions)) =
+        (&entry.conversation.id, &entry.head, own.read(context, login).await?);
+    let mut unread = Unread::read(&**store, &log, head, read).await?;
+    // A user has read everything before their own message, unless they have marked the conversation as unread since.
+    if let Some(newest) = unread.newest.first()
+        && newest.sender == login.user.as_str()
+        && newest.us > references.at_us(Role::Unread, id, 0)
+    {
+        entry.read =
+            MarkRow { us: newest.us, seq: head.tail, countable: head.countable, broadcast: head.broadcast };
+        return Ok(Some(entry));
+    }
+    if let Some(all) = mentions.get(id.as_str()) {
+        entry.mentions = mentions::unread(context, &log, &unread, all).await?;
+    }
+    mentions::discount_broadcasts(context, &log, head, &mut unread).await?;
+    entry.read = unread.mark;
+    Ok(Some(entry))
 }

@@ -6,6 +6,7 @@
 mod deletion;
 mod due;
 pub mod notification_queue;
+pub mod reference;
 
 use crate::aggregate::{Decision, EventDraft, EventEffects, LoadedRow, MissingRow};
 use crate::command::{Command, Operation};
@@ -96,6 +97,7 @@ impl UserLog {
                 item: v1::ItemRow { what: Some(What::NotificationQueue(change)), .. },
                 ..
             } => self.change_queue(id, change),
+            _ if self.is_outdated(command) => Decision::Nothing(None),
             _ => self.items.decide(command),
         }
     }

@@ -59,7 +59,7 @@ impl Directory {
         Ok(directory)
     }
 
-    fn add(&mut self, user: UserId, listener: Listener) {
+    pub(super) fn add(&mut self, user: UserId, listener: Listener) {
         for keyword in listener.keywords.iter().map(|keyword| Keyword::new(keyword)) {
             let first = keyword.key().to_owned();
             self.keywords.entry(first).or_default().push((user.clone(), keyword));
@@ -82,14 +82,18 @@ impl Directory {
             users.extend(self.everywhere.iter().cloned());
             users.extend(self.by_channel.get(shown.channel.as_str()).into_iter().flatten().cloned());
         }
-        for facts in messages.iter().filter(|_| !self.keywords.is_empty()) {
-            let distinct: BTreeSet<&str> = facts.text().keys().collect();
-            let keywords = distinct.into_iter().filter_map(|token| self.keywords.get(token)).flatten();
-            users.extend(
-                keywords.filter(|(_, keyword)| facts.text().contains(keyword)).map(|(user, _)| user.clone()),
-            );
-        }
+        users.extend(messages.iter().flat_map(|facts| self.keyword_users(facts)));
         users
+    }
+
+    /// Returns the listeners who have a keyword that a message contains.
+    pub(super) fn keyword_users(&self, facts: &Facts) -> Vec<UserId> {
+        if self.keywords.is_empty() {
+            return Vec::new();
+        }
+        let distinct: BTreeSet<&str> = facts.text().keys().collect();
+        let keywords = distinct.into_iter().filter_map(|token| self.keywords.get(token)).flatten();
+        keywords.filter(|(_, keyword)| facts.text().contains(keyword)).map(|(user, _)| user.clone()).collect()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Notifications by email and Web Push, for users who are away.
+//! Notifications by email and Web Push, for users who are away, and every user's [`inbox`].
 //!
 //! Owns: the node's attempts to send, and its consumer of the conversations' logs.
 //! Promises: a message enters each recipient's queue once, and is checked again just before it is sent; no post waits.
@@ -11,6 +11,7 @@ mod cursors;
 pub mod devices;
 mod directory;
 mod facts;
+pub mod inbox;
 mod logs;
 pub mod prefs;
 mod quiet_hours;
@@ -85,7 +86,6 @@ pub struct Notifier(Arc<Shared>);
 impl Notifier {
     /// Starts the service. Only a node that may own logs needs to follow them. Call it at most once.
     pub fn start(context: &Context, settings: Settings, follows_logs: bool) {
-        let can_send = settings.mailer.is_some() || settings.pusher.is_some();
         let this = Self(Arc::new(Shared {
             context: context.clone(),
             settings,
@@ -95,7 +95,7 @@ impl Notifier {
             waiting: Semaphore::new(WAITING_MAX),
         }));
         context.router.extensions().insert(this.clone());
-        if follows_logs && can_send {
+        if follows_logs {
             let sink = Arc::new(sink::NotificationSink::new(this));
             Consumer::start(
                 "notifications",

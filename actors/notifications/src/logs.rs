@@ -47,7 +47,7 @@ pub(super) fn cursors(workspace: &WorkspaceId) -> LogId {
     named(workspace, "CURSORS")
 }
 
-/// Returns the log of a workspace's thread subscriptions.
+/// Returns the log of a workspace's thread subscriptions and recent mentions of everyone.
 pub(super) fn threads(workspace: &WorkspaceId) -> LogId {
     named(workspace, "THREADS")
 }

@@ -170,6 +170,11 @@ impl Prefs {
             || self.keywords.iter().any(|(_, keyword)| facts.text().contains(keyword))
     }
 
+    /// Returns whether the user has muted a conversation, or its mentions of everyone.
+    pub(super) fn ignores_broadcasts(&self, channel: &str) -> bool {
+        self.channels.get(channel).is_some_and(|set| set.is_muted || set.ignores_broadcasts)
+    }
+
     /// Returns the summary for the workspace's directory, without devices.
     pub(super) fn listener(&self) -> Listener {
         let chosen = self.channels.iter().filter(|(_, channel)| channel.level == Some(Level::Everything));

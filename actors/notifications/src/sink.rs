@@ -1,8 +1,9 @@
-//! The consumer's sink, which finds the recipients of new messages and adds the messages to their queues.
+//! The consumer's sink, which finds the recipients of new messages and adds the messages to their inboxes and queues.
 
 use super::cursors::Cursors;
 use super::directory::{self, Directory};
 use super::facts::{self, FactReader, Facts};
+use super::inbox::record::Recorder;
 use super::prefs::Prefs;
 use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
 use actors_channel::channel::load;
@@ -26,6 +27,8 @@ use tokio::sync::OnceCell;
 
 /// An older message notifies nobody, however far the consumer is behind.
 const AGE_MAX_US: Micros = 24 * 3600 * 1_000_000;
+/// An older event enters no inbox.
+const INBOX_AGE_MAX_US: Micros = 7 * AGE_MAX_US;
 /// For more candidates than this, the conversation's members are listed instead of looked up.
 const LOOKUPS_MAX: usize = 8;
 
@@ -46,18 +49,6 @@ struct Round<'a> {
 }
 
 impl Sink for NotificationSink {
-    /// Without a mail server, a workspace in which no device is subscribed has no recipients.
-    fn ignored(&self, workspaces: BTreeSet<WorkspaceId>) -> SinkFuture<'_, BTreeSet<WorkspaceId>> {
-        Box::pin(async move {
-            if self.notifier.has_mail() || workspaces.is_empty() {
-                return Ok(BTreeSet::new());
-            }
-            let mut directories = self.cursors.directories(workspaces).await?;
-            directories.retain(|_, directory| directory.push_since_us.is_none());
-            Ok(directories.into_keys().collect())
-        })
-    }
-
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         async move { self.read_cursors(logs).await.map_err(consumer_error) }.boxed()
     }
@@ -100,24 +91,25 @@ impl NotificationSink {
         since_us.max(self.context().host.now_us().saturating_sub(AGE_MAX_US))
     }
 
-    /// A log without a message that may notify counts as processed, so old history is never read. The heads are read
-    /// before the directories, so that no message after a new subscription is skipped.
+    fn inbox_floor_us(&self) -> Micros {
+        self.context().host.now_us().saturating_sub(INBOX_AGE_MAX_US)
+    }
+
+    /// A log without a recent event counts as processed, so old history is never read.
     async fn read_cursors(&self, logs: Vec<LogId>) -> Result<Vec<u64>, Refusal> {
-        let mail_since_us = self.mail_since_us().await?;
+        // The first sweep thereby stores the time from which messages are mailed.
+        self.mail_since_us().await?;
         let mut cursors: Vec<Option<u64>> = logs.iter().map(|log| self.cursors.cached(log)).collect();
         let unknown: Vec<usize> = (0..logs.len()).filter(|at| cursors[*at].is_none()).collect();
         if !unknown.is_empty() {
             let unknown_logs: Vec<LogId> = unknown.iter().map(|at| logs[*at].clone()).collect();
-            let workspaces: BTreeSet<WorkspaceId> =
-                unknown_logs.iter().map(|log| log.workspace.clone()).collect();
             let heads = match self.context().store.heads(unknown_logs).await {
                 // The consumer then reads each log, and skips the damaged one.
                 Err(StoreError::Damaged(_)) => vec![None; unknown.len()],
                 heads => heads?,
             };
-            let directories = self.cursors.directories(workspaces).await?;
+            let floor_us = self.inbox_floor_us();
             for (at, head) in unknown.into_iter().zip(heads) {
-                let floor_us = self.floor_us(&directories[&logs[at].workspace], mail_since_us);
                 cursors[at] = Some(match head {
                     Some(head) if head.last_us < floor_us => head.tail,
                     head => self.cursors.read(&logs[at], head.map_or(0, |head| head.tail), floor_us).await?,
@@ -167,26 +159,34 @@ impl NotificationSink {
         mail_since_us: Option<Micros>,
     ) -> Result<(), Refusal> {
         let (context, log, floor_us) = (self.context(), &batch.log, self.floor_us(directory, mail_since_us));
-        let posts: Vec<MessageRow> =
-            batch.events.iter().filter_map(|event| new_post(event, floor_us)).collect();
+        let inbox_floor_us = self.inbox_floor_us();
+        let is_recent = |event: &&Event| !event.past && event.us >= inbox_floor_us;
+        let events: Vec<&Event> = batch.events.iter().filter(is_recent).collect();
         let mut is_direct = self.cursors.is_direct(log);
-        if let Some(channel) = log.channel.conversation()
-            && !posts.is_empty()
-        {
-            if is_direct.is_none() {
+        if let Some(channel) = log.channel.conversation() {
+            if is_direct.is_none() && events.last().is_some_and(|event| event.us >= floor_us) {
                 is_direct =
                     context.store.conversation(&log.workspace, channel).await?.as_ref().map(facts::is_direct);
             }
             let mut reader = FactReader::new(log, channel, is_direct == Some(true));
             let mut round = Round { log, directory, mail_since_us, messages: Vec::new() };
-            for post in posts {
-                round.messages.push(reader.read(context, &post).await?);
+            let mut inboxes = Recorder::new(context, log);
+            for event in events {
+                if let Some(Body::Reacted(reacted)) = &event.body {
+                    inboxes.add_reaction(event, reacted.target_us).await?;
+                } else if let Some(post) = new_post(event) {
+                    let mut facts = reader.read(context, &post).await?;
+                    inboxes.add_post((event, &post), &mut facts, directory).await?;
+                    round.messages.extend((post.us >= floor_us).then_some(facts));
+                }
             }
+            // The sender checks a queued reply against the followers, so new followers are stored first.
+            let recorded = inboxes.finish().await;
             let mut work = Vec::new();
             for user in self.candidates(&round).await? {
                 work.push(self.notify(&round, user).boxed());
             }
-            run_all(work).await?;
+            run_all(work).await.and(recorded)?;
         }
         self.cursors.advance(batch, is_direct);
         Ok(())
@@ -281,11 +281,11 @@ impl NotificationSink {
     }
 }
 
-/// Returns the message that an event posts, unless it is old, imported or deleted.
-fn new_post(event: &Event, floor_us: Micros) -> Option<MessageRow> {
+/// Returns the message that an event posts, unless it is deleted.
+fn new_post(event: &Event) -> Option<MessageRow> {
     let Some(Body::Posted(posted)) = &event.body else { return None };
     let content = posted.content.as_ref().filter(|content| !content.redacted)?;
-    (!event.past && event.us >= floor_us).then(|| MessageRow {
+    Some(MessageRow {
         us: event.us,
         sender: event.sender.clone(),
         content: Some(content.clone()),

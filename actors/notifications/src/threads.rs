@@ -1,10 +1,14 @@
 //! Thread subscriptions and read positions.
 //!
-//! A thread's author and the users who reply follow it without a stored item. An item records that a user follows a
-//! thread explicitly, or has left it. A user who replies after leaving follows it again.
+//! A thread's author, the users that its parent names and those who reply follow it without a stored item. An item
+//! records that a user follows a thread for another reason, or has left it. A user who replies or is named after
+//! leaving follows it again.
 
+use super::inbox::references;
 use super::logs;
+use actors_model::message_text::Mentions;
 use actors_context::Context;
+use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, StoreError, message_pages};
 use proto::id::UserId;
 use proto::refusal::Refusal;
@@ -27,6 +31,16 @@ fn replies_by(parent: &MessageRow, user: &UserId) -> u32 {
     parent.reply_users.iter().find(|replier| replier.user == user.as_str()).map_or(0, |replier| replier.count)
 }
 
+fn follow_id(log: &LogId, thread_us: Micros, user: &UserId) -> String {
+    format!("{}{user}", prefix("follow", log, thread_us))
+}
+
+fn is_left(value: Option<String>, parent: &MessageRow, user: &UserId) -> bool {
+    value
+        .and_then(|value| value.parse::<u32>().ok())
+        .is_some_and(|replies| replies_by(parent, user) <= replies)
+}
+
 /// Records that a user follows, has left or has read a thread of a conversation's log.
 pub async fn record(
     context: &Context,
@@ -36,17 +50,97 @@ pub async fn record(
     step: ThreadStep,
     read_us: Micros,
 ) -> Result<(), Refusal> {
-    let threads = logs::threads(&log.workspace);
-    let id = |kind: &str| format!("{}{user}", prefix(kind, log, parent.us));
+    let (workspace, own) = (&log.workspace, Context::user(&log.workspace, user));
+    let listed = Reference::new(Role::Reply, &log.channel, parent.us, parent.latest_reply_us.max(parent.us));
+    let read = |us| Reference::new(Role::Read, &log.channel, parent.us, us);
     if step == ThreadStep::Read || read_us > parent.us {
-        logs::set(context, &threads, &id("read"), read_us.to_string()).await?;
+        references::set(context, workspace, user, read(read_us)).await?;
+    } else if step == ThreadStep::Followed
+        && context.store.item(&own, ItemKind::Thread, &listed.id()).await?.is_none()
+    {
+        references::set(context, workspace, user, read(listed.at_us)).await?;
     }
-    let value = match step {
-        ThreadStep::Followed => FOLLOWING.to_owned(),
-        ThreadStep::Left => replies_by(parent, user).to_string(),
-        ThreadStep::Read | ThreadStep::Unknown => return Ok(()),
-    };
-    logs::set(context, &threads, &id("follow"), value).await
+    match step {
+        ThreadStep::Followed => {
+            follow(context, log, parent.us, user).await?;
+            // The consumer may have passed a reply since the parent was read.
+            let latest_us = context.store.message(log, parent.us).await?.map_or(0, |row| row.latest_reply_us);
+            let listed = Reference::new(Role::Reply, &log.channel, parent.us, listed.at_us.max(latest_us));
+            references::advance(context, &own, listed).await?;
+            references::trim(context, workspace, user).await
+        }
+        ThreadStep::Left => {
+            let replies = replies_by(parent, user).to_string();
+            logs::set(context, &logs::threads(workspace), &follow_id(log, parent.us, user), replies).await?;
+            logs::remove(context, &own, ItemKind::Thread, &listed.id()).await
+        }
+        ThreadStep::Read | ThreadStep::Unknown => Ok(()),
+    }
+}
+
+/// Stores that a user follows a thread.
+pub(super) async fn follow(
+    context: &Context,
+    log: &LogId,
+    thread_us: Micros,
+    user: &UserId,
+) -> Result<(), Refusal> {
+    logs::set(context, &logs::threads(&log.workspace), &follow_id(log, thread_us, user), FOLLOWING.to_owned())
+        .await
+}
+
+/// Returns whether a user has left a thread, and has not replied since.
+pub(super) async fn has_left(
+    context: &Context,
+    log: &LogId,
+    parent: &MessageRow,
+    user: &UserId,
+) -> Result<bool, StoreError> {
+    let value = logs::get(context, &logs::threads(&log.workspace), &follow_id(log, parent.us, user)).await?;
+    Ok(is_left(value, parent, user))
+}
+
+/// Returns whether a user has left a thread after this reply was posted.
+pub(super) async fn has_left_since(
+    context: &Context,
+    log: &LogId,
+    reply: &MessageRow,
+    user: &UserId,
+) -> Result<bool, StoreError> {
+    let id = follow_id(log, reply.thread_us, user);
+    let item = context.store.item(&logs::threads(&log.workspace), ItemKind::Preference, &id).await?;
+    Ok(item
+        .filter(|item| item.updated_us > reply.us)
+        .and_then(logs::value_of)
+        .is_some_and(|value| value != FOLLOWING))
+}
+
+/// Returns a message's sender, and the users that it names.
+pub(super) fn participants(message: &MessageRow) -> BTreeSet<UserId> {
+    let mut users =
+        message.content.as_ref().map(|content| Mentions::of(content).users).unwrap_or_default();
+    users.extend(UserId::parse(&message.sender));
+    users
+}
+
+/// Returns the time up to which a user has read a thread. Earlier releases stored it in the workspace's shared log.
+pub(super) async fn read_us(
+    context: &Context,
+    log: &LogId,
+    thread_us: Micros,
+    user: &UserId,
+) -> Result<Micros, StoreError> {
+    let id = Reference::new(Role::Read, &log.channel, thread_us, 0).id();
+    let item = context.store.item(&Context::user(&log.workspace, user), ItemKind::Thread, &id).await?;
+    if let Some(read) = item.and_then(|item| Reference::of_item((id, item))) {
+        return Ok(read.at_us);
+    }
+    logs::number(
+        context,
+        &logs::threads(&log.workspace),
+        &format!("{}{user}", prefix("read", log, thread_us)),
+    )
+    .await
 }
 
 /// Returns the users who follow a thread. Some may have left the conversation.
@@ -56,7 +150,7 @@ pub async fn followers(
     thread_us: Micros,
 ) -> Result<BTreeSet<UserId>, StoreError> {
     let parent = context.store.message(log, thread_us).await?.unwrap_or_default();
-    let mut users: BTreeSet<UserId> = UserId::parse(&parent.sender).into_iter().collect();
+    let mut users = participants(&parent);
     users.extend(parent.reply_users.iter().filter_map(|replier| UserId::parse(&replier.user).ok()));
     let (threads, prefix) = (logs::threads(&log.workspace), prefix("follow", log, thread_us));
     let mut after = prefix.clone();
@@ -65,9 +159,9 @@ pub async fn followers(
         let is_last = !page.more || page.rows.is_empty();
         for (id, item) in page.rows {
             let Some(Ok(user)) = id.strip_prefix(&prefix).map(UserId::parse) else { return Ok(users) };
-            match logs::value_of(item).and_then(|value| value.parse::<u32>().ok()) {
-                Some(replies) if replies_by(&parent, &user) <= replies => users.remove(&user),
-                _ => users.insert(user),
+            match is_left(logs::value_of(item), &parent, &user) {
+                true => users.remove(&user),
+                false => users.insert(user),
             };
             after = id;
         }
@@ -84,8 +178,7 @@ pub(super) async fn has_read(
     reply: &MessageRow,
     user: &UserId,
 ) -> Result<bool, StoreError> {
-    let id = format!("{}{user}", prefix("read", log, reply.thread_us));
-    if logs::number(context, &logs::threads(&log.workspace), &id).await? >= reply.us {
+    if read_us(context, log, reply.thread_us, user).await? >= reply.us {
         return Ok(true);
     }
     let (from_us, to_us) = (reply.us + 1, Micros::MAX);

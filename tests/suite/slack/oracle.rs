@@ -99,7 +99,7 @@ const UNSAMPLED_FRAMES: [&str; 10] = [
 
 /// Methods without a sample, whose own tests check the fields. Slack's own client apps call all but the first on behalf
 /// of users. Most return only `ok`.
-const UNSAMPLED: [&str; 14] = [
+const UNSAMPLED: [&str; 23] = [
     "rtm.start",
     "apps.actions.v2.execute",
     "apps.home.dispatchOpenEvent",
@@ -110,6 +110,15 @@ const UNSAMPLED: [&str; 14] = [
     "subscriptions.thread.add",
     "subscriptions.thread.mark",
     "subscriptions.thread.remove",
+    "subscriptions.thread.list",
+    "subscriptions.thread.markAll",
+    "activity.list",
+    "activity.mark",
+    "inbox.counts",
+    "conversations.counts",
+    "conversations.markAll",
+    "conversations.markUnread",
+    "conversations.receipts",
     "users.prefs.get",
     "users.prefs.set",
     "views.close",

@@ -1,0 +1,106 @@
+//! `conversations.counts|markAll|markUnread|receipts`: the read state of conversations. These are not Slack methods.
+
+use crate::access::ChangeKind;
+use crate::{ApiResult, Call, access, args, inbox};
+use actors_conversations::read_marks;
+use actors_conversations::receipts::Receipts;
+use actors_edge::first_screen::{self, Entry};
+use actors_model::access::InConversation;
+use actors_model::user_log::reference::{Reference, Role};
+use actors_notifications::inbox::references;
+use actors_slack::failure::Failure;
+use actors_slack::json::{self, Object};
+use actors_store::MessageRange;
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use proto::refusal::Refusal;
+use proto::ts::{self, Micros};
+use serde_json::{Value, json};
+
+/// Number of conversations that are marked concurrently. Their marks share appends.
+const CONCURRENT_MARKS: usize = 32;
+
+/// Returns a conversation's running counts, and the caller's read position in it.
+pub fn count_fields(entry: &Entry) -> Object {
+    let Entry { conversation, head, read, mentions, .. } = entry;
+    json::object(json!({
+        "id": conversation.id.as_str(),
+        "seq": head.tail, "countable": head.countable, "broadcast": head.broadcast, "latest_us": head.last_us,
+        "last_read": ts::format(read.us), "read_us": read.us,
+        "read_countable": read.countable, "read_broadcast": read.broadcast,
+        "unread_count": entry.unread(), "mentions": mentions, "mention_count": entry.mention_count(),
+    }))
+}
+
+/// Reads those of the caller's conversations that `channels` lists, or all of them if it is absent.
+async fn entries(call: &Call) -> Result<Vec<Entry>, Failure> {
+    let listed = args::list(&call.args, "channels")?.into_iter().collect();
+    let listed = call.args.contains_key("channels").then_some(&listed);
+    Ok(Box::pin(first_screen::selected(&call.context, &call.me.login, listed)).await?)
+}
+
+/// `conversations.counts`.
+pub async fn counts(call: &Call) -> ApiResult {
+    let mut entries = entries(call).await?;
+    entries.retain(|entry| call.has(&access::scope(entry.conversation.row.kind(), "read")));
+    Ok(json::object(json!({ "channels": entries.iter().map(count_fields).collect::<Vec<_>>() })))
+}
+
+/// `conversations.markAll`: marks the messages up to `ts` as read.
+pub async fn mark_all(call: &Call) -> ApiResult {
+    let (to_us, mut marks) = (inbox::up_to_us(call)?, Vec::new());
+    for entry in entries(call).await? {
+        let may_mark = access::may_change(call, entry.conversation.row.kind(), ChangeKind::Whole).is_ok();
+        if may_mark && entry.unread() > 0 && entry.read.us < to_us {
+            marks.push(mark_up_to(call, entry, to_us).boxed());
+        }
+    }
+    let moved: Vec<bool> =
+        stream::iter(marks).buffer_unordered(CONCURRENT_MARKS).try_collect().boxed().await?;
+    Ok(json::object(json!({ "marked": moved.into_iter().filter(|is_moved| *is_moved).count() })))
+}
+
+/// Returns whether the mark has moved.
+async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<bool, Failure> {
+    let (id, range) = (
+        &entry.conversation.id,
+        MessageRange { from_us: entry.read.us + 1, to_us, newest_first: true, limit: 1 },
+    );
+    let Some(last) = call.context.store.messages(&call.log(id), range).await?.pop() else { return Ok(false) };
+    match read_marks::mark(&call.context, &call.me.login, id, String::new(), last.us).await {
+        Err(Refusal::Named("not_in_channel" | "message_not_found")) => return Ok(false),
+        result => result?,
+    };
+    call.mark_applied();
+    Ok(true)
+}
+
+/// `conversations.markUnread`: makes the message `ts` the first unread one.
+pub async fn mark_unread(call: &Call) -> ApiResult {
+    let us = args::time(&call.args, "ts", "invalid_timestamp")?.unwrap_or(0);
+    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    call.require_in(&conversation, InConversation::Attend)?;
+    let (context, log) = (&call.context, call.log(&conversation.id));
+    let row = context.store.message(&log, us).await?.filter(|row| row.thread_us == 0 || row.reply_broadcast);
+    let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
+    let last_us = context.store.head(&log).await?.map_or(0, |(_, head)| head.last_us);
+    references::set(
+        context,
+        call.workspace(),
+        call.user(),
+        Reference::new(Role::Unread, &conversation.id, 0, last_us),
+    )
+    .await?;
+    read_marks::mark_before(context, &call.me.login, &conversation.id, &row).await?;
+    Ok(Object::new())
+}
+
+/// `conversations.receipts`: the read marks of the other people in a small conversation.
+pub async fn receipts(call: &Call) -> ApiResult {
+    let conversation = access::visible_with_scope(call, "history").await?;
+    call.require_in(&conversation, InConversation::Attend)?;
+    let receipts = Receipts::of(&call.context, &call.me.login, &conversation.id).await?;
+    let marks = if let Some(receipts) = &receipts { receipts.list().await? } else { Vec::new() };
+    let marks: Value =
+        marks.iter().map(|(user, us)| json!({ "user": user.as_str(), "ts": ts::format(*us) })).collect();
+    Ok(json::object(json!({ "is_available": receipts.is_some(), "receipts": marks })))
+}

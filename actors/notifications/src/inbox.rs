@@ -1,0 +1,69 @@
+//! A user's inbox: the threads that they follow, and the activity that concerns them.
+//!
+//! The consumer stores references in the user's log. A reader checks each against the present, so edits, deletions and
+//! lost access need no write.
+
+mod activity;
+mod followed;
+pub(crate) mod record;
+pub mod references;
+
+pub use activity::{Activity, ActivityItem};
+pub use followed::FollowedThread;
+
+use actors_access::visibility;
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_model::access::InConversation;
+use actors_model::login::Login;
+use actors_model::user_log::reference::Reference;
+use actors_slack::json::conversation::VisibleConversation;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use futures::future::try_join;
+use proto::id::ConversationId;
+use proto::v1::{JoinedRow, MessageRow};
+use references::References;
+use std::collections::BTreeMap;
+
+/// One user's inbox, for the duration of a request.
+pub struct Inbox<'a> {
+    context: &'a Context,
+    login: &'a Login,
+    references: References,
+    /// The conversations of which the user is a member, according to the user's log.
+    joined: BTreeMap<ConversationId, JoinedRow>,
+    /// The conversations that were checked. `None` means that the user has no access.
+    checked: BTreeMap<ConversationId, Option<VisibleConversation>>,
+}
+
+impl<'a> Inbox<'a> {
+    /// Reads a user's references and conversations.
+    pub async fn open(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
+        let Login { workspace, user, .. } = login;
+        let joined = load::all_pages(|after| context.store.joined(workspace, user, after, READ_ROWS_MAX));
+        let (joined, references) = try_join(joined, References::read(context, workspace, user)).await?;
+        let joined = joined.into_iter().filter(|(_, row)| !row.left).collect();
+        Ok(Self { context, login, references, joined, checked: BTreeMap::new() })
+    }
+
+    fn log(&self, channel: &ConversationId) -> LogId {
+        Context::conversation(&self.login.workspace, channel)
+    }
+
+    /// Returns a reference's message, if it exists and the user is a member of its conversation.
+    async fn resolve(
+        &mut self,
+        reference: &Reference,
+    ) -> Result<Option<(VisibleConversation, MessageRow)>, StoreError> {
+        let id = ConversationId::parse(&reference.channel).ok();
+        let Some(id) = id.filter(|id| self.joined.contains_key(id)) else { return Ok(None) };
+        if !self.checked.contains_key(&id) {
+            let found =
+                visibility::allowing(self.context, self.login, id.clone(), InConversation::Attend).await?;
+            self.checked.insert(id.clone(), found);
+        }
+        let Some(Some(conversation)) = self.checked.get(&id) else { return Ok(None) };
+        let row = self.context.store.message(&self.log(&id), reference.target_us).await?;
+        Ok(row.map(|row| (conversation.clone(), row)))
+    }
+}

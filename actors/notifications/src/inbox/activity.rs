@@ -1,0 +1,166 @@
+//! Reads the activity of an inbox: the user's own references, merged with their conversations' mentions of everyone.
+
+use super::{Inbox, references};
+use crate::directory::Directory;
+use crate::facts::FactReader;
+use crate::prefs::Prefs;
+use crate::threads;
+use actors_model::message_text::Mentions;
+use actors_model::user_log::reference::{Reference, Role};
+use actors_slack::json::conversation::VisibleConversation;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use futures::{FutureExt, StreamExt, TryStreamExt, stream};
+use proto::id::ConversationId;
+use proto::ts::Micros;
+use proto::v1::{MarkRow, MessageKind, MessageRow};
+use std::collections::BTreeMap;
+
+/// Number of conversations whose mentions of everyone are read concurrently.
+const CONCURRENT_READS: usize = 32;
+
+/// An item of a user's activity.
+#[non_exhaustive]
+pub struct ActivityItem {
+    /// The message's conversation.
+    pub conversation: VisibleConversation,
+    /// `mention`, `usergroup`, `keyword`, `broadcast` or `reaction`.
+    pub reason: &'static str,
+    /// Whether the user has yet to see it, in the activity or where it was posted.
+    pub is_unread: bool,
+}
+
+/// A user's activity, for the duration of a request.
+pub struct Activity<'a> {
+    inbox: Inbox<'a>,
+    position: Option<Reference>,
+    marks: BTreeMap<ConversationId, MarkRow>,
+    prefs: Prefs,
+    /// A directory that has only this user's keywords.
+    keywords: Directory,
+}
+
+/// Returns whether a message has `@channel`, `@here` or `@everyone`.
+pub(super) fn mentions_everyone(message: &MessageRow) -> bool {
+    message
+        .content
+        .as_ref()
+        .is_some_and(|content| Mentions::of(content).is_broadcast())
+}
+
+impl<'a> Activity<'a> {
+    /// Reads the user's marks and keywords.
+    pub async fn open(inbox: Inbox<'a>) -> Result<Self, StoreError> {
+        let (context, login) = (inbox.context, inbox.login);
+        let marks = context.store.marks(&login.workspace, &login.user).await?.into_iter().collect();
+        let (prefs, mut keywords) = (Prefs::read(context, &login.workspace, &login.user).await?, Directory::default());
+        keywords.add(login.user.clone(), prefs.listener());
+        Ok(Self { position: inbox.references.newest(Role::Activity).pop(), inbox, marks, prefs, keywords })
+    }
+
+    /// Returns the time up to which the user has read their activity.
+    pub fn read_us(&self) -> Micros {
+        self.position.as_ref().map_or(0, |position| position.at_us)
+    }
+
+    /// A reference that was stored after the user's last look is new, even if its message is older than the position.
+    fn is_new(&self, reference: &Reference) -> bool {
+        if reference.role == Role::Broadcast && self.prefs.ignores_broadcasts(&reference.channel) {
+            return false;
+        }
+        self.position
+            .as_ref()
+            .is_none_or(|read| reference.at_us > read.at_us || reference.stored_us > read.stored_us)
+    }
+
+    /// Returns the references, newest first: all of them, or only those that may be unread.
+    pub async fn references(&self, is_unread_only: bool) -> Result<Vec<Reference>, StoreError> {
+        let (inbox, mut reads) = (&self.inbox, Vec::new());
+        let joined: Vec<_> = inbox.joined.iter().collect();
+        for part in joined.chunks(READ_ROWS_MAX) {
+            let logs = part.iter().map(|(id, _)| inbox.log(id)).collect();
+            for ((id, row), head) in part.iter().zip(inbox.context.store.heads(logs).await?) {
+                let read = self.marks.get(*id).filter(|_| is_unread_only).copied().unwrap_or_default();
+                if head.is_some_and(|head| head.broadcast > read.broadcast) {
+                    reads.push(self.broadcasts(inbox.log(id), row.seq, read.us).boxed());
+                }
+            }
+        }
+        let mut all: Vec<Reference> =
+            stream::iter(reads).buffered(CONCURRENT_READS).try_concat().boxed().await?;
+        all.retain(|one| inbox.references.at_us(Role::Mention, &one.channel, one.target_us) == 0);
+        all.extend(inbox.references.newest(Role::Mention));
+        all.extend(inbox.references.newest(Role::Reaction));
+        all.retain(|one| !is_unread_only || self.is_new(one));
+        all.sort_by(|a, b| b.cmp(a));
+        Ok(all)
+    }
+
+    /// Returns a conversation's mentions of everyone that follow both the user's join and `after_us`.
+    async fn broadcasts(
+        &self,
+        log: LogId,
+        joined_seq: u64,
+        after_us: Micros,
+    ) -> Result<Vec<Reference>, StoreError> {
+        let mut found = references::broadcasts(self.inbox.context, &log).await?;
+        if !found.is_empty() {
+            let join =
+                self.inbox.context.store.log(&log, joined_seq.saturating_sub(1), 1).await?.events.pop();
+            let joined_us = join.filter(|join| join.seq == joined_seq).map_or(0, |join| join.us);
+            found.retain(|one| one.at_us > after_us.max(joined_us));
+        }
+        Ok(found)
+    }
+
+    /// Reads an item, unless its message is gone, is out of the user's reach or no longer concerns them.
+    pub async fn item(&mut self, reference: &Reference) -> Result<Option<ActivityItem>, StoreError> {
+        let found =
+            self.inbox.resolve(reference).await?.filter(|(_, row)| row.kind() != MessageKind::Tombstone);
+        let Some((conversation, row)) = found else { return Ok(None) };
+        let (is_seen, reason) = match reference.role {
+            Role::Reaction => {
+                (false, self.has_reactions(&conversation.id, row.us).await?.then_some("reaction"))
+            }
+            _ => (self.has_read(&conversation.id, &row), self.reason(&conversation.id, row).await?),
+        };
+        Ok(reason.map(|reason| ActivityItem {
+            conversation,
+            reason,
+            is_unread: !is_seen && self.is_new(reference),
+        }))
+    }
+
+    async fn has_reactions(&self, channel: &ConversationId, us: Micros) -> Result<bool, StoreError> {
+        let reactions = self.inbox.context.store.reactions(&self.inbox.log(channel), us, us).await?;
+        Ok(reactions.iter().flat_map(|reaction| &reaction.users).any(|user| *user != self.inbox.login.user))
+    }
+
+    fn has_read(&self, channel: &ConversationId, row: &MessageRow) -> bool {
+        let is_shown = row.thread_us == 0 || row.reply_broadcast;
+        (is_shown && self.marks.get(channel).is_some_and(|mark| mark.us >= row.us))
+            || self.inbox.references.at_us(Role::Read, channel, row.thread_us) >= row.us
+    }
+
+    /// Returns the strongest reason why a message's present text concerns the user.
+    async fn reason(
+        &self,
+        channel: &ConversationId,
+        row: MessageRow,
+    ) -> Result<Option<&'static str>, StoreError> {
+        let user = &self.inbox.login.user;
+        if row.sender == user.as_str() {
+            return Ok(None);
+        }
+        // Without its thread, the reader does not look for followers.
+        let row = MessageRow { thread_us: 0, ..row };
+        let facts =
+            FactReader::new(&self.inbox.log(channel), channel, false).read(self.inbox.context, &row).await?;
+        let reasons = [
+            ("mention", threads::participants(&row).contains(user)),
+            ("usergroup", facts.mentioned.contains(user)),
+            ("keyword", !self.keywords.keyword_users(&facts).is_empty()),
+            ("broadcast", mentions_everyone(&row)),
+        ];
+        Ok(reasons.into_iter().find_map(|(reason, applies)| applies.then_some(reason)))
+    }
+}

@@ -1,0 +1,173 @@
+//! The consumer's work for inboxes: turns a conversation's new events into references. Repeating it changes nothing.
+
+use super::references::{self, BROADCASTS_MAX};
+use crate::directory::Directory;
+use crate::facts::Facts;
+use crate::{logs, run_all, threads};
+use actors_context::Context;
+use actors_model::access::{Actor, InWorkspace};
+use actors_model::user_log::reference::{Reference, Role};
+use actors_store::{LogId, StoreError};
+use futures::FutureExt;
+use proto::id::UserId;
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::{Event, ItemKind, MessageRow};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The new replies of a thread, as one follower sees them.
+#[derive(Default)]
+struct Replies {
+    first_us: Micros,
+    last_us: Micros,
+    /// The follower's own last reply, or 0.
+    own_us: Micros,
+}
+
+/// The changes to one user's inbox.
+#[derive(Default)]
+struct Changes {
+    threads: BTreeMap<Micros, Replies>,
+    /// The time of the activity, by role and message.
+    activity: BTreeMap<(Role, Micros), Micros>,
+}
+
+/// Collects the changes that a batch of one conversation causes, so that each reference is written once.
+pub(crate) struct Recorder<'a> {
+    context: &'a Context,
+    log: &'a LogId,
+    users: BTreeMap<UserId, Changes>,
+    /// The users who start to follow each thread.
+    new_followers: BTreeMap<Micros, BTreeSet<UserId>>,
+    /// The mentions of everyone, by slot.
+    broadcasts: BTreeMap<u64, Micros>,
+    /// The authors of the messages that have new reactions.
+    authors: BTreeMap<Micros, Option<UserId>>,
+}
+
+impl<'a> Recorder<'a> {
+    pub(crate) fn new(context: &'a Context, log: &'a LogId) -> Self {
+        let (users, new_followers, broadcasts, authors) = Default::default();
+        Self { context, log, users, new_followers, broadcasts, authors }
+    }
+
+    /// Also adds the users who have started to follow the thread in this batch to `facts`.
+    pub(crate) async fn add_post(
+        &mut self,
+        (event, post): (&Event, &MessageRow),
+        facts: &mut Facts,
+        directory: &Directory,
+    ) -> Result<(), StoreError> {
+        for user in facts.mentioned.iter().cloned().chain(directory.keyword_users(facts)) {
+            if post.sender != user.as_str() {
+                self.users.entry(user).or_default().activity.insert((Role::Mention, post.us), post.us);
+            }
+        }
+        if facts.is_in_channel && super::activity::mentions_everyone(post) {
+            self.broadcasts.insert(event.broadcast % BROADCASTS_MAX as u64, post.us);
+        }
+        if post.thread_us == 0 {
+            return Ok(());
+        }
+        let added = self.new_followers.entry(post.thread_us).or_default();
+        for user in threads::participants(post) {
+            let is_new = !facts.followers.contains(&user) && !added.contains(&user);
+            if is_new && !threads::has_left_since(self.context, self.log, post, &user).await? {
+                added.insert(user);
+            }
+        }
+        if !added.is_empty() {
+            Arc::make_mut(&mut facts.followers).extend(added.iter().cloned());
+        }
+        for user in facts.followers.iter() {
+            let replies = self.users.entry(user.clone()).or_default().threads.entry(post.thread_us);
+            let replies = replies.or_insert(Replies { first_us: post.us, ..Replies::default() });
+            replies.last_us = post.us;
+            if post.sender == user.as_str() {
+                replies.own_us = post.us;
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn add_reaction(&mut self, event: &Event, target_us: Micros) -> Result<(), StoreError> {
+        let author = match self.authors.get(&target_us) {
+            Some(author) => author.clone(),
+            None => {
+                self.context.store.message(self.log, target_us).await?.and_then(|row| row.sender.parse().ok())
+            }
+        };
+        self.authors.insert(target_us, author.clone());
+        if let Some(author) = author.filter(|author| event.sender != author.as_str()) {
+            self.users.entry(author).or_default().activity.insert((Role::Reaction, target_us), event.us);
+        }
+        Ok(())
+    }
+
+    /// Stores the changes.
+    pub(crate) async fn finish(&self) -> Result<(), Refusal> {
+        let (shared, mut work) = (logs::threads(&self.log.workspace), Vec::new());
+        for (slot, us) in &self.broadcasts {
+            work.push(self.advance(&shared, Role::Broadcast, *slot, *us).boxed());
+        }
+        for (user, changes) in &self.users {
+            work.push(self.store(user, changes).boxed());
+        }
+        run_all(work).await
+    }
+
+    async fn advance(&self, to: &LogId, role: Role, target_us: Micros, at_us: Micros) -> Result<(), Refusal> {
+        references::advance(self.context, to, Reference::new(role, &self.log.channel, target_us, at_us)).await
+    }
+
+    /// Only members get references, because other users must not learn of a private conversation.
+    async fn store(&self, user: &UserId, changes: &Changes) -> Result<(), Refusal> {
+        let (store, workspace) = (&self.context.store, &self.log.workspace);
+        if store.member(self.log, user).await?.is_none()
+            || store
+                .user(workspace, user)
+                .await?
+                .is_none_or(|row| Actor::of(&row).may(InWorkspace::BeNotified).is_err())
+        {
+            return Ok(());
+        }
+        let (own, mut work) = (Context::user(workspace, user), Vec::new());
+        let mut grows = !changes.activity.is_empty();
+        for (thread_us, replies) in &changes.threads {
+            let id = Reference::new(Role::Reply, &self.log.channel, *thread_us, 0).id();
+            let is_listed = store.item(&own, ItemKind::Thread, &id).await?.is_some();
+            grows |= !is_listed;
+            work.push(self.store_thread(user, *thread_us, replies, is_listed).boxed());
+        }
+        for ((role, target_us), at_us) in &changes.activity {
+            work.push(self.advance(&own, *role, *target_us, *at_us).boxed());
+        }
+        run_all(work).await?;
+        if grows { references::trim(self.context, workspace, user).await } else { Ok(()) }
+    }
+
+    /// The reference that lists the thread is stored last, so a reader that finds it finds the rest too.
+    async fn store_thread(
+        &self,
+        user: &UserId,
+        thread_us: Micros,
+        replies: &Replies,
+        is_listed: bool,
+    ) -> Result<(), Refusal> {
+        let (context, own) = (self.context, Context::user(&self.log.workspace, user));
+        let mut read_us = replies.own_us;
+        if !is_listed {
+            // The replies from before a thread enters the list are not unread.
+            let known_us = threads::read_us(context, self.log, thread_us, user).await?;
+            read_us = read_us.max(known_us).max(replies.first_us - 1);
+        }
+        if read_us != 0 {
+            self.advance(&own, Role::Read, thread_us, read_us).await?;
+        }
+        if self.new_followers.get(&thread_us).is_some_and(|added| added.contains(user)) {
+            threads::follow(context, self.log, thread_us, user).await?;
+        }
+        self.advance(&own, Role::Reply, thread_us, replies.last_us).await
+    }
+}

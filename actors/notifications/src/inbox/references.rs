@@ -1,0 +1,119 @@
+//! Reads and writes the references of an inbox, and keeps their number bounded.
+
+use crate::{logs, run_all};
+use actors_channel::channel::load;
+use actors_context::Context;
+use actors_model::command::Command;
+use actors_model::user_log::reference::{Reference, Role};
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use futures::FutureExt;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::ItemKind;
+use proto::v1::event::Body;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Maximum number of threads in a user's list. A thread that was removed returns with its next reply.
+pub const THREADS_MAX: usize = 300;
+/// Maximum number of mentions in a user's activity.
+pub const MENTIONS_MAX: usize = 200;
+/// Maximum number of messages with reactions in a user's activity.
+const REACTIONS_MAX: usize = 100;
+/// Maximum number of read positions of threads that are not in the list, and of conversations marked as unread.
+const POSITIONS_MAX: usize = 40;
+/// Number of a conversation's newest mentions of everyone that are listed.
+pub(super) const BROADCASTS_MAX: usize = 20;
+
+// One read returns all of a user's references.
+const _: () = assert!(2 * THREADS_MAX + MENTIONS_MAX + REACTIONS_MAX + 2 * POSITIONS_MAX < READ_ROWS_MAX);
+
+/// All references of one user, by item id.
+pub struct References(BTreeMap<String, Reference>);
+
+impl References {
+    /// Reads them.
+    pub async fn read(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
+        let log = Context::user(workspace, user);
+        let rows = load::all_pages(|after| context.store.items(&log, ItemKind::Thread, after, READ_ROWS_MAX))
+            .await?;
+        Ok(Self(rows.into_iter().filter_map(|row| Some((row.0.clone(), Reference::of_item(row)?))).collect()))
+    }
+
+    /// Returns those of a role, newest first.
+    pub fn newest(&self, role: Role) -> Vec<Reference> {
+        let mut found: Vec<Reference> = self.0.values().filter(|one| one.role == role).cloned().collect();
+        found.sort_by(|a, b| b.cmp(a));
+        found
+    }
+
+    /// Returns the time of a reference, or 0 if there is none.
+    pub fn at_us(&self, role: Role, channel: &impl ToString, target_us: Micros) -> Micros {
+        self.0.get(&Reference::new(role, channel, target_us, 0).id()).map_or(0, |found| found.at_us)
+    }
+
+    /// Returns the ids of the references beyond the limits.
+    fn into_excess(mut self) -> Vec<String> {
+        let mut excess = Vec::new();
+        for (role, max) in
+            [(Role::Reply, THREADS_MAX), (Role::Mention, MENTIONS_MAX), (Role::Reaction, REACTIONS_MAX)]
+        {
+            excess.extend(self.newest(role).iter().skip(max).map(Reference::id));
+        }
+        self.0.retain(|id, _| !excess.contains(id));
+        for role in [Role::Read, Role::Unread] {
+            let mut unlisted = self.newest(role);
+            unlisted.retain(|one| self.at_us(Role::Reply, &one.channel, one.target_us) == 0);
+            unlisted.sort_by_key(|one| Reverse(one.stored_us));
+            excess.extend(unlisted.iter().skip(POSITIONS_MAX).map(Reference::id));
+        }
+        excess
+    }
+}
+
+/// Stores a reference at its user's request. Its time may move backwards.
+pub async fn set(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+    reference: Reference,
+) -> Result<(), Refusal> {
+    let command = Command::by(user, reference.keep());
+    let done = Box::pin(context.execute(Context::user(workspace, user), command)).await?;
+    let Some(Body::ItemKept(kept)) = done.event.as_ref().and_then(|event| event.body.as_ref()) else {
+        return Ok(());
+    };
+    let is_new = kept.item.as_ref().is_some_and(|item| item.created_us == 0);
+    if is_new { trim(context, workspace, user).await } else { Ok(()) }
+}
+
+/// Stores a reference unless a later one is stored, or the user is erased.
+pub(crate) async fn advance(context: &Context, log: &LogId, reference: Reference) -> Result<(), Refusal> {
+    match Box::pin(context.router.execute(log.clone(), Command::system("", reference.keep()))).await {
+        Ok(_) | Err(Refusal::Named("account_inactive")) => Ok(()),
+        Err(refusal) => Err(refusal),
+    }
+}
+
+/// Removes a user's oldest references, until the limits hold.
+pub(crate) async fn trim(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
+    let (log, excess) =
+        (Context::user(workspace, user), References::read(context, workspace, user).await?.into_excess());
+    let mut work = Vec::new();
+    for id in &excess {
+        work.push(logs::remove(context, &log, ItemKind::Thread, id).boxed());
+    }
+    run_all(work).await
+}
+
+/// Returns a conversation's latest mentions of everyone, newest first. Some may have been deleted.
+pub async fn broadcasts(context: &Context, log: &LogId) -> Result<Vec<Reference>, StoreError> {
+    let (shared, prefix) = (logs::threads(&log.workspace), format!("broadcast:{}:", log.channel));
+    let page = context.store.items(&shared, ItemKind::Thread, Some(prefix.clone()), BROADCASTS_MAX).await?;
+    let own = page.rows.into_iter().filter(|(id, _)| id.starts_with(&prefix));
+    let mut found: Vec<Reference> = own.filter_map(Reference::of_item).collect();
+    found.iter_mut().for_each(|one| one.target_us = one.at_us);
+    found.sort_by_key(|one| Reverse(one.at_us));
+    Ok(found)
+}
