@@ -21,6 +21,7 @@ mod files;
 mod fixture;
 mod history;
 mod http_apps;
+mod inbox;
 mod items;
 mod large_pages;
 mod manifests;

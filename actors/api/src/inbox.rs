@@ -122,7 +122,9 @@ pub async fn counts(call: &Call) -> ApiResult {
 pub async fn threads(call: &Call) -> ApiResult {
     let mut inbox = Inbox::open(&call.context, &call.me.login).await?;
     let is_unread_only = args::flag(&call.args, "unread_only", false)?;
-    let is_wanted = |thread: &FollowedThread| has_scope(call, &thread.conversation) && (thread.unread > 0 || !is_unread_only);
+    let is_wanted = |thread: &FollowedThread| {
+        has_scope(call, &thread.conversation) && (thread.unread > 0 || !is_unread_only)
+    };
     let all = if is_unread_only { inbox.threads_with_news() } else { inbox.threads() };
     let mut page = Page::new(call, all, THREADS_PER_PAGE)?;
     while let Some(one) = page.take() {

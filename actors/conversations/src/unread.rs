@@ -45,8 +45,9 @@ impl Unread {
             return Ok(Self { mark, newest, may_have_gaps, unchecked_before_us });
         }
         let posts = || newest.iter().filter(|row| row.kind() == MessageKind::Plain);
-        let broadcasts =
-            posts().filter_map(|row| row.content.as_ref()).filter(|content| Mentions::of(content).is_broadcast());
+        let broadcasts = posts()
+            .filter_map(|row| row.content.as_ref())
+            .filter(|content| Mentions::of(content).is_broadcast());
         mark.countable = mark.countable.max(head.countable.saturating_sub(posts().count() as u64));
         if head.broadcast > mark.broadcast {
             mark.broadcast = mark.broadcast.max(head.broadcast.saturating_sub(broadcasts.count() as u64));

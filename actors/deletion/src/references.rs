@@ -13,8 +13,14 @@ use proto::v1::{Credential, Event, ItemKind, ItemRow};
 use serde_json::Value;
 
 /// The kinds of a user's items that can be about a channel or about another user.
-const REFERRING_KINDS: &[ItemKind] =
-    &[ItemKind::Scheduled, ItemKind::Reminder, ItemKind::Star, ItemKind::Thread, ItemKind::Credential, ItemKind::FileRecord];
+const REFERRING_KINDS: &[ItemKind] = &[
+    ItemKind::Scheduled,
+    ItemKind::Reminder,
+    ItemKind::Star,
+    ItemKind::Thread,
+    ItemKind::Credential,
+    ItemKind::FileRecord,
+];
 /// The kinds of items in the logs that hold the notifications of a whole workspace.
 const NOTIFICATION_KINDS: &[ItemKind] = &[ItemKind::Listener, ItemKind::Preference, ItemKind::Thread];
 
@@ -106,7 +112,13 @@ impl Task<'_> {
             Some(What::Reminder(reminder)) => reminder.channel == *subject,
             Some(What::Star(star)) => star.channel == *subject,
             Some(What::Credential(credential)) => is_in_id || self.is_in_credential(id, credential),
-            Some(What::Preference(_) | What::Listener(_) | What::Snooze(_) | What::Thread(_) | What::FileRecord(_)) => is_in_id,
+            Some(
+                What::Preference(_)
+                | What::Listener(_)
+                | What::Snooze(_)
+                | What::Thread(_)
+                | What::FileRecord(_),
+            ) => is_in_id,
             _ => false,
         }
     }

@@ -6,8 +6,8 @@
 
 use super::inbox::references;
 use super::logs;
-use actors_model::message_text::Mentions;
 use actors_context::Context;
+use actors_model::message_text::Mentions;
 use actors_model::user_log::reference::{Reference, Role};
 use actors_store::{LogId, MessageRange, StoreError, message_pages};
 use proto::id::UserId;
@@ -117,8 +117,7 @@ pub(super) async fn has_left_since(
 
 /// Returns a message's sender, and the users that it names.
 pub(super) fn participants(message: &MessageRow) -> BTreeSet<UserId> {
-    let mut users =
-        message.content.as_ref().map(|content| Mentions::of(content).users).unwrap_or_default();
+    let mut users = message.content.as_ref().map(|content| Mentions::of(content).users).unwrap_or_default();
     users.extend(UserId::parse(&message.sender));
     users
 }

@@ -41,10 +41,7 @@ pub struct Activity<'a> {
 
 /// Returns whether a message has `@channel`, `@here` or `@everyone`.
 pub(super) fn mentions_everyone(message: &MessageRow) -> bool {
-    message
-        .content
-        .as_ref()
-        .is_some_and(|content| Mentions::of(content).is_broadcast())
+    message.content.as_ref().is_some_and(|content| Mentions::of(content).is_broadcast())
 }
 
 impl<'a> Activity<'a> {
@@ -52,7 +49,8 @@ impl<'a> Activity<'a> {
     pub async fn open(inbox: Inbox<'a>) -> Result<Self, StoreError> {
         let (context, login) = (inbox.context, inbox.login);
         let marks = context.store.marks(&login.workspace, &login.user).await?.into_iter().collect();
-        let (prefs, mut keywords) = (Prefs::read(context, &login.workspace, &login.user).await?, Directory::default());
+        let (prefs, mut keywords) =
+            (Prefs::read(context, &login.workspace, &login.user).await?, Directory::default());
         keywords.add(login.user.clone(), prefs.listener());
         Ok(Self { position: inbox.references.newest(Role::Activity).pop(), inbox, marks, prefs, keywords })
     }

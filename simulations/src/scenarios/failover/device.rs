@@ -136,7 +136,7 @@ fn record(state: &mut DeviceState, frame: Say, at: Duration) {
     }
 }
 
-fn login(person: usize) -> Login {
+pub(super) fn login(person: usize) -> Login {
     Login {
         workspace: workspace(),
         user: user(person),

@@ -5,7 +5,10 @@
 //! - every mention that was not deleted is mailed to its user, and to nobody else;
 //! - a message is mailed again only if its sender died, and then only after the lease;
 //! - a deleted message is not mailed;
+//! - each user's inbox has every such mention once, and its thread with the right number of unread replies;
 //! - all queues end up empty, and cursors are stored at most once per log and interval.
+
+mod inbox;
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{POLL_INTERVAL, post, retry_until_acked};
@@ -32,6 +35,8 @@ const HOURS: f64 = 0.03;
 const USERS: usize = 6;
 /// Number of times that each user is mentioned. One email can quote them all.
 const MENTIONS: usize = 16;
+/// One in this many mentions gets a reply. The same email can quote these too.
+const REPLY_INTERVAL: usize = 4;
 const MAIL_DELAY: Duration = Duration::from_secs(40);
 /// Maximum duration of a pause or a store outage.
 const OUTAGE_MS_MAX: u64 = 6000;
@@ -54,6 +59,8 @@ struct History {
     mailed: BTreeMap<String, (Duration, MachineIncarnation)>,
     /// A node that has just sent an email.
     sending: Option<MachineIncarnation>,
+    /// The expected inbox of each user.
+    inboxes: BTreeMap<usize, inbox::Contents>,
     is_calm: bool,
 }
 
@@ -137,6 +144,11 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         Violation::unless(world.now() < until, CHECK, || problem)?;
         world.sleep(Duration::from_secs(1)).await;
     }
+    let expected = history.lock().inboxes.clone();
+    while let Some(problem) = inbox::difference(&fixture, expected.clone()).await {
+        Violation::unless(world.now() < until, CHECK, || problem)?;
+        world.sleep(Duration::from_secs(CURSOR_INTERVAL_S)).await;
+    }
     let cursors = LogId::of_user(&workspace(), &UserId::parse("UNOTIFYCURSORS").expect("a valid ID"));
     let writes = fixture.read_log(&cursors).await.len() as u64;
     world.count("notifications.cursor_writes", writes);
@@ -167,7 +179,8 @@ async fn keep_notifier_running(fixture: &FailoverCluster, number: usize, history
     }
 }
 
-/// Mentions the next user, between posts that mention nobody, and deletes some of the mentions.
+/// Mentions the next user, between posts that mention nobody, and deletes some of the mentions. Some of the
+/// others get a reply.
 async fn write(
     fixture: &FailoverCluster,
     history: &Mutex<History>,
@@ -196,6 +209,24 @@ async fn write(
             Box::pin(retry_until_acked(fixture, log, delete, &text, &rng)).await;
             deleted = Some(world.now());
             world.count("notifications.deleted", 1);
+        } else {
+            let has_reply = number % REPLY_INTERVAL == 0;
+            if has_reply {
+                let content = proto::v1::Content { text: format!("reply-{text}"), ..Default::default() };
+                let verb = Operation::Post {
+                    content,
+                    thread_us: target_us,
+                    reply_broadcast: false,
+                    client_msg_id: String::new(),
+                };
+                let reply = Command::by(&user(person), verb).keyed(format!("reply-{text}"));
+                Box::pin(retry_until_acked(fixture, log, reply, &text, &rng)).await;
+                world.count("notifications.replies", 1);
+            }
+            let mut history = history.lock();
+            let inbox = history.inboxes.entry((person + 1) % USERS).or_default();
+            inbox.mentions.push(target_us);
+            inbox.threads.extend(has_reply.then_some((target_us, 1)));
         }
         history.lock().posted.insert(text, deleted);
         world.count("messages", 2);

@@ -1,0 +1,221 @@
+//! Threads and activity: what enters them, what leaves them, and their read positions.
+
+mod costs;
+mod read_state;
+
+use super::fixture::{SlackFixture, SlackUser};
+use crate::stored_data::eventually;
+use actors_model::user_log::reference::{Reference, Role};
+use actors_notifications::inbox::references::References;
+use actors_notifications::{Notifier, Settings};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+/// A private channel on a node that has neither email nor push. Ann writes, and Bob reads.
+struct Team<'a> {
+    fixture: &'a SlackFixture,
+    ann: SlackUser,
+    bob: SlackUser,
+    cat: SlackUser,
+    tea: String,
+    /// A message by Cat, whose reactions show how far the consumer is.
+    marker: Value,
+}
+
+impl<'a> Team<'a> {
+    async fn new(fixture: &'a SlackFixture) -> Self {
+        let settings =
+            Settings { mailer: None, mail_delay: Duration::ZERO, pusher: None, push_delay: Duration::ZERO };
+        Notifier::start(&fixture.context, settings, true);
+        let (ann, bob, cat) =
+            (fixture.person("ann").await, fixture.person("bob").await, fixture.person("cat").await);
+        let made =
+            fixture.ok(&cat, "conversations.create", json!({ "name": "tea", "is_private": true })).await;
+        let tea = made["channel"]["id"].as_str().unwrap().to_owned();
+        let marker = fixture.post(&cat, &tea, "<!channel> before the others joined").await.into();
+        let team = Self { fixture, ann, bob, cat, tea, marker };
+        team.invite(&team.ann).await;
+        team.invite(&team.bob).await;
+        team
+    }
+
+    /// Calls a method on the channel.
+    async fn call(&self, user: &SlackUser, method: &str, mut args: Value) -> Value {
+        args["channel"] = self.tea.as_str().into();
+        Box::pin(self.fixture.ok(user, method, args)).await
+    }
+
+    async fn invite(&self, user: &SlackUser) {
+        self.call(&self.cat, "conversations.invite", json!({ "users": user.id })).await;
+    }
+
+    async fn reply(&self, user: &SlackUser, thread: &Value, text: &str) -> Value {
+        let args =
+            json!({ "thread_ts": thread, "text": text.replace("@bob", &format!("<@{}>", self.bob.id)) });
+        self.call(user, "chat.postMessage", args).await["ts"].take()
+    }
+
+    async fn say(&self, text: &str) -> Value {
+        self.reply(&self.ann, &Value::Null, text).await
+    }
+
+    async fn delete(&self, ts: &Value) {
+        self.call(&self.ann, "chat.delete", json!({ "ts": ts })).await;
+    }
+
+    /// Returns the mention of a new group that has Bob in it.
+    async fn group(&self) -> String {
+        let made =
+            self.call(&self.ann, "usergroups.create", json!({ "name": "Crew", "handle": "crew" })).await;
+        let id = made["usergroup"]["id"].as_str().unwrap();
+        self.call(&self.ann, "usergroups.users.update", json!({ "usergroup": id, "users": self.bob.id }))
+            .await;
+        format!("<!subteam^{id}>")
+    }
+
+    async fn stored(&self, user: &SlackUser, role: Role) -> Vec<Reference> {
+        let (workspace, user) = (user.workspace.parse().unwrap(), user.id.parse().unwrap());
+        References::read(&self.fixture.context, &workspace, &user).await.unwrap().newest(role)
+    }
+
+    /// Waits for the consumer. Once a second batch has an effect, the first one is complete.
+    async fn settle(&self) {
+        for _ in 0..2 {
+            let before = self.stored(&self.cat, Role::Reaction).await;
+            for method in ["reactions.add", "reactions.remove"] {
+                self.call(&self.ann, method, json!({ "timestamp": self.marker, "name": "eyes" })).await;
+            }
+            eventually("the consumer", async || Ok(self.stored(&self.cat, Role::Reaction).await != before))
+                .await
+                .unwrap();
+        }
+    }
+
+    /// Reads one of Bob's lists in pages of two, and returns these fields of each entry.
+    async fn list(&self, method: &str, name: &str, fields: [&str; 2]) -> Value {
+        let (mut all, mut args) = (Vec::new(), json!({ "limit": 2 }));
+        loop {
+            let page = self.call(&self.bob, method, args.clone()).await;
+            all.extend(
+                page[name].as_array().unwrap().iter().map(|entry| json!(fields.map(|at| entry.pointer(at)))),
+            );
+            args["cursor"] = page["response_metadata"]["next_cursor"].clone();
+            if args["cursor"] == "" {
+                return all.into();
+            }
+        }
+    }
+
+    async fn threads(&self) -> Value {
+        self.list("subscriptions.thread.list", "threads", ["/root/ts", "/unread_count"]).await
+    }
+
+    async fn activity(&self) -> Value {
+        self.list("activity.list", "items", ["/type", "/is_unread"]).await
+    }
+
+    /// Returns the numbers of a user's unread threads and activity items.
+    async fn badges(&self, user: &SlackUser) -> [usize; 2] {
+        let counts = self.fixture.ok(user, "inbox.counts", json!({})).await;
+        ["threads", "activity"].map(|name| counts[name].as_array().unwrap().len())
+    }
+}
+
+#[test]
+fn threads_are_followed_read_and_left() {
+    SlackFixture::run(async |fixture| {
+        let team = Team::new(fixture).await;
+        let Team { ann, bob, .. } = &team;
+        let (own, named) = (team.reply(bob, &Value::Null, "own").await, team.say("for @bob").await);
+        let (joined, late, chosen) =
+            (team.say("joined").await, team.say("late").await, team.say("chosen").await);
+        for thread in [&own, &named, &joined, &late, &chosen] {
+            team.reply(ann, thread, "first").await;
+        }
+        team.reply(bob, &joined, "mine").await;
+        team.reply(ann, &late, "ask @bob").await;
+        team.reply(ann, &late, "or not").await;
+        let second = team.reply(ann, &own, "second").await;
+        team.settle().await;
+        team.call(bob, "subscriptions.thread.add", json!({ "thread_ts": chosen })).await;
+        assert_eq!(team.threads().await, json!([[own, 2], [late, 2], [joined, 0], [chosen, 0], [named, 1]]));
+        assert_eq!((team.badges(bob).await, team.badges(ann).await), ([3, 2], [1, 0]));
+        let unread = team.call(bob, "subscriptions.thread.list", json!({ "unread_only": true })).await;
+        assert_eq!(unread["threads"][2]["latest_replies"][0]["text"], "first");
+        assert_eq!(unread["threads"][2]["root"]["ts"], named);
+
+        team.delete(&second).await;
+        team.call(bob, "subscriptions.thread.remove", json!({ "thread_ts": late })).await;
+        team.call(bob, "subscriptions.thread.mark", json!({ "thread_ts": joined, "ts": joined })).await;
+        team.reply(ann, &late, "unseen").await;
+        team.reply(ann, &chosen, "seen").await;
+        team.settle().await;
+        assert_eq!(team.threads().await, json!([[chosen, 1], [own, 1], [joined, 2], [named, 1]]));
+        team.call(bob, "subscriptions.thread.markAll", json!({ "ts": second })).await;
+        let again = team.reply(ann, &late, "@bob again").await;
+        team.settle().await;
+        assert_eq!(team.threads().await, json!([[late, 1], [chosen, 1], [own, 0], [joined, 0], [named, 0]]));
+        team.delete(&again).await;
+        assert_eq!(team.badges(bob).await, [1, 1]);
+
+        let narrow = fixture.scoped(bob, &["channels:history"]).await;
+        assert_eq!(team.badges(&narrow).await, [0, 0]);
+        assert_eq!(team.call(&narrow, "subscriptions.thread.list", json!({})).await["threads"], json!([]));
+        assert_eq!(team.call(&narrow, "activity.list", json!({})).await["items"], json!([]));
+        team.call(bob, "conversations.leave", json!({})).await;
+        let before = team.stored(bob, Role::Reply).await;
+        team.reply(ann, &own, "@bob has left").await;
+        team.settle().await;
+        assert_eq!(team.stored(bob, Role::Reply).await, before);
+        assert_eq!(
+            (team.threads().await, team.activity().await, team.badges(bob).await),
+            (json!([]), json!([]), [0, 0])
+        );
+    });
+}
+
+#[test]
+fn activity_shows_what_still_concerns_the_user() {
+    SlackFixture::run(async |fixture| {
+        let team = Team::new(fixture).await;
+        let Team { ann, bob, .. } = &team;
+        team.call(bob, "users.prefs.set", json!({ "name": "highlight_words", "value": "oolong" })).await;
+        let own = team.reply(bob, &Value::Null, "<!channel> @bob oolong").await;
+        let alert =
+            json!({ "text": "alert", "attachments": [{ "text": format!("<@{}> <!channel>", bob.id) }] });
+        let named = team.call(ann, "chat.postMessage", alert).await["ts"].take();
+        team.say(&team.group().await).await;
+        let (keyword, here) = (team.say("Oolong!").await, team.say("<!here> tea").await);
+        let reaction = json!({ "timestamp": own, "name": "tada" });
+        team.call(ann, "reactions.add", reaction.clone()).await;
+        team.call(bob, "reactions.add", reaction.clone()).await;
+        team.call(bob, "conversations.mark", json!({ "ts": named })).await;
+        team.settle().await;
+        let all = json!([
+            ["reaction", true],
+            ["broadcast", true],
+            ["keyword", true],
+            ["usergroup", true],
+            ["mention", false]
+        ]);
+        assert_eq!((team.activity().await, team.badges(bob).await), (all, [0, 4]));
+        let filtered = team.call(bob, "activity.list", json!({ "types": "keyword" })).await;
+        assert_eq!(filtered["items"][0]["message"]["text"], "Oolong!");
+        assert_eq!(fixture.error(bob, "activity.list", json!({ "types": "news" })).await, "invalid_types");
+        team.call(bob, "activity.mark", json!({ "ts": keyword })).await;
+        assert_eq!(team.badges(bob).await, [0, 2]);
+        team.call(bob, "users.prefs.set", json!({ "name": "muted_channels", "value": team.tea })).await;
+        assert_eq!(team.badges(bob).await, [0, 1]);
+
+        team.call(ann, "reactions.remove", reaction).await;
+        team.call(ann, "chat.update", json!({ "ts": keyword, "text": "Sencha" })).await;
+        team.delete(&here).await;
+        assert_eq!(team.activity().await, json!([["usergroup", false], ["mention", false]]));
+        let log = actors_context::Context::conversation(
+            &bob.workspace.parse().unwrap(),
+            &team.tea.parse().unwrap(),
+        );
+        fixture.context.store.retain_views(&log, fixture.context.host.now_us()).await.unwrap();
+        assert_eq!(team.activity().await, json!([]), "the messages have expired");
+    });
+}

@@ -1,0 +1,96 @@
+//! The counts of conversations, marking them as read or unread, and read receipts.
+
+use super::{Role, SlackFixture, SlackUser, Team};
+use actors_conversations::receipts::MEMBERS_MAX;
+use actors_conversations::unread::COUNTED_MAX;
+use serde_json::{Value, json};
+
+/// Returns Bob's numbers of unread messages and mentions.
+async fn counts(team: &Team<'_>) -> [u64; 2] {
+    let answer = team.call(&team.bob, "conversations.counts", json!({ "channels": team.tea })).await;
+    ["unread_count", "mention_count"].map(|name| answer["channels"][0][name].as_u64().unwrap())
+}
+
+#[test]
+fn counts_leave_out_deleted_messages() {
+    SlackFixture::run(async |fixture| {
+        let team = Team::new(fixture).await;
+        let posts =
+            [team.say("@bob").await, team.say("<!channel>").await, team.say(&team.group().await).await];
+        let plain = team.say("plain").await;
+        team.reply(&team.ann, &posts[0], "@bob in a thread").await;
+        team.settle().await;
+        assert_eq!(counts(&team).await, [4, 3]);
+        for (ts, expected) in posts.iter().zip([[3, 2], [2, 1], [1, 0]]) {
+            team.delete(ts).await;
+            assert_eq!(counts(&team).await, expected);
+        }
+        let own = team.reply(&team.bob, &Value::Null, "own").await;
+        assert_eq!(counts(&team).await, [0, 0]);
+        for (ts, expected) in [(&own, [1, 0]), (&plain, [2, 0]), (&team.marker, [3, 1])] {
+            team.call(&team.bob, "conversations.markUnread", json!({ "ts": ts })).await;
+            assert_eq!(counts(&team).await, expected);
+        }
+        team.call(&team.bob, "conversations.markAll", json!({ "ts": plain })).await;
+        assert_eq!(counts(&team).await, [1, 0]);
+
+        let old = [team.say("@bob").await, team.say("<!channel>").await];
+        for _ in 0..COUNTED_MAX {
+            team.say("more").await;
+        }
+        team.settle().await;
+        for (ts, expected) in old.iter().zip([1, 0]) {
+            team.delete(ts).await;
+            assert_eq!(counts(&team).await[1], expected, "behind many unread messages");
+        }
+    });
+}
+
+#[test]
+fn one_call_marks_500_conversations() {
+    SlackFixture::run(async |fixture| {
+        let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
+        for number in 0..500 {
+            let channel = fixture.channel(&bob, &format!("c{number}")).await;
+            fixture.ok(&ann, "conversations.join", json!({ "channel": channel })).await;
+            fixture.post(&ann, &channel, "news").await;
+        }
+        for expected in [500, 0] {
+            assert_eq!(fixture.ok(&bob, "conversations.markAll", json!({})).await["marked"], expected);
+        }
+    });
+}
+
+#[test]
+fn receipts_are_mutual_and_only_for_small_conversations() {
+    SlackFixture::run(async |fixture| {
+        let team = Team::new(fixture).await;
+        let Team { ann, bob, .. } = &team;
+        let seen = async || {
+            let answer = team.call(ann, "conversations.receipts", json!({})).await;
+            json!([answer["is_available"], answer["receipts"]])
+        };
+        let allow = async |user: &SlackUser, value: Value| {
+            team.call(user, "users.prefs.set", json!({ "name": "read_receipts", "value": value })).await;
+        };
+        // Bob reads a new message. Returns its `ts`, and whether Ann's clients were told.
+        let read = async || {
+            let (before, ts) = (team.stored(ann, Role::Receipt).await, team.say("news").await);
+            team.call(bob, "conversations.mark", json!({ "ts": ts })).await;
+            (ts, team.stored(ann, Role::Receipt).await != before)
+        };
+        let (ts, is_told) = read().await;
+        assert_eq!((is_told, seen().await), (true, json!([true, [{ "user": bob.id, "ts": ts }]])));
+        allow(bob, json!("false")).await;
+        assert_eq!((read().await.1, seen().await), (false, json!([true, []])));
+        allow(bob, json!(true)).await;
+        allow(ann, json!(false)).await;
+        assert_eq!((read().await.1, seen().await), (false, json!([false, []])));
+        allow(ann, json!(true)).await;
+        for members in 3..=MEMBERS_MAX {
+            assert!(read().await.1, "with {members} members");
+            team.invite(&fixture.person(&format!("p{members}")).await).await;
+        }
+        assert_eq!((read().await.1, seen().await), (false, json!([false, []])));
+    });
+}
