@@ -114,6 +114,7 @@ impl RunningNode {
                 Box::pin(start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref())).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
+            cells_outbound::previews::attach(&started.context, &config.previews);
             started.context.courier.set(Arc::new(HyperHttpClient::new(host.clone(), config.courier.clone())));
             let operator = directory.path().join(cells_operator::SOCKET_FILE);
             serve_operator_socket(&host, &operator, &started, &gateway, handles.as_ref())?;

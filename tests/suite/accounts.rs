@@ -9,5 +9,6 @@ mod invitations;
 mod links;
 mod origins;
 mod passwords;
+mod previews;
 pub(crate) mod sessions;
 mod tls;

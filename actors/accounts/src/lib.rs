@@ -25,7 +25,7 @@ pub mod sessions;
 pub mod two_factor;
 
 use actors_access::session_key::SessionKey;
-use actors_api::{ApiResult, Call, account, args};
+use actors_api::{ApiResult, Call, account, args, previews};
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::idempotency::Args;
@@ -148,6 +148,8 @@ impl Accounts {
             }
             "password" => Box::pin(passwords::change(self, &caller().await?)).await,
             "people" => Box::pin(people::list(&caller().await?)).await,
+            "previews/list" => Box::pin(previews::list(&caller().await?)).await,
+            "previews/remove" => Box::pin(previews::remove(&caller().await?)).await,
             "sessions/list" => sessions::list(&caller().await?).await,
             "sessions/revoke" => Box::pin(sessions::revoke(&caller().await?)).await,
             "drafts/list" => Box::pin(drafts::list(&caller().await?)).await,

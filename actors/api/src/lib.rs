@@ -28,6 +28,7 @@ pub mod photo;
 pub mod pins;
 pub mod prefs;
 pub mod presence;
+pub mod previews;
 pub mod profile;
 pub mod provision;
 pub mod reactions;

@@ -59,6 +59,14 @@ pub trait OutboundHttpClient: Send + Sync + 'static {
     fn download(&self, _url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
         Box::pin(std::future::ready(Err(DeliveryError::Unreached("this node cannot download files".into()))))
     }
+    /// Like [`Self::download`], and also returns the URL at which the redirects ended.
+    fn download_with_url(
+        &self,
+        url: &str,
+    ) -> BoxFuture<'static, Result<(String, RemoteFile), DeliveryError>> {
+        let (download, url) = (self.download(url), url.to_owned());
+        Box::pin(async move { Ok((url, download.await?)) })
+    }
 }
 
 /// The node's HTTP client, shared by all clones. Until it is set, nothing is delivered over HTTP.

@@ -19,6 +19,7 @@ pub mod memory;
 pub mod photos;
 pub mod pipeline;
 mod pool;
+pub mod preview_image;
 pub mod quota;
 mod records;
 pub mod scan;

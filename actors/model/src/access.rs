@@ -78,6 +78,8 @@ pub enum InWorkspace {
     MentionEveryone,
     /// Having public links to files.
     PublishFiles,
+    /// Seeing previews of links, which the server fetches from other sites.
+    SeeLinkPreviews,
 }
 
 /// A conversation, and the actor's relation to it.
@@ -200,7 +202,7 @@ impl Actor {
             CreateChannels | RenameChannels | ArchiveChannels | RemoveMembers | EditUsergroups
             | PublishFiles => require(is_full, "user_is_restricted").and(permitted()),
             InvitePeople => require(is_full && !self.is_bot, "not_allowed").and(permitted()),
-            MentionEveryone => permitted(),
+            MentionEveryone | SeeLinkPreviews => permitted(),
             EditEmoji | InstallApps => require(is_admin || (is_permitted() && !self.is_bot), "not_admin"),
             Administer => require(is_admin, "not_admin"),
             Moderate => require(is_admin && !self.is_bot, "not_admin"),

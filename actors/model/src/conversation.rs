@@ -140,7 +140,7 @@ impl Conversation {
                 self.extend_stream(command, *target_us, content)
             }
             Operation::Edit { target_us, content } => self.edit(command, *target_us, content),
-            Operation::Unfurl { target_us, attachments } => self.unfurl(*target_us, attachments),
+            Operation::Unfurl { target_us, attachments } => self.unfurl(command, *target_us, attachments),
             Operation::Delete { target_us } => self.delete(command, *target_us),
             Operation::React { target_us, name } => self.react(command, *target_us, name, true),
             Operation::Unreact { target_us, name } => self.react(command, *target_us, name, false),

@@ -5,7 +5,7 @@
 mod links;
 mod markdown;
 
-pub use links::linked;
+pub use links::{linked, urls};
 pub use markdown::from_markdown;
 
 /// The recognised entities and their characters.

@@ -56,6 +56,8 @@ pub struct Config {
     /// Outbound HTTP requests to apps: the section `outbound`.
     #[serde(rename(deserialize = "outbound"), alias = "courier")]
     pub courier: cells_outbound::http_client::Config,
+    /// Link previews.
+    pub previews: cells_outbound::previews::Config,
     /// Notifications by email and Web Push.
     pub notifications: cells_outbound::notifications::Config,
     /// Channels, sessions and user-facing limits.

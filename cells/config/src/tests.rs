@@ -13,6 +13,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("events", include_str!("../../kafka/src/lib.rs"), "Config"),
     ("search", include_str!("../../search/src/config.rs"), "Config"),
     ("outbound", include_str!("../../outbound/src/http_client.rs"), "Config"),
+    ("previews", include_str!("../../outbound/src/previews.rs"), "Config"),
     ("notifications", include_str!("../../outbound/src/notifications.rs"), "Config"),
     ("actors", include_str!("../../../actors/channel/src/config.rs"), "Config"),
     ("traces", include_str!("../../outbound/src/traces.rs"), "Config"),

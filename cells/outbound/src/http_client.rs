@@ -138,6 +138,12 @@ impl OutboundHttpClient for HyperHttpClient {
         self.clone().deliver(webhook).boxed()
     }
     fn download(&self, url: &str) -> BoxFuture<'static, Result<RemoteFile, DeliveryError>> {
+        self.download_with_url(url).map(|result| result.map(|(_, file)| file)).boxed()
+    }
+    fn download_with_url(
+        &self,
+        url: &str,
+    ) -> BoxFuture<'static, Result<(String, RemoteFile), DeliveryError>> {
         download::get(self.clone(), url.to_owned()).boxed()
     }
 }

@@ -1,5 +1,6 @@
-//! Requests that a node sends to other servers: to apps, mail servers, push services and trace collectors.
+//! Requests that a node sends to other servers: to apps, linked sites, mail servers, push services and trace collectors.
 
 pub mod http_client;
 pub mod notifications;
+pub mod previews;
 pub mod traces;

@@ -127,6 +127,7 @@ impl Draft {
         let before = before.unwrap_or_default();
         let fallback = self.fallback_text(&before, call.context.config.text_chars_max);
         let bot = &call.me.user;
+        let is_off = |name| matches!(args::flag(&call.args, name, true), Ok(false));
         let mut content = Content {
             text: self.text.or(fallback).unwrap_or(before.text),
             blocks: self.blocks.unwrap_or(before.blocks),
@@ -138,6 +139,8 @@ impl Draft {
             // An update replaces the content, which ends a stream.
             streamed: false,
             streaming: false,
+            no_link_previews: is_off("unfurl_links"),
+            no_media_previews: is_off("unfurl_media"),
             ..before
         };
         let identity =

@@ -85,6 +85,10 @@ pub const PERMISSIONS: &[Permission] = &[
         choices: &[Audience::Members, Audience::Admins, Audience::Nobody],
         ..permission("public_links", InWorkspace::PublishFiles, Audience::Members)
     },
+    Permission {
+        choices: &[Audience::Everyone, Audience::Nobody],
+        ..permission("link_previews", InWorkspace::SeeLinkPreviews, Audience::Everyone)
+    },
 ];
 
 /// How long after posting a person may edit a message.

@@ -79,7 +79,11 @@ impl Conversation {
             MessageLookup::Row(row) => {
                 // An edit cannot change a message's files.
                 let files = row.content.as_ref().map(|content| content.files.clone()).unwrap_or_default();
-                let content = Some(Content { files, ..content.clone() });
+                let mut content = Content { files, ..content.clone() };
+                if let Some(before) = &row.content {
+                    super::unfurl::follow_edit(before, &mut content);
+                }
+                let content = Some(content);
                 if row.content == content {
                     return Decision::Nothing(Some(row));
                 }

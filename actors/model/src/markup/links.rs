@@ -1,17 +1,48 @@
-//! Turns bare URLs into links, as Slack does when a message arrives.
+//! Turns bare URLs into links, as Slack does when a message arrives, and lists the links of a text.
 
-use super::reference;
+use super::{reference, unescaped};
 
 /// The characters that surround bold, italic and struck-through text.
 const EMPHASIS: [char; 3] = ['*', '_', '~'];
+const SCHEMES: [&str; 2] = ["https://", "http://"];
+const WWW: &str = "www.";
 
 /// Puts angle brackets around each `http` or `https` URL that is outside references and code. Returns the text
 /// unchanged if the brackets would make it longer than `chars_max`.
 pub fn linked(text: &str, chars_max: usize) -> String {
+    let out = with_brackets(text, &SCHEMES);
+    if out.chars().count() > chars_max { text.to_owned() } else { out }
+}
+
+/// Returns the web links outside the code of a stored text, in order. A bare `www.` link gets `https://`.
+pub fn urls(text: &str) -> Vec<String> {
+    let text = with_brackets(text, &[SCHEMES[0], SCHEMES[1], WWW]);
+    let (mut urls, mut rest) = (Vec::new(), text.as_str());
+    while let Some(at) = rest.find(['<', '`']) {
+        rest = &rest[at..];
+        if rest.starts_with('`') {
+            rest = &rest[code_length(rest).unwrap_or(1)..];
+            continue;
+        }
+        rest = &rest[1..];
+        let target = rest.split(['|', '<', '>']).next().unwrap_or_default();
+        if SCHEMES.iter().any(|scheme| starts_with(target, scheme)) {
+            urls.push(unescaped(target));
+        }
+    }
+    urls
+}
+
+fn starts_with(text: &str, prefix: &str) -> bool {
+    text.get(..prefix.len()).is_some_and(|start| start.eq_ignore_ascii_case(prefix))
+}
+
+fn with_brackets(text: &str, prefixes: &[&str]) -> String {
     let (mut out, mut rest) = (String::with_capacity(text.len()), text);
     let (mut before, mut open_marks) = (' ', Vec::new());
     while let Some(next) = rest.chars().next() {
-        let url = if before.is_ascii_alphanumeric() { None } else { url_at(rest, &open_marks) };
+        let url = if before.is_ascii_alphanumeric() { None } else { url_at(rest, prefixes, &open_marks) };
+        let url = url.filter(|url| !(starts_with(url, WWW) && "@./-".contains(before)));
         let length = match next {
             '<' => reference(rest).map(|inside| inside.len() + 2),
             '`' => code_length(rest),
@@ -19,6 +50,7 @@ pub fn linked(text: &str, chars_max: usize) -> String {
         };
         let (taken, remaining) = rest.split_at(length.unwrap_or(next.len_utf8()));
         match url {
+            Some(url) if starts_with(url, WWW) => out.extend(["<https://", url, ">"]),
             Some(url) => out.extend(["<", url, ">"]),
             None => out.push_str(taken),
         }
@@ -30,7 +62,7 @@ pub fn linked(text: &str, chars_max: usize) -> String {
         }
         (before, rest) = (taken.chars().next_back().unwrap_or(next), remaining);
     }
-    if out.chars().count() > chars_max { text.to_owned() } else { out }
+    out
 }
 
 /// Returns the length of the code block or code span at the start of a text, if it is closed.
@@ -40,10 +72,8 @@ fn code_length(text: &str) -> Option<usize> {
 }
 
 /// Returns the URL at the start of a text, without the punctuation and emphasis marks that follow it.
-fn url_at<'a>(text: &'a str, open_marks: &[char]) -> Option<&'a str> {
-    let starts_with =
-        |scheme: &&str| text.get(..scheme.len()).is_some_and(|start| start.eq_ignore_ascii_case(scheme));
-    let scheme = ["https://", "http://"].into_iter().find(starts_with)?;
+fn url_at<'a>(text: &'a str, prefixes: &[&str], open_marks: &[char]) -> Option<&'a str> {
+    let scheme = prefixes.iter().find(|prefix| starts_with(text, prefix))?;
     if !text[scheme.len()..].starts_with(|c: char| c.is_alphanumeric() || c == '[') {
         return None;
     }
@@ -104,6 +134,12 @@ mod tests {
             assert_eq!(linked(text, 100), text);
         }
         assert_eq!(linked("http://a", 9), "http://a", "the brackets would exceed the limit");
+    }
+
+    #[test]
+    fn lists_web_links_outside_code() {
+        let text = "<http://a/?b&amp;c|www.no> `<http://no>` <@U1> <mailto:no@no> no@www.no (www.d.example), *http://e*";
+        assert_eq!(urls(text), ["http://a/?b&c", "https://www.d.example", "http://e"]);
     }
 
     proptest! {

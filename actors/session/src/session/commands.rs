@@ -97,6 +97,7 @@ pub fn stamp_author(command: &mut Command, login: &Login) {
         content.reminder = false;
         content.old_name.clear();
         content.origin = None;
+        content.removed_previews.clear();
     }
 }
 

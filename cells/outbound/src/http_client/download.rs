@@ -11,8 +11,8 @@ use url::Url;
 /// Maximum number of redirects that one download follows.
 const REDIRECTS_MAX: usize = 5;
 
-/// Requests a URL. No error quotes it, because its query may hold a token.
-pub(super) async fn get(client: HyperHttpClient, url: String) -> Result<RemoteFile, DeliveryError> {
+/// Returns the last redirect's URL and its response. No error quotes a URL, because its query may hold a token.
+pub(super) async fn get(client: HyperHttpClient, url: String) -> Result<(String, RemoteFile), DeliveryError> {
     let invalid = |why: &dyn std::fmt::Display| DeliveryError::Unreached(format!("invalid URL: {why}"));
     // Parsing encodes the spaces and other characters that file names have.
     let mut url = Url::parse(&url).map_err(|error| invalid(&error))?;
@@ -29,7 +29,7 @@ pub(super) async fn get(client: HyperHttpClient, url: String) -> Result<RemoteFi
             let lost = |error: hyper::Error| DeliveryError::Lost(format!("the connection was lost: {error}"));
             let pieces = StreamExt::boxed(TryStreamExt::map_err(body.into_data_stream(), lost));
             let content_type = text(header::CONTENT_TYPE).unwrap_or_default().to_ascii_lowercase();
-            return Ok(RemoteFile { status: head.status.as_u16(), content_type, pieces });
+            return Ok((url.into(), RemoteFile { status: head.status.as_u16(), content_type, pieces }));
         };
         let next = url.join(&location).map_err(|error| invalid(&error))?;
         if next.scheme() != "https" && (url.scheme() == "https" || next.scheme() != "http") {

@@ -21,6 +21,7 @@ export const SETTING_LABELS: Record<string, string> = {
   install_apps: t("Install apps"),
   mention_everyone: t("Use @channel and @here"),
   public_links: t("Make public links to files"),
+  link_previews: t("See previews of links to other sites"),
   edit_window: t("Edit their own messages"),
 };
 const VALUE_LABELS: Record<string, string> = {
