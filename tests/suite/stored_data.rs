@@ -4,6 +4,7 @@ mod backups;
 mod cassandra;
 mod copies;
 mod documents;
+mod drafts;
 mod erasure;
 mod file_search;
 mod file_texts;

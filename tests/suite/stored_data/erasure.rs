@@ -13,14 +13,14 @@ use tests::client::{ClientOptions, KeyGenerator};
 use tests::harness::{Node, step};
 
 /// Every text that must disappear has this in it.
-const SECRET: &str = "zqsecret";
+pub(super) const SECRET: &str = "zqsecret";
 
 fn has_secret(bytes: &[u8]) -> bool {
     String::from_utf8_lossy(bytes).contains(SECRET)
 }
 
 /// Returns the files below a folder that hold a secret. A file that disappears meanwhile holds none.
-fn files_with_secrets(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn files_with_secrets(folder: &Path) -> Vec<PathBuf> {
     let paths = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let search = |path: PathBuf| match path.is_dir() {
         true => files_with_secrets(&path),
