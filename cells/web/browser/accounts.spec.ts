@@ -64,10 +64,9 @@ test("password, profile, picture, session revocation and signing out", async ({ 
   await openSettings(laptop, "Sessions");
   await button(laptop, "Revoke").click();
   await expect(phone.getByLabel("Password")).toBeVisible();
-  await composer(laptop).evaluate((area: HTMLTextAreaElement) => {
-    area.value = "a private draft";
-    area.dispatchEvent(new Event("input"));
-  });
+  await laptop.keyboard.press("Escape");
+  await composer(laptop).fill("a private draft");
+  await openSettings(laptop, "Sessions");
   await button(laptop, "Sign out").click();
   await expect(laptop.getByLabel("Password")).toBeVisible();
   expect(await laptop.evaluate(() => JSON.stringify(localStorage))).not.toContain("a private draft");

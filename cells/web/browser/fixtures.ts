@@ -63,6 +63,8 @@ export async function team(server: Server) {
 }
 
 export const composer = (page: Page) => page.getByRole("textbox", { name: /^Message / });
+/** The message box once the editor has loaded. */
+export const richComposer = (page: Page) => composer(page).and(page.locator("[contenteditable]"));
 export const button = (scope: Pick<Page, "getByRole">, name: string | RegExp) =>
   scope.getByRole("button", { name, exact: true });
 export const list = (page: Page) => page.getByRole("region", { name: "Messages", exact: true });

@@ -108,7 +108,7 @@ test("two tabs show two workspaces at once", async ({ visit }) => {
   await expect(button(second, /^Switch workspace/)).toContainText("other");
 
   await first.reload();
-  await expect(composer(first)).toHaveValue("a draft");
+  await expect(composer(first)).toHaveText("a draft");
   await first.locator(".composer input[type=file]").setInputFiles(await picture(first, "chart.png"));
   await say(first, "A picture");
   const width = () =>

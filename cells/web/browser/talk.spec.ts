@@ -13,7 +13,7 @@ test("two people talk, edit, react, use a thread, pin and delete", async ({ serv
 
   await expect(message(a, "Lunch")).toHaveClass(/plain/);
   await composer(a).press("ArrowUp");
-  await expect(a.getByLabel("Edit message")).toHaveValue("Lunch at *noon* & `a<b`?");
+  await expect(a.getByLabel("Edit message")).toHaveText("Lunch at noon & a<b?");
   await a.getByLabel("Edit message").fill("Lunch at one?");
   await a.keyboard.press("Enter");
   await expect(message(b, "Lunch at one?")).toContainText("(edited)");
@@ -62,13 +62,13 @@ test("completion, drafts, and a message that is too long", async ({ server, visi
     await page.keyboard.press("Tab");
   }
   await page.reload();
-  await expect(composer(page)).toHaveValue(`@${bob.name} #${name} :tada: `);
+  await expect(composer(page)).toHaveText(`@Bob #${name} 🎉`);
   await composer(page).press("Enter");
   await expect.poll(() => server.texts(bob, channel)).toEqual([`<@${bob.id}> <#${channel}|${name}> :tada:`]);
   await expect(message(page, "🎉")).toContainText(`@Bob #${name}`);
   await say(page, "x".repeat(40_001));
   await expect(page.getByRole("alert")).toContainText("too long");
-  expect(await composer(page).inputValue()).toHaveLength(40_001);
+  expect(await composer(page).textContent()).toHaveLength(40_001);
 });
 
 test("files are picked, pasted, dropped and cancelled", async ({ server, visit }) => {
@@ -101,7 +101,7 @@ test("files are picked, pasted, dropped and cancelled", async ({ server, visit }
   const shared = message(b, "Three files");
   await expect(shared.locator("pre")).toHaveText(["text of pasted.txt", "text of dropped.txt"]);
   await expect(shared.getByRole("img", { name: "chart.png" })).toHaveJSProperty("naturalWidth", 480);
-  await expect(composer(a)).toHaveValue("");
+  await expect(composer(a)).toBeEmpty();
   const download = b.waitForEvent("download");
   await shared.getByRole("link", { name: "pasted.txt" }).click();
   expect((await download).suggestedFilename()).toBe("pasted.txt");

@@ -140,7 +140,7 @@ async function typing(page: Page, server: Server, sender: Person, channel: strin
   const messages_per_s = Math.round((stored * 1000) / (performance.now() - start));
   clearInterval(timer);
   for (const client of clients) client.close();
-  await expect(composer(page)).toHaveValue("x".repeat(KEYS));
+  await expect(composer(page)).toHaveText("x".repeat(KEYS));
   await expect(message(page, "with a few words").last()).toBeInViewport();
   const delays = await page.evaluate<number[]>("delays");
   return { messages_per_s, key_p50_ms: quantile(delays, 0.5), key_p95_ms: quantile(delays, 0.95) };

@@ -35,9 +35,13 @@ async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result
 
     node.admin(&["channel", "delete", "gone", "--workspace", "demo", "--confirm", "gone"]).await?;
     node.admin(&["user", "erase", "bob", "--workspace", "demo", "--confirm", "bob"]).await?;
-    eventually("the deletions", async || Ok(!node.admin(&["workspace", "deletions"]).await?.contains("running"))).await?;
+    eventually("the deletions", async || {
+        Ok(!node.admin(&["workspace", "deletions"]).await?.contains("running"))
+    })
+    .await?;
     let data = node.kill().await?;
-    let node = Node::serve(options(&data, &["storage.reserve_bytes=0", "storage.erase_interval_ms=300"])).await?;
+    let node =
+        Node::serve(options(&data, &["storage.reserve_bytes=0", "storage.erase_interval_ms=300"])).await?;
     let mut ann = Browser::signed_in(&node, "ann").await?;
     assert_eq!(ann.ok("drafts/list", json!({})).await?["drafts"], json!([sent, kept]));
     eventually("the disk to be cleared", async || Ok(files_with_secrets(&data.path()).is_empty())).await
@@ -57,7 +61,9 @@ async fn one_concurrent_save_wins_and_only_empty_drafts_make_room() -> Result<()
     for thread in 1..100 {
         save(&ann, &format!("C1/{thread}"), &new, "text").await?;
     }
-    for (id, bytes, code) in [("C2/0", 1, "too_many_drafts"), ("C1/1", 50_000, "draft_too_long"), ("C1", 1, "invalid_arguments")] {
+    for (id, bytes, code) in
+        [("C2/0", 1, "too_many_drafts"), ("C1/1", 50_000, "draft_too_long"), ("C1", 1, "invalid_arguments")]
+    {
         let body = json!({ "id": id, "version": 0, "content": "x".repeat(bytes) });
         assert_eq!(ann.error("drafts/save", body).await?, format!("400 {code}"));
     }

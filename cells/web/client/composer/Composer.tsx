@@ -1,109 +1,83 @@
 // The box for writing a new message.
 
-import { Bold, Code, Italic, Link, Paperclip, SendHorizontal, Smile, SquareCode, Strikethrough, Zap } from "lucide";
-import type { RefObject } from "preact";
+import { signal } from "@preact/signals";
+import { Clock, Paperclip, SendHorizontal, Zap } from "lucide";
+import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { canEdit, editing } from "../messages/actions";
-import { pickEmoji } from "../messages/EmojiPicker";
 import { shortcuts } from "../state/apps";
 import { client } from "../state/connection";
-import { draftKey, loadDraft, saveDraft } from "../state/drafts";
+import { draftKey, flushDrafts, loadDraft, localOnly, saveDraft } from "../state/drafts";
 import { explain } from "../state/errors";
-import { api, RequestError } from "../state/http";
-import { toTs } from "../state/message";
-import { sendMessage } from "../state/pending";
+import { api } from "../state/http";
+import { toUs } from "../state/message";
 import { typists } from "../state/presence";
+import { scheduled } from "../state/scheduled";
 import type { Timeline } from "../state/timeline";
-import { attach, FILES_MAX, shareUploads, uploadsOf } from "../state/uploads";
+import { attach, FILES_MAX, uploadsOf } from "../state/uploads";
 import { displayName } from "../state/users";
-import { lookUpNames, toMarkup } from "../text/markup";
 import { IconButton } from "../ui/controls";
+import { t, tn, tx } from "../ui/i18n";
 import { reporting, showMenu, toast } from "../ui/overlay";
-import { insertText, isTouchScreen, TextEditor, wrapSelection } from "./TextEditor";
+import { AbsentHint } from "./AbsentHint";
+import { Editor } from "./Editor";
+import { type Input, isTouchScreen } from "./input";
+import { asTyped, isBlank, type Written } from "./lines";
+import { scheduleDraft, sendDraft } from "./send";
+import { offerSendTimes } from "./sendTime";
 import { UploadList } from "./UploadList";
 
 const TYPING_INTERVAL_MS = 3000;
-const FORMATS = [
-  { label: "Bold", icon: Bold, open: "*" },
-  { label: "Italic", icon: Italic, open: "_" },
-  { label: "Strikethrough", icon: Strikethrough, open: "~" },
-  { label: "Link", icon: Link, open: "[", close: "](https://)" },
-  { label: "Code", icon: Code, open: "`" },
-  { label: "Code block", icon: SquareCode, open: "```\n", close: "\n```" },
-];
+
+/** The drafts that are being sent. They stay locked if the user leaves and returns, so none is sent twice. */
+const busy = signal<string[]>([]);
+
+function locking(draft: string, work: Promise<void>): Promise<void> {
+  busy.value = [...busy.peek(), draft];
+  return work.finally(() => {
+    busy.value = busy.peek().filter((other) => other !== draft);
+  });
+}
 
 export function attachFiles({ channel, threadUs }: Timeline, files: Iterable<File>): void {
   const draft = draftKey(channel, threadUs);
   for (const file of files) {
     if (uploadsOf(draft).length < FILES_MAX) attach(draft, file);
-    else toast(`A message can have at most ${FILES_MAX} files.`);
+    else toast(t("A message can have at most {count} files.", { count: FILES_MAX }));
   }
 }
 
-/** Sends a draft. A promise is returned if the draft must be kept until the server has answered. */
-function send({ channel, threadUs }: Timeline, typed: string, replyBroadcast: boolean): Promise<boolean> | undefined {
-  const draft = draftKey(channel, threadUs);
-  const [, command, rest = ""] = typed.match(/^(\/[^\s/]+)(?:\s+([\s\S]*))?$/) ?? [];
-  const me = command === "/me" && rest !== "";
-  const text = toMarkup(me ? rest : typed.trim());
-  if ([...text].length > (client().welcome?.limits.textCharsMax ?? Infinity)) {
-    return Promise.reject(new RequestError("msg_too_long"));
-  }
-  if (uploadsOf(draft).length > 0) {
-    return shareUploads(draft, {
-      channel_id: channel,
-      thread_ts: threadUs ? toTs(threadUs) : undefined,
-      initial_comment: text,
-    });
-  }
-  if (command && !me) return api("chat.command", { channel, command, text: rest }).then(() => true);
-  sendMessage({ channel, threadUs, replyBroadcast, content: { text, me } });
-  return undefined;
-}
-
-function Typing({ channel }: { channel: string }) {
-  const names = typists.value.filter((one) => one.channel === channel).map(({ user }) => displayName(user));
-  const who = names.length > 2 ? "Several people" : names.join(" and ");
+function Typing({ channel }: { channel: string }): JSX.Element {
+  const [name, other, third] = typists.value
+    .filter((one) => one.channel === channel)
+    .map(({ user }) => <bdi key={user}>{displayName(user)}</bdi>);
+  if (third) return <span>{t("Several people are typing…")}</span>;
   return (
-    <>
-      {who && (
-        <>
-          <bdi>{who}</bdi> {names.length > 1 ? "are" : "is"} typing…
-        </>
-      )}
-    </>
+    <span>
+      {other ? tx("{name} and {other} are typing…", { name, other }) : name && tx("{name} is typing…", { name })}
+    </span>
   );
 }
 
-function Tools({ timeline, area }: { timeline: Timeline; area: RefObject<HTMLTextAreaElement> }) {
+function Tools({ timeline, input }: { timeline: Timeline; input: RefObject<Input> }): JSX.Element {
   const picker = useRef<HTMLInputElement>(null);
   const context = { channel_id: timeline.channel };
   const apps = shortcuts(false).map(({ name, action_id }) => ({
     label: name,
     act: () => reporting(api("apps.actions.v2.execute", { action_id, context })),
   }));
-  const picked = ({ currentTarget }: { currentTarget: HTMLInputElement }) => {
+  const picked = ({ currentTarget }: { currentTarget: HTMLInputElement }): void => {
     attachFiles(timeline, currentTarget.files ?? []);
     currentTarget.value = "";
-    area.current?.focus();
+    input.current?.focus();
   };
   return (
     <>
       <input ref={picker} type="file" multiple hidden onChange={picked} />
-      <IconButton icon={Paperclip} label="Attach files" onClick={() => picker.current?.click()} />
-      <IconButton
-        icon={Smile}
-        label="Insert emoji"
-        onClick={(event) => pickEmoji(event, (name) => insertText(area.current, `:${name}: `))}
-      />
+      <IconButton icon={Paperclip} label={t("Attach files")} onClick={() => picker.current?.click()} />
       {apps.length > 0 && (
-        <IconButton icon={Zap} label="Shortcuts" onClick={(event) => showMenu(event, "Shortcuts", apps)} />
+        <IconButton icon={Zap} label={t("Shortcuts")} onClick={(event) => showMenu(event, t("Shortcuts"), apps)} />
       )}
-      <span class="formats">
-        {FORMATS.map(({ label, icon, open, close }) => (
-          <IconButton key={label} icon={icon} label={label} onClick={() => wrapSelection(area.current, open, close)} />
-        ))}
-      </span>
     </>
   );
 }
@@ -122,7 +96,16 @@ function attachPasted(event: ClipboardEvent, timeline: Timeline): void {
   attachFiles(timeline, event.clipboardData.files);
 }
 
-function StatusLine({ timeline, failure }: { timeline: Timeline; failure?: string }) {
+function StatusLine({
+  timeline: { channel, threadUs },
+  failure,
+}: {
+  timeline: Timeline;
+  failure: string;
+}): JSX.Element {
+  const { length: count } = scheduled.value.filter(
+    (one) => one.channel_id === channel && toUs(one.thread_ts ?? "0") === threadUs,
+  );
   return (
     <p class="composer-status">
       {failure ? (
@@ -130,7 +113,13 @@ function StatusLine({ timeline, failure }: { timeline: Timeline; failure?: strin
           {failure}
         </span>
       ) : (
-        !timeline.threadUs && <Typing channel={timeline.channel} />
+        !threadUs && <Typing channel={channel} />
+      )}
+      {localOnly.value.includes(draftKey(channel, threadUs)) && (
+        <span>{t("This draft is saved only in this browser: it is too long, or you have too many.")}</span>
+      )}
+      {count > 0 && (
+        <a href="/client/drafts/scheduled">{tn("{count} scheduled message", "{count} scheduled messages", count)}</a>
       )}
     </p>
   );
@@ -143,71 +132,73 @@ interface ComposerProps {
   canBroadcast: boolean;
 }
 
-export function Composer({ timeline, label, canBroadcast }: ComposerProps) {
+export function Composer({ timeline, label, canBroadcast }: ComposerProps): JSX.Element {
   const { channel, threadUs } = timeline;
   const draft = draftKey(channel, threadUs);
-  const area = useRef<HTMLTextAreaElement>(null);
+  const input = useRef<Input>(null);
   const typedMs = useRef(0);
-  const [text, setText] = useState(() => loadDraft(draft));
-  const [status, setStatus] = useState<{ isBusy?: boolean; failure?: string }>({});
-  const [isBroadcast, setBroadcast] = useState(false);
-  const hasFiles = uploadsOf(draft).length > 0;
-  useLayoutEffect(() => void (isTouchScreen() || area.current?.focus()), []);
-  const change = (value: string) => {
-    setText(value);
-    setStatus({});
-    saveDraft(draft, value);
-    if (!value || value.startsWith("/") || Date.now() - typedMs.current < TYPING_INTERVAL_MS) return;
+  const [failure, setFailure] = useState("");
+  const [replyBroadcast, setBroadcast] = useState(false);
+  const [value, isLocked, hasFiles] = [loadDraft(draft), busy.value.includes(draft), uploadsOf(draft).length > 0];
+  const to = { channel, threadUs, replyBroadcast };
+  const focus = (): void => input.current?.focus();
+  useLayoutEffect(() => {
+    if (!isTouchScreen()) focus();
+    return flushDrafts;
+  }, []);
+  const onChange = (written: Written): void => {
+    setFailure("");
+    saveDraft(draft, written);
+    if (!written || Date.now() - typedMs.current < TYPING_INTERVAL_MS || asTyped(written).startsWith("/")) return;
     typedMs.current = Date.now();
     client().typing(channel);
   };
-  const submit = () => {
-    if (status.isBusy || !(text.trim() || hasFiles)) return;
-    const sendNow = () => send(timeline, text, isBroadcast);
-    const lookUp = lookUpNames(text);
-    const answer = lookUp ? lookUp.then(() => sendNow() ?? true) : sendNow();
-    area.current?.focus();
-    setBroadcast(false);
+  const send = (work: Promise<void>): Promise<void> => {
+    focus();
+    setFailure("");
+    return locking(draft, work).then(() => setBroadcast(false));
+  };
+  const onSubmit = (): void => {
+    if (isLocked || (isBlank(loadDraft(draft)) && !hasFiles)) return;
+    send(sendDraft(to)).catch((error) => setFailure(explain(error)));
     timeline.sentCount.value++;
-    if (!answer) return change("");
-    setStatus({ isBusy: true });
-    answer.then(
-      (isSent) => change(isSent ? "" : text),
-      (error) => setStatus({ failure: explain(error) }),
-    );
   };
   return (
     <div class="composer">
-      <div class="editor">
-        <TextEditor
-          {...{ area, label, text }}
-          onKey={(event) => text || editLastOnArrowUp(event, timeline)}
-          onPaste={(event) => attachPasted(event, timeline)}
-          isLocked={status.isBusy}
-          onText={change}
-          onSubmit={submit}
+      <AbsentHint draft={draft} channel={channel} onClose={focus} />
+      <Editor
+        {...{ input, label, value, isLocked, onChange, onSubmit }}
+        onKey={(event) => value || editLastOnArrowUp(event, timeline)}
+        onPaste={(event) => attachPasted(event, timeline)}
+        attached={<UploadList draft={draft} />}
+        tools={<Tools timeline={timeline} input={input} />}
+      >
+        {threadUs > 0 && canBroadcast && !hasFiles && (
+          <label class="toggle">
+            <input type="checkbox" checked={replyBroadcast} onChange={() => setBroadcast(!replyBroadcast)} />
+            {t("Also send to channel")}
+          </label>
+        )}
+        <IconButton
+          icon={Clock}
+          label={t("Schedule for later")}
+          disabled={isBlank(value) || isLocked}
+          onClick={(event) => {
+            // The menu returns the focus to the box, because this button is disabled by then.
+            focus();
+            offerSendTimes(event, (seconds) => send(scheduleDraft(to, seconds)));
+          }}
         />
-        <UploadList draft={draft} />
-        <div class="editor-tools">
-          <Tools timeline={timeline} area={area} />
-          <span class="grow" />
-          {threadUs > 0 && canBroadcast && !hasFiles && (
-            <label class="toggle">
-              <input type="checkbox" checked={isBroadcast} onChange={() => setBroadcast(!isBroadcast)} /> Also send to
-              channel
-            </label>
-          )}
-          <IconButton
-            class="send"
-            icon={SendHorizontal}
-            label="Send"
-            aria-busy={status.isBusy}
-            disabled={!text.trim() && !hasFiles}
-            onClick={submit}
-          />
-        </div>
-      </div>
-      <StatusLine timeline={timeline} failure={status.failure} />
+        <IconButton
+          class="send"
+          icon={SendHorizontal}
+          label={t("Send")}
+          aria-busy={isLocked}
+          disabled={isBlank(value) && !hasFiles}
+          onClick={onSubmit}
+        />
+      </Editor>
+      <StatusLine timeline={timeline} failure={failure} />
     </div>
   );
 }

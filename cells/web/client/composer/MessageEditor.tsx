@@ -1,68 +1,101 @@
+// Changes a posted or a scheduled message in place.
+
+import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { confirmDelete, editing } from "../messages/actions";
 import { client } from "../state/connection";
 import { explainPost } from "../state/errors";
 import type { Message } from "../state/message";
-import { lookUpNames, toMarkup, toTyped } from "../text/markup";
+import { toTyped } from "../text/markup";
 import { Button } from "../ui/controls";
-import { isTouchScreen, TextEditor } from "./TextEditor";
+import { t } from "../ui/i18n";
+import { fromMessage, resolveContent } from "./content";
+import { Editor } from "./Editor";
+import { prefersMarkup } from "./Formats";
+import { type Input, isTouchScreen } from "./input";
+import { isBlank, isSame, type Written } from "./lines";
 
-/** The text of the edit in progress. It outlives its row, which leaves the document when it scrolls away. */
-let unsaved: { edit: unknown; text: string } | undefined;
+/** The text of each edit in progress. It outlives its row, which leaves the document when it scrolls away. */
+const unsaved = new WeakMap<object, Written>();
 
-/** Edits a message in place. It stays open until the server has the change, so a refusal loses nothing. */
-export function MessageEditor({ channel, message }: { channel: string; message: Message }) {
-  const area = useRef<HTMLTextAreaElement>(null);
-  const edit = editing.peek();
-  const [text, setText] = useState(() => (unsaved && unsaved.edit === edit ? unsaved.text : toTyped(message.text)));
+interface InlineProps {
+  /** Identifies the edit. */
+  edit: object;
+  message: { text: string; blocks?: unknown };
+  /** Resolves to false if the editor is to stay open. */
+  onSave(written: Written): Promise<unknown>;
+  onClose(): void;
+}
+
+/** It stays open until the server has the change, so a refusal loses nothing. */
+export function InlineEditor({ edit, message, onSave, onClose }: InlineProps): JSX.Element {
+  const input = useRef<Input>(null);
+  const [original] = useState(() =>
+    prefersMarkup.peek() && !message.blocks ? toTyped(message.text) : fromMessage(message),
+  );
+  const [value, setValue] = useState(unsaved.get(edit) ?? original);
   const [status, setStatus] = useState<{ isBusy?: boolean; failure?: string }>({});
-  unsaved = { edit, text };
-  useLayoutEffect(() => {
-    area.current?.focus({ preventScroll: true });
-    area.current?.setSelectionRange(text.length, text.length);
-  }, []);
-  const finish = () => {
-    if (editing.peek() !== edit) return;
-    if (!isTouchScreen()) area.current?.closest(".pane")?.querySelector<HTMLElement>(".composer textarea")?.focus();
-    editing.value = undefined;
-  };
-  const submit = () => {
-    if (text === toTyped(message.text)) return finish();
-    if (!text.trim() && !message.files) return confirmDelete(channel, message.us);
+  unsaved.set(edit, value);
+  useLayoutEffect(() => input.current?.focus(), []);
+  const submit = (): void => {
+    if (status.isBusy) return;
     setStatus({ isBusy: true });
-    const attachments = message.attachments ? JSON.stringify(message.attachments) : undefined;
-    const content = () => ({ text: toMarkup(text.trim()), attachments });
-    Promise.resolve(lookUpNames(text))
-      .then(() => client().send("edit", { channel, targetUs: message.us, content: content() }))
-      .then(finish, (error) => setStatus({ failure: explainPost(error) }));
+    (isSame(value, original) ? Promise.resolve() : onSave(value)).then(
+      (result) => (result === false ? setStatus({}) : onClose()),
+      (error) => setStatus({ failure: explainPost(error) }),
+    );
   };
-  const onKey = (event: KeyboardEvent) => {
+  const onKey = (event: KeyboardEvent): void => {
     if (event.key !== "Escape") return;
     event.preventDefault();
-    finish();
+    onClose();
+  };
+  const failure = status.failure && (
+    <p class="field-error" role="alert">
+      {status.failure}
+    </p>
+  );
+  return (
+    <Editor
+      isInline
+      {...{ input, value, onKey }}
+      label={t("Edit message")}
+      isLocked={status.isBusy}
+      attached={failure}
+      onChange={setValue}
+      onSubmit={submit}
+    >
+      <Button look="small" onClick={onClose}>
+        {t("Cancel")}
+      </Button>
+      <Button look="small primary" aria-busy={status.isBusy} onClick={submit}>
+        {t("Save")}
+      </Button>
+    </Editor>
+  );
+}
+
+export function MessageEditor({ channel, message }: { channel: string; message: Message }): JSX.Element {
+  const frame = useRef<HTMLDivElement>(null);
+  const edit = editing.peek();
+  const close = (): void => {
+    if (editing.peek() !== edit) return;
+    if (!isTouchScreen())
+      frame.current?.closest(".pane")?.querySelector<HTMLElement>(".composer .message-input")?.focus();
+    editing.value = undefined;
+  };
+  const save = async (written: Written): Promise<unknown> => {
+    if (isBlank(written) && !message.files) {
+      confirmDelete(channel, message.us);
+      return false;
+    }
+    const attachments = message.attachments ? JSON.stringify(message.attachments) : undefined;
+    const content = { ...(await resolveContent(written)), attachments, me: message.isAction };
+    return client().send("edit", { channel, targetUs: message.us, content });
   };
   return (
-    <div class="editor inline">
-      <TextEditor
-        area={area}
-        label="Edit message"
-        text={text}
-        isLocked={status.isBusy}
-        onText={setText}
-        onSubmit={submit}
-        onKey={onKey}
-      />
-      <div class="editor-tools">
-        <p class="grow field-error" role="alert">
-          {status.failure}
-        </p>
-        <Button look="small" onClick={finish}>
-          Cancel
-        </Button>
-        <Button look="small primary" aria-busy={status.isBusy} onClick={submit}>
-          Save
-        </Button>
-      </div>
+    <div ref={frame}>
+      <InlineEditor edit={edit ?? message} message={message} onSave={save} onClose={close} />
     </div>
   );
 }

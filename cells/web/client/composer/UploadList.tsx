@@ -4,6 +4,7 @@ import { withoutBidiControls } from "../state/users";
 import { IconButton } from "../ui/controls";
 import { fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 
 function UploadItem({ upload }: { upload: Upload }) {
   const { file, progress, failure } = upload;
@@ -15,12 +16,16 @@ function UploadItem({ upload }: { upload: Upload }) {
       <span class="grow">
         <bdi>{name}</bdi>
         {isRunning ? (
-          <progress value={progress.value} aria-label={`Uploading ${name}`} />
+          <progress value={progress.value} aria-label={t("Uploading {name}", { name })} />
         ) : (
           <small class={failure.value ? "field-error" : "muted"}>{failure.value || fileSize(file.size)}</small>
         )}
       </span>
-      <IconButton icon={X} label={`${isRunning ? "Cancel" : "Remove"} ${name}`} onClick={() => detach(upload)} />
+      <IconButton
+        icon={X}
+        label={isRunning ? t("Cancel {name}", { name }) : t("Remove {name}", { name })}
+        onClick={() => detach(upload)}
+      />
     </li>
   );
 }
@@ -29,7 +34,7 @@ export function UploadList({ draft }: { draft: string }) {
   const list = uploadsOf(draft);
   if (list.length === 0) return null;
   return (
-    <ul class="uploads" aria-label="Attached files">
+    <ul class="uploads" aria-label={t("Attached files")}>
       {list.map((upload) => (
         <UploadItem key={upload} upload={upload} />
       ))}

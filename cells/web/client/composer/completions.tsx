@@ -1,20 +1,24 @@
-// Suggestions for the word at the caret: people, channels, emoji and slash commands.
+// Suggestions for the word at the caret: people, groups, channels, emoji and slash commands.
 
-import { AtSign, Hash, Lock } from "lucide";
+import { AtSign, Hash, Lock, Users } from "lucide";
 import type { ComponentChildren } from "preact";
 import { Avatar } from "../messages/Avatar";
-import { offers } from "../state/apps";
 import { conversations, findChannels, isDirect, title } from "../state/conversations";
 import { allEmoji } from "../state/emoji";
 import { myId } from "../state/http";
 import { may } from "../state/rights";
+import { usergroups } from "../state/usergroups";
 import { activeUsers, displayName, searchWords } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
 import { ranked } from "../ui/choices";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
+import { allCommands } from "./commands";
 
 const SUGGESTIONS_MAX = 8;
-const EVERYONE = { here: "Notify everyone who is online", channel: "Notify everyone in this conversation" };
+const GROUPS_MAX = 3;
+const COMMANDS_MAX = 50;
+const EVERYONE = { here: t("Notify everyone who is online"), channel: t("Notify everyone in this conversation") };
 
 interface Suggestion {
   /** The text that replaces the word. */
@@ -41,7 +45,12 @@ function people(query: string): Suggestion[] {
   const everyone = Object.entries(EVERYONE)
     .filter(([name]) => name.startsWith(query) && may("mention_everyone"))
     .map(([name, detail]) => suggestion(`@${name}`, <Icon of={AtSign} />, name, detail));
-  return [...found, ...everyone].slice(0, SUGGESTIONS_MAX);
+  const groups = ranked(usergroups(), query, ({ handle, name }) => `${handle} ${name}`, GROUPS_MAX).map(
+    ({ handle, name }) => suggestion(`@${handle}`, <Icon of={Users} />, name, `@${handle}`),
+  );
+  const isExact = ({ text }: Suggestion): number => Number(text === `@${query.toLowerCase()}`);
+  const others = [...groups, ...everyone];
+  return [...found.slice(0, SUGGESTIONS_MAX - others.length), ...others].sort((a, b) => isExact(b) - isExact(a));
 }
 
 function channels(query: string): Suggestion[] {
@@ -59,15 +68,14 @@ function emoji(query: string): Suggestion[] {
 }
 
 function commands(query: string): Suggestion[] {
-  const all = [...offers.value.commands, { name: "/me", desc: "Describe what you are doing", usage: "" }];
-  return ranked(all, query, ({ name }) => name.slice(1), SUGGESTIONS_MAX).map(({ name, usage, desc }) =>
+  return ranked(allCommands(), query, ({ name }) => name.slice(1), COMMANDS_MAX).map(({ name, usage, desc }) =>
     suggestion(name, null, `${name} ${usage ?? ""}`, desc),
   );
 }
 
 /** Returns the word that ends the text before the caret, and what may replace it. */
-export function complete(before: string): { word: string; suggestions: Suggestion[] } {
+export function complete(before: string, hasCommands: boolean): { word: string; suggestions: Suggestion[] } {
   const word = before.slice(-100).match(/(?<=^|[\s(])(?:[@#][^\s@#]*|:[a-z+-][\w+-]+|:\d\d\d)$|^\/[^\s/]*$/)?.[0] ?? "";
-  const source = { "@": people, "#": channels, ":": emoji, "/": commands }[word.charAt(0)];
+  const source = { "@": people, "#": channels, ":": emoji, "/": hasCommands ? commands : undefined }[word.charAt(0)];
   return { word, suggestions: source?.(word.slice(1)) ?? [] };
 }

@@ -10,9 +10,11 @@ import {
   LayoutGrid,
   MessagesSquare,
   Search,
+  SendHorizontal,
   Users,
 } from "lucide";
 import type { ComponentType } from "preact";
+import { DraftsPage, draftsBadge } from "../composer/DraftsPage";
 import { ActivityPage } from "../inbox/ActivityPage";
 import { LaterPage } from "../inbox/LaterPage";
 import { ThreadsPage } from "../inbox/ThreadsPage";
@@ -65,6 +67,14 @@ export const PAGES: Page[] = [
   { name: "activity", icon: Bell, label: t("Activity"), component: ActivityPage, key: "M", badge: activityBadge },
   { name: "later", icon: Bookmark, label: t("Later"), component: LaterPage },
 
+  {
+    name: "drafts",
+    icon: SendHorizontal,
+    label: t("Drafts and scheduled"),
+    component: DraftsPage,
+    badge: draftsBadge,
+    place: "more",
+  },
   { name: "browse", icon: Compass, label: t("Browse channels"), component: BrowsePage, key: "L" },
   { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E", place: "more" },
   { name: "files", icon: Files, label: t("Files"), component: FilesPage, place: "more" },

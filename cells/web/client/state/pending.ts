@@ -2,6 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { type Commands, newKey, RefusedError } from "@waggle/client";
+import { t } from "../ui/i18n";
 import { client } from "./connection";
 import { explainPost } from "./errors";
 import { myId } from "./http";
@@ -84,6 +85,6 @@ export function pendingIn({ channel, threadUs, messages }: Timeline): Message[] 
       key,
       user: myId(),
       kind: "pending",
-      failure: failure && `${isUnknown ? "This may have been sent." : "Not sent."} ${failure}`,
+      failure: failure && `${isUnknown ? t("This may have been sent.") : t("Not sent.")} ${failure}`,
     }));
 }

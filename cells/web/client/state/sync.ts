@@ -16,6 +16,7 @@ import {
   type SlackConversation,
   undescribedConversations,
 } from "./conversations";
+import { applyToDrafts, startDrafts } from "./drafts";
 import { customEmoji, refreshCustomEmoji } from "./emoji";
 import { adoptSession, myId, retrying, type Session, session, web } from "./http";
 import { startInbox } from "./inbox";
@@ -29,6 +30,7 @@ import { applyToPrefs, applyToZone, loadPrefs } from "./prefs";
 import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
 import { renewPush } from "./push";
 import { ensureSettings, refreshSettings } from "./rights";
+import { applyToScheduled, ensureScheduled } from "./scheduled";
 import { applyToThreads } from "./threads";
 import { applyToTimelines, timelines, timelinesOf } from "./timeline";
 import { reportZone } from "./timeZone";
@@ -85,6 +87,8 @@ function conversationEvent(channel: string, event: LogEvent): void {
 
 function userEvent(event: LogEvent): void {
   const { conversationJoined: joined, conversationLeft: left, whispered, itemKept, itemDropped } = event;
+  applyToDrafts(event);
+  applyToScheduled(event);
   applyToPrefs(event);
   applyToThreads(event);
   if (joined) {
@@ -154,12 +158,14 @@ export async function start(): Promise<void> {
   client.on("state", (state) => {
     if (state !== "online") return;
     inBackground(refreshOffers());
+    inBackground(ensureScheduled());
     inBackground(ensureSettings());
     inBackground(reportZone());
     inBackground(ensureUsergroups());
     for (const id of undescribedConversations()) inBackground(refreshConversation(id));
     for (const one of timelines()) if (one.error) void one.open();
   });
+  startDrafts();
   restorePending();
   inBackground(loadPrefs().then(reportZone));
   inBackground(renewPush());

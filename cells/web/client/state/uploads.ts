@@ -1,6 +1,7 @@
 // Files that are attached to a draft. Each starts uploading at once, and is shared when the draft is sent.
 
 import { type Signal, signal } from "@preact/signals";
+import { t } from "../ui/i18n";
 import { explain } from "./errors";
 import { api, pathOf, RequestError } from "./http";
 
@@ -51,7 +52,7 @@ export async function send(url: string, file: File, progress: Signal<number>, ab
 export function attach(draft: string, file: File): void {
   const [progress, failure, abort] = [signal(0), signal(""), new AbortController()];
   const done = transfer(file, progress, abort.signal).catch((error) => {
-    failure.value = file.size === 0 ? "The file is empty." : explain(error);
+    failure.value = file.size === 0 ? t("The file is empty.") : explain(error);
     return undefined;
   });
   uploads.value = [...uploads.value, { draft, file, progress, failure, done, abort }];
@@ -69,7 +70,7 @@ export async function shareUploads(draft: string, message: object): Promise<bool
   const kept = started.filter(({ abort }) => !abort.signal.aborted);
   const ids = await Promise.all(kept.map(({ done }) => done));
   if (ids.includes(undefined))
-    throw new RequestError("upload_failed", "A file did not upload. Remove it or attach it again.");
+    throw new RequestError("upload_failed", t("A file did not upload. Remove it or attach it again."));
   if (ids.length === 0) return false;
   await api("files.completeUploadExternal", { ...message, files: ids.map((id) => ({ id })) });
   kept.forEach(detach);

@@ -1,9 +1,13 @@
 // The code under test. It is bundled on its own, so that each page of a test can load it with fresh state.
 
 export { h, render } from "preact";
+export * from "../composer/content";
+export * from "../composer/lines";
+export { fromDocument, toDocument } from "../composer/rich/schema";
 export * from "../messages/rows";
 export * from "../state/connection";
 export * from "../state/conversations";
+export * from "../state/drafts";
 export * from "../state/emoji";
 export * from "../state/pending";
 export * from "../state/sync";

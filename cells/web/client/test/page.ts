@@ -153,7 +153,7 @@ export class Page {
   private async fetch(path: string, { body }: RequestInit = {}): Promise<object> {
     if (path === "/emoji.json") return JSON.parse(readFileSync("dist/emoji.json", "utf8"));
     const method = this.methods[path.replace(/^\/(api|web)\//, "")];
-    const args = body instanceof URLSearchParams ? Object.fromEntries(body) : {};
+    const args = body instanceof URLSearchParams ? Object.fromEntries(body) : JSON.parse(String(body ?? "{}"));
     return structuredClone(method ? { ok: true, ...(await method(args)) } : { error: "unknown_method" });
   }
 

@@ -2,7 +2,9 @@
 
 import { onlineClient } from "../state/connection";
 import { addFoundChannels, conversation, conversations, isDirect } from "../state/conversations";
+import { usergroup, usergroups } from "../state/usergroups";
 import { activeUsers, addFoundUsers, displayName, knowsAllUsers, RESULTS_MAX, user } from "../state/users";
+import { t } from "../ui/i18n";
 
 export const REFERENCE = /<([^<>\n]+)>/g;
 /** Punctuation after a URL is not part of it, except for a pair of parentheses, as in `/wiki/Bee_(insect)`. */
@@ -36,8 +38,12 @@ export function referenceText(inside: string): string {
   const [target, label] = splitReference(inside);
   const id = target.slice(1);
   if (target.startsWith("@")) return `@${displayName(id)}`;
-  if (target.startsWith("#")) return `#${conversation(id)?.info?.name ?? (label || "channel")}`;
+  if (target.startsWith("#")) return `#${conversation(id)?.info?.name ?? (label || t("channel"))}`;
   if (target.startsWith("!") && EVERYONE.includes(id)) return `@${id}`;
+  if (target.startsWith("!subteam^")) {
+    const group = usergroup(target.slice("!subteam^".length));
+    return `@${group?.handle || group?.name || label.replace(/^@/, "") || t("group")}`;
+  }
   return label || target;
 }
 
@@ -62,7 +68,9 @@ function reference(sigil: string, name: string): string | undefined {
     return found && `<#${found.id}|${name}>`;
   }
   const found = activeUsers().find((one) => one.name === name);
-  return EVERYONE.includes(name) ? `<!${name}>` : found && `<@${found.id}>`;
+  const group = usergroups().find(({ handle }) => handle === name);
+  if (EVERYONE.includes(name)) return `<!${name}>`;
+  return found ? `<@${found.id}>` : group && `<!subteam^${group.id}|@${name}>`;
 }
 
 /** Returns the names that a typed word may stand for. Punctuation after a name is not part of it. */

@@ -1,0 +1,155 @@
+// The built-in slash commands. A command that fails leaves its text in the message box.
+
+import { offers } from "../state/apps";
+import { client } from "../state/connection";
+import { type Conversation, ensureConversation, isDirect, label } from "../state/conversations";
+import { allEmoji } from "../state/emoji";
+import { api, myId, RequestError } from "../state/http";
+import { sendMessage } from "../state/pending";
+import { channelPrefs, loadPrefs, prefs, saveChannel, snoozedUntilMs } from "../state/prefs";
+import { navigate } from "../state/router";
+import { usergroup } from "../state/usergroups";
+import { toMarkup } from "../text/markup";
+import { dateAndTime, shortTime } from "../ui/format";
+import { t } from "../ui/i18n";
+import { confirmThen, reporting, toast } from "../ui/overlay";
+import { invite } from "./AbsentHint";
+import { toContent } from "./content";
+import { parseSpans } from "./lines";
+import { pauseMinutes, splitReminder } from "./phrases";
+
+/** Where a message goes. */
+export interface Destination {
+  channel: string;
+  threadUs: number;
+  replyBroadcast: boolean;
+}
+
+interface Command {
+  name: string;
+  usage?: string;
+  desc?: string;
+  /** Absent for an app's command. */
+  run?(typed: string, to: Destination): Promise<void>;
+}
+
+function refuse(sentence: string): never {
+  throw new RequestError("usage", sentence);
+}
+
+function channelOf(id: string): Conversation {
+  const found = ensureConversation(id);
+  return isDirect(found) ? refuse(t("This command works only in a channel.")) : found;
+}
+
+async function remind(typed: string): Promise<void> {
+  if (typed === "list") return navigate("/client/later");
+  const [, who = "", rest = ""] = toMarkup(typed).match(/^(?:(me|<[@#!][^>]+>|[@#]\S+)\s+)?(.*)$/is) ?? [];
+  const channel = who.match(/^<#(\w+)/)?.[1];
+  if (!channel && !/^(me)?$/i.test(who) && who !== `<@${myId()}>`)
+    refuse(t("You can remind yourself (“me”) or a channel that you are in."));
+  const usage = t("Say what and a time in the future, as in “/remind me to call Ada tomorrow at 9am”.");
+  const args = { ...(splitReminder(rest) ?? refuse(usage)), channel };
+  const { reminder } = await api<{ reminder: { time: number; recurring: boolean } }>("reminders.add", args).catch(
+    (error) => (error.code === "cannot_parse" ? refuse(usage) : Promise.reject(error)),
+  );
+  const time = dateAndTime(reminder.time * 1e6);
+  toast(
+    reminder.recurring
+      ? t("The reminder repeats, starting {time}.", { time })
+      : t("Reminder set for {time}.", { time }),
+  );
+}
+
+async function status(typed: string): Promise<void> {
+  if (!typed) refuse(t("Add a status, as in “/status :pizza: At lunch”, or use “/status clear”."));
+  const [first = ""] = typed.split(/\s/);
+  const name = first.match(/^:(\S+):$/)?.[1] ?? allEmoji().find(({ char }) => char === first)?.name;
+  const isCleared = typed.toLowerCase() === "clear";
+  const [status_emoji, status_text] = isCleared
+    ? ["", ""]
+    : [`:${name ?? "speech_balloon"}:`, name ? typed.slice(first.length).trim() : typed];
+  await api("users.profile.set", { profile: { status_emoji, status_text, status_expiration: 0 } });
+  toast(isCleared ? t("Your status is cleared.") : t("Your status is set."));
+}
+
+async function dnd(typed: string): Promise<void> {
+  if (typed.toLowerCase() === "off" || (!typed && snoozedUntilMs.peek() > Date.now())) {
+    await api("dnd.endDnd");
+    return toast(t("Notifications are on again."));
+  }
+  const num_minutes =
+    pauseMinutes(typed) || refuse(t("Say how long, as in “/dnd 30 minutes” or “/dnd until 5pm”, or use “/dnd off”."));
+  const { snooze_endtime } = await api<{ snooze_endtime: number }>("dnd.setSnooze", { num_minutes });
+  toast(t("Notifications are paused until {time}.", { time: shortTime(snooze_endtime * 1e6) }));
+}
+
+async function inviteNamed(typed: string, { channel }: Destination): Promise<void> {
+  const spans = parseSpans(toMarkup(typed));
+  const name = spans.flatMap(({ text = "" }) => text.split(/[\s,]+/)).find((word) => !/^(and|to|)$/.test(word));
+  if (name) refuse(t("“{name}” is not a known @person or #channel. Nobody was added.", { name }));
+  const users = spans.flatMap(({ user_id, usergroup_id }) =>
+    user_id ? String(user_id) : (usergroup(String(usergroup_id))?.users ?? []),
+  );
+  const channels = spans.flatMap(({ channel_id }) => (channel_id ? String(channel_id) : []));
+  if (users.length === 0 || channels.length > 1)
+    refuse(t("Name people and at most one channel, as in “/invite @ada #design”."));
+  await invite(channelOf(channels[0] ?? channel), users);
+}
+
+async function topic(typed: string, { channel }: Destination): Promise<void> {
+  await api("conversations.setTopic", {
+    channel,
+    topic: typed || refuse(t("Add the topic, as in “/topic Launch on Friday”.")),
+  });
+}
+
+async function me(typed: string, to: Destination): Promise<void> {
+  const content = toContent(typed || refuse(t("Add what you are doing, as in “/me waves”.")));
+  sendMessage({ ...to, content: { ...content, me: true } });
+}
+
+async function mute(_: string, { channel }: Destination): Promise<void> {
+  if (!prefs.peek()) await loadPrefs();
+  const [muted, name] = [!channelPrefs(channel).muted, label(ensureConversation(channel))];
+  await saveChannel(channel, { muted });
+  toast(muted ? t("{name} is muted.", { name }) : t("{name} is no longer muted.", { name }));
+}
+
+async function leave(_: string, { channel }: Destination): Promise<void> {
+  const of = channelOf(channel);
+  const act = (): Promise<void> =>
+    client()
+      .send("leave", { channel })
+      .then(() => navigate("/client/browse"));
+  if (!of.info?.is_private) return act();
+  const title = t("Leave {name}?", { name: label(of) });
+  confirmThen({ title, body: t("You will need an invitation to come back."), yes: t("Leave") }, () => reporting(act()));
+}
+
+const BUILT_IN: Command[] = [
+  { name: "/remind", usage: t("[me or #channel] [what] [when]"), desc: t("Set a reminder"), run: remind },
+  { name: "/status", usage: t("[:emoji:] [text]"), desc: t("Set or clear your status"), run: status },
+  { name: "/dnd", usage: t("[how long]"), desc: t("Pause or resume notifications"), run: dnd },
+  { name: "/invite", usage: t("@person [#channel]"), desc: t("Add people to a channel"), run: inviteNamed },
+  { name: "/topic", usage: t("[text]"), desc: t("Set the topic"), run: topic },
+  { name: "/me", usage: t("[text]"), desc: t("Describe what you are doing"), run: me },
+  { name: "/mute", desc: t("Mute or unmute this conversation"), run: mute },
+  { name: "/leave", desc: t("Leave this channel"), run: leave },
+];
+
+/** An installed app keeps a command that has the name of a built-in one. */
+export function allCommands(): Command[] {
+  const ofApps = offers.value.commands;
+  return [...ofApps, ...BUILT_IN.filter(({ name }) => !ofApps.some((other) => other.name === name))];
+}
+
+export const COMMAND = /^(\/[^\s/]+)(?:\s+([\s\S]*))?$/;
+
+export async function runCommand(typed: string, to: Destination): Promise<void> {
+  const [, command = "", text = ""] = typed.trim().match(COMMAND) ?? [];
+  const { run, usage } = allCommands().find(({ name }) => name === command.toLowerCase()) ?? {};
+  if (run && !usage && text)
+    refuse(t("{command} applies to this conversation. Remove the text after it.", { command }));
+  await (run ? run(text, to) : api("chat.command", { channel: to.channel, command, text }));
+}

@@ -1,0 +1,54 @@
+// Sends a draft: as a message, a file share or a command, now or later.
+
+import { clearDraft, draftKey, loadDraft } from "../state/drafts";
+import { api, RequestError } from "../state/http";
+import { toTs } from "../state/message";
+import { sendMessage } from "../state/pending";
+import { shareUploads, uploadsOf } from "../state/uploads";
+import { lookUpNames } from "../text/markup";
+import { dateAndTime } from "../ui/format";
+import { t } from "../ui/i18n";
+import { toast } from "../ui/overlay";
+import { checkMentions } from "./AbsentHint";
+import { COMMAND, type Destination, runCommand } from "./commands";
+import { resolveContent, toContent } from "./content";
+import { asTyped } from "./lines";
+
+/** An ordinary message moves to the outbox before this returns. Anything else stays a draft until it has succeeded. */
+export async function sendDraft(to: Destination): Promise<void> {
+  const { channel, threadUs } = to;
+  const key = draftKey(channel, threadUs);
+  const written = loadDraft(key);
+  const [typed, hasFiles] = [asTyped(written), uploadsOf(key).length > 0];
+  const lookUp = lookUpNames(typed);
+  if (lookUp) await lookUp;
+  if (COMMAND.test(typed) && !hasFiles) await runCommand(typed, to);
+  else {
+    const content = toContent(written);
+    const share = {
+      channel_id: channel,
+      thread_ts: threadUs ? toTs(threadUs) : undefined,
+      initial_comment: content.text,
+      blocks: content.blocks,
+    };
+    if (!hasFiles) sendMessage({ ...to, content });
+    else if (!(await shareUploads(key, share))) return;
+    checkMentions(key, channel, content.text);
+  }
+  clearDraft(key, written);
+}
+
+export async function scheduleDraft(
+  { channel, threadUs, replyBroadcast }: Destination,
+  seconds: number,
+): Promise<void> {
+  const key = draftKey(channel, threadUs);
+  const written = loadDraft(key);
+  if (COMMAND.test(asTyped(written)) || uploadsOf(key).length > 0) {
+    throw new RequestError("usage", t("Commands and files cannot be scheduled. Your draft is unchanged."));
+  }
+  const thread = threadUs ? { thread_ts: toTs(threadUs), reply_broadcast: replyBroadcast } : {};
+  await api("chat.scheduleMessage", { channel, post_at: seconds, ...thread, ...(await resolveContent(written)) });
+  clearDraft(key, written);
+  toast(t("The message will be sent {time}.", { time: dateAndTime(seconds * 1e6) }));
+}
