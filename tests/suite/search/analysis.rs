@@ -26,7 +26,7 @@ const CASES: &[Case] = &[
     ("won't", "it [won’t] start", "we won"),
     ("deploy", "[deployed] two [Deploys]", "deplore"),
     ("libraries", "the [library]", "liberty"),
-    ("running", "[run], it [runs]", "runway"),
+    ("shipping", "[ship], it [ships]", "shipyard"),
     ("\"merged\"", "[merged] it", "merge merges"),
     ("lunch -meeting", "[lunch] at noon", "lunch meetings"),
     ("«green tea»", "[green tea], please", "tea that is green"),

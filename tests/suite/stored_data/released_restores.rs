@@ -22,7 +22,8 @@ async fn a_released_search_index_is_replaced_and_searches_are_right_meanwhile() 
     assert!(old_index.exists());
     let node = Node::serve(options(&data, &[])).await?;
     let total = async || {
-        anyhow::Ok(node.ok("search.messages", &token, json!({ "query": "deleting notes" })).await?["messages"]["total"].take())
+        let mut found = node.ok("search.messages", &token, json!({ "query": "deleting notes" })).await?;
+        anyhow::Ok(found["messages"]["total"].take())
     };
     eventually("the new index to be complete", async || {
         assert_eq!(total().await?, 1);
