@@ -61,6 +61,7 @@ pub(super) async fn add(
     let count =
         |result: &'static str| metrics::counter!("waggle_file_texts_total", "result" => result).increment(1);
     let parts = match extractor.extract(format, content).await {
+        Ok(text) if format == TextFormat::Plain => split(&plain::without_json_escapes(text)),
         Ok(text) => split(&text),
         Err(ExtractError::Unavailable(why)) => return Err(Failure::named(why)),
         Err(ExtractError::Unreadable(why)) => {

@@ -30,6 +30,7 @@ fn samples() -> Result<Vec<(&'static str, Vec<u8>, &'static str)>> {
         ("utf16.ps1", utf16, "koln"),
         ("latin.csv", b"caf\xe9;cr\xe8me".to_vec(), "creme"),
         ("build", b"\x1b[31mtimeout\x1b[0m in step 3".to_vec(), "timeout"),
+        ("export", br#"{"city": "Z\u00fcrich\nharbour"}"#.to_vec(), "\"Zürich harbour\""),
         ("hebrew.pdf", sample("hebrew.pdf")?, "\"השרת Waggle Cluster עלה\" בְּרוּכִים"),
         ("arabic.pdf", sample("arabic.pdf")?, "\"السلام عليكم\" مَرْحَبًا"),
         ("asian.pdf", sample("asian.pdf")?, "会議 董事会批准"),

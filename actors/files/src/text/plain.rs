@@ -20,8 +20,27 @@ pub fn decode(bytes: &[u8], is_cut: bool) -> String {
         None => decode_narrow(bytes, is_cut),
     };
     let text = text.strip_suffix(char::REPLACEMENT_CHARACTER).filter(|_| is_cut).unwrap_or(&text);
-    let text = text.replace(['\u{feff}', '\0', '\u{1a}'], "").replace("\r\r\n", "\n").replace("\r\n", "\n");
+    let text = text.trim_end_matches(['\0', '\u{1a}']).replace('\0', " ").replace('\u{feff}', "");
+    let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n");
     text.split(['\n', '\r']).map(as_printed).collect::<Vec<_>>().join("\n")
+}
+
+/// Resolves the escapes in the strings of JSON and JSON Lines, which would hide words from a search.
+pub(super) fn without_json_escapes(text: String) -> String {
+    let mut start = text.chars().filter(|c| !c.is_whitespace());
+    if !matches!((start.next(), start.next()), (Some('{' | '['), Some('"' | '{' | '[')))
+        || !text.contains('\\')
+    {
+        return text;
+    }
+    let (mut resolved, mut rest) = (String::new(), text.as_str());
+    while let Some(at) = rest.find('"') {
+        let mut strings = serde_json::Deserializer::from_str(&rest[at..]).into_iter::<String>();
+        let Some(Ok(string)) = strings.next() else { break };
+        resolved.extend([&rest[..=at], as_printed(&string.replace('\n', " ")).as_str(), "\""]);
+        rest = &rest[at + strings.byte_offset()..];
+    }
+    resolved + rest
 }
 
 fn decode_narrow(bytes: &[u8], is_cut: bool) -> String {
@@ -185,6 +204,7 @@ mod tests {
         assert_reads(b"\x1b[1;31mtime\x1b[Kout\x1b(B\x1b[m\tin\x1b[60Gstep", "timeout\tin step");
         assert_reads(b"\x1b]8;;http://a.example\x1b\\link\x1b]8;;\x07 N\x08NO\x08O", "link NO");
         assert_reads(b"\x1b]0;unfinished\n10%\r20%\n\0", "\n10%\n20%\n");
+        assert_reads(b"name,city\nAnn\0\0\0\0,Oslo\0\n", "name,city\nAnn    ,Oslo \n");
         assert_reads(b"K\xc3\xb6ln\n\x1b[32mGr\xf6\xdfe\x1b[0m", "Köln\nGröße");
     }
 

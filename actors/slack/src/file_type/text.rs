@@ -8,6 +8,8 @@ const MARKED_CHARS_PER_STRAY: usize = 20;
 /// Without a byte order mark, East Asian text is recognised by one of these in every so many characters.
 const SEPARATORS: [char; 7] = [' ', '\t', '\n', '\r', '、', '。', '，'];
 const CHARS_PER_SEPARATOR: usize = 200;
+/// Padded text has this many bytes for each run of NULs and each control code. UTF-16 has fewer.
+const BYTES_PER_BREAK: usize = 4;
 
 /// UTF-16 or UTF-32, in either byte order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +57,8 @@ fn evidence(text: &str) -> Option<usize> {
     let (alphabetic, separators) =
         (text.matches(|c| c < '\u{700}').count(), text.matches(SEPARATORS).count());
     let is_likely = alphabetic * 2 > all || separators * CHARS_PER_SEPARATOR >= all;
-    (is_likely && all > 2 && strays * CHARS_PER_STRAY <= all).then_some(alphabetic + 2 * separators)
+    (is_likely && all > 2 && !text.contains("\0\0") && strays * CHARS_PER_STRAY <= all)
+        .then_some(alphabetic + 2 * separators)
 }
 
 /// Returns whether a character is invalid, private, or a control code that neither terminals nor tables use.
@@ -63,11 +66,24 @@ fn is_stray(c: char) -> bool {
     matches!(u32::from(c), 0..=6 | 0x10..=0x19 | 0x7f | 0xe000..=0xf8ff | 0xfffd..=0xffff)
 }
 
-/// Returns whether the bytes are text in an encoding that extends ASCII. Binary files are often padded with 0xFF.
+/// Returns whether the bytes are text in an encoding that extends ASCII.
 fn is_narrow(head: &[u8]) -> bool {
-    let head = head.strip_suffix(b"\n\0").unwrap_or(head);
     let strays = head.iter().filter(|byte| is_stray(char::from(**byte))).count();
-    strays * CHARS_PER_STRAY <= head.len() && !head.windows(8).any(|run| run == [0xff; 8])
+    let has_binary_filler = head.windows(4).any(|run| run == [0; 4] || run == [0xff; 4]);
+    (strays * CHARS_PER_STRAY <= head.len() && !has_binary_filler) || is_padded(head)
+}
+
+/// Returns whether the bytes are lines of UTF-8 with runs of NULs, as fixed-width exports and crashes leave them.
+fn is_padded(head: &[u8]) -> bool {
+    let pieces = || head.split(|byte| *byte == 0).filter(|piece| !piece.is_empty());
+    let (all, controls) =
+        (pieces().flatten().count(), pieces().flatten().filter(|byte| **byte < b' ').count());
+    let is_tar = head.get(257..262) == Some(b"ustar");
+    is_utf8(head)
+        && head.contains(&b'\n')
+        && !is_tar
+        && !pieces().flatten().any(|byte| is_stray(char::from(*byte)))
+        && pieces().count().max(controls) * BYTES_PER_BREAK <= all
 }
 
 /// Returns whether the bytes are UTF-8. The last character may be truncated.

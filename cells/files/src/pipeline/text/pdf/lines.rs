@@ -92,16 +92,16 @@ fn with_marks_attached(glyphs: Vec<Glyph>) -> Vec<Glyph> {
     all
 }
 
-/// Widens the letters of letter-spaced words until they touch.
+/// Widens neighbouring letters by their median gap, so that those of a letter-spaced word touch.
 fn close_letter_spacing(line: &mut [Glyph]) {
-    let is_spaced = |a: &Glyph, b: &Glyph| {
-        (WORD_GAP / 4.0..LETTER_GAP_MAX).contains(&a.gap_to(b))
+    let are_neighbours = |a: &Glyph, b: &Glyph| {
+        (-WORD_GAP..LETTER_GAP_MAX).contains(&a.gap_to(b))
             && [a, b].iter().all(|glyph| glyph.text.starts_with(char::is_alphabetic))
     };
-    for letters in line.chunk_by_mut(is_spaced).filter(|letters| letters.len() >= SPACED_LETTERS_MIN) {
+    for letters in line.chunk_by_mut(are_neighbours).filter(|letters| letters.len() >= SPACED_LETTERS_MIN) {
         let mut gaps: Vec<f32> = letters.windows(2).map(|pair| pair[1].start - pair[0].end).collect();
         gaps.sort_by(f32::total_cmp);
-        letters.iter_mut().for_each(|letter| letter.end += gaps[gaps.len() / 2]);
+        letters.iter_mut().for_each(|letter| letter.end += gaps[(gaps.len() - 1) / 2].max(0.0));
     }
 }
 

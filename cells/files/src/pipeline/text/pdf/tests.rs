@@ -57,6 +57,7 @@ fn glyphs_become_words() {
         ("(ill) Tj 9.5 0 Td (WW) Tj ET BT 28.4 0 Td (W) Tj", "ill WWW"),
         ("0 1 -1 0 0 0 Tm [(side) 20 (ways) -300 (text)] TJ", "sideways text"),
         ("3 Tc (SPACED TITLE) Tj", "SPACED TITLE"),
+        ("[(need) -300 (a) -300 (C) -300 (library)] TJ", "need a C library"),
         ("(bold) Tj 0.3 0 Td (bold) Tj", "bold"),
         ("(note) Tj /Plain 6 Tf 19.5 4 Td (1) Tj", "note 1"),
         ("[(f\\310) 444 (ur)] TJ", "fu\u{308}r"),
