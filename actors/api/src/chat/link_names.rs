@@ -61,7 +61,7 @@ fn markup_in(value: &mut Value) -> Vec<&mut String> {
         Value::Object(fields) => fields
             .iter_mut()
             .flat_map(|(name, inner)| match (name.as_str(), inner) {
-                (name, Value::String(text)) if names.contains(&name) => vec![text],
+                (name, Value::String(text)) => Vec::from_iter(names.contains(&name).then_some(text)),
                 ("text" | "fields" | "elements" | "blocks" | "child_blocks", inner) => markup_in(inner),
                 _ => Vec::new(),
             })
