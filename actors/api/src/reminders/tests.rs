@@ -97,7 +97,9 @@ fn a_sentence_has_its_time_at_either_end() {
         ("to book room 4 tomorrow", Some(("book room 4", "tomorrow"))),
         ("at 5pm on March 20 tea", Some(("tea", "at 5pm on March 20"))),
         ("tomorrow at 9am", None),
-        ("to call Bob", None),
+        ("to check in at gate 4 at 5:30 pm on Friday", Some(("check in at gate 4", "at 5:30 pm on Friday"))),
+        ("in an hour stretch", Some(("stretch", "in an hour"))),
+        ("to do it some day", None),
     ] {
         assert_eq!(friday().split(sentence), expected);
     }

@@ -16,7 +16,7 @@ import { confirmThen, reporting, toast } from "../ui/overlay";
 import { invite } from "./AbsentHint";
 import { toContent } from "./content";
 import { parseSpans } from "./lines";
-import { pauseMinutes, splitReminder } from "./phrases";
+import { pauseMinutes } from "./phrases";
 
 /** Where a message goes. */
 export interface Destination {
@@ -49,7 +49,7 @@ async function remind(typed: string): Promise<void> {
   if (!channel && !/^(me)?$/i.test(who) && who !== `<@${myId()}>`)
     refuse(t("You can remind yourself (“me”) or a channel that you are in."));
   const usage = t("Say what and a time in the future, as in “/remind me to call Ada tomorrow at 9am”.");
-  const args = { ...(splitReminder(rest) ?? refuse(usage)), channel };
+  const args = { text: rest || refuse(usage), time: "in_text", channel };
   const { reminder } = await api<{ reminder: { time: number; recurring: boolean } }>("reminders.add", args).catch(
     (error) => (error.code === "cannot_parse" ? refuse(usage) : Promise.reject(error)),
   );

@@ -1,10 +1,6 @@
 // Reads the English arguments of the built-in commands.
 
-const DAY = "(?:mon|tues|wednes|thurs|fri|satur|sun)days?";
-const CLOCK = String.raw`noon|midnight|\d{1,2}(?::\d\d)? ?(?:[ap]m)?`;
-const DAYS = `today|tomorrow|(?:on )?${DAY}|every (?:day|weekday|${DAY}(?:,? (?:and )?${DAY}){0,6})`;
 const AMOUNT = String.raw`(\d+(?:\.\d+)? ?|an? )(s|sec|second|m|min|minute|h|hr|hour|d|day|w|week)s?`;
-const WHEN = `in ${AMOUNT}|(?:${DAYS})(?: at (?:${CLOCK}))?|at (?:${CLOCK})(?: (?:${DAYS}))?`;
 const UNIT_SECONDS: Record<string, number> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
 
 function seconds(phrase: string): number | undefined {
@@ -12,22 +8,6 @@ function seconds(phrase: string): number | undefined {
   return count
     ? Math.ceil((count.startsWith("a") ? 1 : Number(count)) * (UNIT_SECONDS[unit.charAt(0)] ?? 0))
     : undefined;
-}
-
-/** Splits `to call Bob tomorrow at 9am`, or `in 1h to call Bob`, into the arguments of `reminders.add`. */
-export function splitReminder(phrase: string): { text: string; time: string } | undefined {
-  const match = (pattern: string): Record<string, string> | undefined =>
-    phrase.match(new RegExp(pattern, "is"))?.groups;
-  const { what, when } =
-    match(`^(?<when>${WHEN}) (?<what>(?:to |that |about |["“]).+)$`) ??
-    match(`^(?!(?:${WHEN})$)(?<what>.+?) (?<when>${WHEN})[.]?$`) ??
-    match(`^(?!(?:${WHEN})$)(?<when>${WHEN}) (?<what>.+)$`) ??
-    {};
-  if (!what || !when) return undefined;
-  const time = when.toLowerCase().replace(new RegExp(`^(at (?:${CLOCK})) (${DAYS})$`), "$2 $1");
-  const text = what.replace(/^(to|that|about) /i, "").replace(/^["“](.+)["”]$/s, "$1");
-  const delay = seconds(time);
-  return { text, time: delay ? `in ${delay} seconds` : time };
 }
 
 /** Returns the minutes in `30`, `for 2 hours`, `until 5pm` or `until tomorrow`, or 0 for anything else. */

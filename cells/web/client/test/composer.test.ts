@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { pauseMinutes, splitReminder } from "../composer/phrases";
+import { pauseMinutes } from "../composer/phrases";
 import { BOB, GENERAL, MY_LOG, Page } from "./page";
 
 test("markup is unchanged by the editor's document and by rich text", async (t) => {
@@ -98,17 +98,6 @@ test("a change from elsewhere waits for the end of a composition", async (t) => 
 });
 
 test("commands find the time in their text", () => {
-  for (const [phrase, text, time] of [
-    ["to call Ada tomorrow at 9am", "call Ada", "tomorrow at 9am"],
-    ["to check in at gate 4 at 5:30 pm on Friday", "check in at gate 4", "on friday at 5:30 pm"],
-    ["in 1.5h to plan for tomorrow", "plan for tomorrow", "in 5400 seconds"],
-    ['"lunch at noon" every Monday and Thursday', "lunch at noon", "every monday and thursday"],
-    ["in an hour stretch", "stretch", "in 3600 seconds"],
-    ["tomorrow at 9am"],
-    ["to do it some day"],
-  ]) {
-    assert.deepEqual(splitReminder(phrase ?? ""), text && { text, time }, phrase);
-  }
   const pauses = {
     30: 30,
     "for 2 hours": 120,
