@@ -174,6 +174,8 @@ impl NotificationSink {
             for event in events {
                 if let Some(Body::Reacted(reacted)) = &event.body {
                     inboxes.add_reaction(event, reacted.target_us).await?;
+                } else if let Some(edited) = edited_message(event) {
+                    inboxes.add_mentions(&reader.read(context, &edited).await?, directory);
                 } else if let Some(post) = new_post(event) {
                     let mut facts = reader.read(context, &post).await?;
                     inboxes.add_post((event, &post), &mut facts, directory).await?;
@@ -279,6 +281,14 @@ impl NotificationSink {
             Err(refusal) => Err(refusal),
         }
     }
+}
+
+/// Returns the version of a message that its author's edit stores, unless it has been replaced or deleted since.
+fn edited_message(event: &Event) -> Option<MessageRow> {
+    let Some(Body::Edited(edited)) = &event.body else { return None };
+    let content = edited.content.as_ref().filter(|content| !content.redacted && !event.sender.is_empty())?;
+    let (us, sender) = (edited.target_us, event.sender.clone());
+    Some(MessageRow { us, sender, content: Some(content.clone()), ..MessageRow::default() })
 }
 
 /// Returns the message that an event posts, unless it is deleted.

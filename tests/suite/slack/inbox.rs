@@ -186,6 +186,7 @@ fn activity_shows_what_still_concerns_the_user() {
         let named = team.call(ann, "chat.postMessage", alert).await["ts"].take();
         team.say(&team.group().await).await;
         let (keyword, here) = (team.say("Oolong!").await, team.say("<!here> tea").await);
+        let plain = team.say("plain").await;
         let reaction = json!({ "timestamp": own, "name": "tada" });
         team.call(ann, "reactions.add", reaction.clone()).await;
         team.call(bob, "reactions.add", reaction.clone()).await;
@@ -211,6 +212,9 @@ fn activity_shows_what_still_concerns_the_user() {
         team.call(ann, "chat.update", json!({ "ts": keyword, "text": "Sencha" })).await;
         team.delete(&here).await;
         assert_eq!(team.activity().await, json!([["usergroup", false], ["mention", false]]));
+        team.call(ann, "chat.update", json!({ "ts": plain, "text": format!("<@{}>", bob.id) })).await;
+        team.settle().await;
+        assert_eq!(team.activity().await[0], json!(["mention", true]), "an edit has added it");
         let log = actors_context::Context::conversation(
             &bob.workspace.parse().unwrap(),
             &team.tea.parse().unwrap(),

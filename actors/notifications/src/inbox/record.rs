@@ -52,6 +52,14 @@ impl<'a> Recorder<'a> {
         Self { context, log, users, new_followers, broadcasts, authors }
     }
 
+    pub(crate) fn add_mentions(&mut self, facts: &Facts, directory: &Directory) {
+        for user in facts.mentioned.iter().cloned().chain(directory.keyword_users(facts)) {
+            if facts.sender != user.as_str() {
+                self.users.entry(user).or_default().activity.insert((Role::Mention, facts.us), facts.us);
+            }
+        }
+    }
+
     /// Also adds the users who have started to follow the thread in this batch to `facts`.
     pub(crate) async fn add_post(
         &mut self,
@@ -59,11 +67,7 @@ impl<'a> Recorder<'a> {
         facts: &mut Facts,
         directory: &Directory,
     ) -> Result<(), StoreError> {
-        for user in facts.mentioned.iter().cloned().chain(directory.keyword_users(facts)) {
-            if post.sender != user.as_str() {
-                self.users.entry(user).or_default().activity.insert((Role::Mention, post.us), post.us);
-            }
-        }
+        self.add_mentions(facts, directory);
         if facts.is_in_channel && super::activity::mentions_everyone(post) {
             self.broadcasts.insert(event.broadcast % BROADCASTS_MAX as u64, post.us);
         }
