@@ -18,7 +18,7 @@ async fn drafts_are_private_and_durable_and_their_old_text_is_erased() -> Result
     let node = Node::start().await?;
     let (mut ann, mut bob, new) = (member(&node, "ann").await?, member(&node, "bob").await?, json!(0));
     let created = node.ok("conversations.create", &ann.token().await?, json!({ "name": "gone" })).await?;
-    save(&ann, &format!("{}/0", text(&created["channel"]["id"])?), &new, SECRET).await?;
+    save(&ann, &format!("{}/0", text(&created["channel"]["id"])), &new, SECRET).await?;
     let first = save(&ann, "C1/0", &new, &SECRET.repeat(1000)).await?;
     let second = save(&ann, "C1/0", &first["version"], SECRET).await?;
     let sent = save(&ann, "C1/0", &second["version"], "").await?;
