@@ -98,6 +98,10 @@ fn declared(bytes: &[u8]) -> Option<&'static Encoding> {
 
 /// Guesses the encoding from the first lines that are not UTF-8.
 fn guessed(bytes: &[u8]) -> &'static Encoding {
+    // With the letter after it, a sign as in `°C` or `µm` would pass for a Chinese character.
+    if bytes.iter().all(|byte| byte.is_ascii() || "°µ±²".contains(char::from(*byte))) {
+        return WINDOWS_1252;
+    }
     let (mut detector, mut remaining) = (EncodingDetector::new(Iso2022JpDetection::Deny), SAMPLE_BYTES_MAX);
     for line in bytes.split(|byte| *byte == b'\n').filter(|line| std::str::from_utf8(line).is_err()) {
         if remaining == 0 {
@@ -150,9 +154,10 @@ mod tests {
     use super::*;
     use actors_slack::file_type::detect;
 
-    const SAMPLES: [(&str, &str); 17] = [
+    const SAMPLES: [(&str, &str); 18] = [
         ("windows-1252", "-- Größe der Tabelle\nSELECT 1;\n"),
         ("windows-1252", "café;crème"),
+        ("windows-1252", "25 °C, 3 µm"),
         ("windows-1252", "un café"),
         ("windows-1250 iso-8859-2", "Zażółć gęślą jaźń, proszę o odpowiedź\n"),
         ("windows-1251 koi8-r ibm866", "Завтра утром обсудим бюджет на следующий квартал.\n"),
