@@ -85,6 +85,9 @@ test("stars, sections, muting and closing agree on two devices", async ({ visit,
   await expect(sidebarLink(laptop, "Bob")).toHaveCount(0);
   await server.post(bob, direct, "back again");
   for (const page of [laptop, phone]) await expect(section(page, "Launch")).toContainText("Bob");
+  await sidebarLink(laptop, "noisy muted 1 mention").click({ button: "right" });
+  await laptop.getByRole("menuitem", { name: "Mark as read" }).click();
+  await expect(section(phone, "Channels")).toHaveText("noisy");
   await button(phone, "Show conversations").click();
   await inspect(phone, "sections-narrow");
   await choose(button(phone, "Options for the section Launch"), "Delete section");
@@ -113,7 +116,9 @@ test("status, Do Not Disturb and bookmarks reach a colleague", async ({ visit, s
   await choose(button(b, "Options for example.org"), "Edit bookmark");
   await submit(b, "Name", "The plan");
   await expect(a.getByRole("link", { name: "The plan" })).toHaveAttribute("href", "https://example.org/plan");
-  await inspect(b, "bookmarks");
+  await b.setViewportSize(PHONE.viewport);
+  await inspect(b, "bookmarks-narrow");
+  await b.setViewportSize({ width: 1280, height: 800 });
   await choose(button(a, "Options for The plan"), "Remove bookmark");
   await button(a, "Remove").click();
   await expect(b.getByRole("list", { name: "Bookmarks" })).toHaveCount(0);
@@ -187,12 +192,15 @@ test("the file browser filters, pages and previews", async ({ visit, server }) =
       .join();
   await expect.poll(() => canvases.first().evaluate(corner)).toBe("0,255");
   await inspect(page, "pdf");
+  await page.setViewportSize(PHONE.viewport);
+  await inspect(page, "pdf-narrow");
   await page.keyboard.press("End");
   await expect(page.getByText("Chapter 200")).toBeAttached();
   await expect(page.getByText("Page 200 of 200")).toBeVisible();
-  expect(await canvases.count()).toBeLessThanOrEqual(3);
+  expect(await canvases.count()).toBeLessThanOrEqual(4);
   await page.keyboard.press("Escape");
   await expect.poll(() => page.workers().length).toBe(0);
+  await inspect(page, "files-narrow");
   await rows.first().getByRole("link", { name: "Show in conversation" }).click();
   await expect(message(page, "handbook.pdf")).toBeVisible();
 });

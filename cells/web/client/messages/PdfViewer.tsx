@@ -93,7 +93,8 @@ function Pages({ opened, children }: { opened: Opened; children: ComponentChildr
   const first = Math.max(0, Math.floor(position) - 1);
   const end = Math.min(count, first + DRAWN_PAGES_MAX, Math.ceil(position + size.height / pitch) + 1);
   const indexes = Array.from({ length: width && end - first }, (_, offset) => first + offset);
-  const page = Math.min(count, Math.floor(position + Math.min(0.9, size.height / pitch / 2)) + 1);
+  const isAtEnd = position > 0 && position + size.height / pitch > count - 0.1;
+  const page = isAtEnd ? count : Math.min(count, Math.round(position) + 1);
   return (
     <>
       <section

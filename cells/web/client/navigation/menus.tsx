@@ -5,6 +5,7 @@ import {
   ArrowUp,
   Bell,
   BellOff,
+  CheckCheck,
   Files,
   FolderInput,
   FolderPlus,
@@ -16,14 +17,15 @@ import {
   X,
 } from "lucide";
 import type { JSX } from "preact";
-import { type Conversation, isDirect, label } from "../state/conversations";
+import { type Conversation, isDirect, label, markAllRead, unreadCount } from "../state/conversations";
 import { saveChannel } from "../state/prefs";
-import { navigate, route } from "../state/router";
+import { conversationPath, navigate, route } from "../state/router";
 import {
   createSection,
   deleteSection,
   isCustom,
   isMuted,
+  listedConversations,
   moveConversation,
   moveSection,
   renameSection,
@@ -102,9 +104,13 @@ export function showSectionMenu(event: Event, section: Section): void {
   ]);
 }
 
-async function close(channel: string): Promise<void> {
-  await setOpen(channel, false);
-  if (route.peek().channel === channel) navigate("/client");
+async function close(one: Conversation): Promise<void> {
+  if (unreadCount(one) > 0) await markAllRead([one]);
+  await setOpen(one.id, false);
+  if (route.peek().channel !== one.id) return;
+  // Opening an unread conversation would mark it as read.
+  const next = listedConversations().find((other) => other !== one && unreadCount(other) === 0);
+  navigate(next ? conversationPath(next.id) : "/client/unreads");
 }
 
 function memberItems(one: Conversation): MenuItem[] {
@@ -133,6 +139,7 @@ function memberItems(one: Conversation): MenuItem[] {
 
 export function showConversationMenu(event: Event, one: Conversation): void {
   showMenu(event, label(one), [
+    unreadCount(one) > 0 && { label: t("Mark as read"), icon: CheckCheck, act: () => reporting(markAllRead([one])) },
     ...(one.isMember ? memberItems(one) : []),
     { label: t("Files"), icon: Files, act: () => navigate(`/client/files/${one.id}`) },
     mayBookmark(one) && {
@@ -140,6 +147,6 @@ export function showConversationMenu(event: Event, one: Conversation): void {
       icon: Link,
       act: () => show(<BookmarkDialog channel={one.id} />),
     },
-    isDirect(one) && { label: t("Close conversation"), icon: X, act: () => reporting(close(one.id)) },
+    isDirect(one) && { label: t("Close conversation"), icon: X, act: () => reporting(close(one)) },
   ]);
 }

@@ -48,10 +48,8 @@ function readSections(stored: unknown): Section[] {
   return [...all.values()];
 }
 
-const isClosed = ({ info }: Conversation): boolean => info?.is_open === false;
-
 const isHidden = (one: Conversation): boolean =>
-  isClosed(one) || Boolean(one.info?.is_archived && unreadCount(one) === 0);
+  Boolean(one.info?.is_open === false || one.info?.is_archived) && unreadCount(one) === 0;
 
 /** The open conversation, if it is listed only for that reason. Other switches then leave the list alone. */
 const visited = computed(() => {
@@ -98,10 +96,10 @@ export function isMuted(id: string): boolean {
   return muted;
 }
 
-/** Returns the counts to show. A muted conversation shows only the mentions of the user, and a closed one nothing. */
+/** Returns the counts to show. A muted conversation shows only the mentions of the user. */
 export function attention(one: Conversation): { unread: number; mentions: number } {
   trackCounts(one);
-  if (!one.isMember || isClosed(one)) return { unread: 0, mentions: 0 };
+  if (!one.isMember) return { unread: 0, mentions: 0 };
   if (isMuted(one.id)) return { unread: 0, mentions: one.mentions.length };
   return { unread: unreadCount(one), mentions: mentionCount(one) };
 }
