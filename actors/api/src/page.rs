@@ -174,6 +174,19 @@ impl NumberedPage {
     }
 }
 
+/// Returns the key after which a page starts and the page's size, or `None` if the caller uses page numbers.
+pub(crate) fn cursor_and_limit<K: FromStr>(
+    args: &Args,
+    kind: &str,
+) -> Result<Option<(Option<K>, usize)>, Failure> {
+    let cursor = args::text(args, "cursor");
+    let is_rest = cursor.as_deref().is_some_and(|cursor| position(REST_KIND, cursor).is_some());
+    if is_rest || (cursor.is_none() && args::text(args, "limit").is_none()) {
+        return Ok(None);
+    }
+    Ok(Some((after(kind, cursor.as_deref())?, args::limit(args, COUNT_DEFAULT, COUNT_MAX)?)))
+}
+
 /// Returns the requested range of an ascending list, and the paging fields of the response. Uses cursors if `cursor` or
 /// `limit` is given, and otherwise page numbers, as older clients do.
 pub fn by_number_or_cursor<K: Ord + Display + FromStr>(
@@ -181,15 +194,12 @@ pub fn by_number_or_cursor<K: Ord + Display + FromStr>(
     kind: &str,
     all: &[K],
 ) -> Result<(Range<usize>, Object), Failure> {
-    let cursor = args::text(args, "cursor");
-    let is_rest = cursor.as_deref().is_some_and(|cursor| position(REST_KIND, cursor).is_some());
-    if is_rest || (cursor.is_none() && args::text(args, "limit").is_none()) {
+    let Some((after, limit)) = cursor_and_limit::<K>(args, kind)? else {
         let page = NumberedPage::read(args, all.len())?;
         return Ok((page.rest(args)?, object(json!({ "paging": page.to_json() }))));
-    }
-    let after: Option<K> = after(kind, cursor.as_deref())?;
+    };
     let first = after.map_or(0, |after| all.partition_point(|key| *key <= after));
-    let range = first..all.len().min(first + args::limit(args, COUNT_DEFAULT, COUNT_MAX)?);
+    let range = first..all.len().min(first + limit);
     let last = all[range.clone()].last().filter(|_| range.end < all.len());
     let next = next(last.map(|key| token(kind, key)));
     Ok((range, object(json!({ "response_metadata": next }))))

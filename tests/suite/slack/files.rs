@@ -229,7 +229,7 @@ fn files_are_listed_newest_first_by_page_number_and_by_cursor() {
         assert_eq!(fixture.error(&ann, "files.list", json!({ "types": "secrets" })).await, "unknown_type");
         let (mut names, mut cursor) = (Vec::new(), json!(""));
         loop {
-            let page = fixture.ok(&ann, "files.list", json!({ "limit": 2, "cursor": cursor })).await;
+            let page = fixture.ok(&ann, "files.list", json!({ "limit": 1, "cursor": cursor })).await;
             names.extend(page["files"].as_array().unwrap().iter().map(|file| file["name"].clone()));
             cursor = page["response_metadata"]["next_cursor"].clone();
             if cursor == "" {

@@ -14,7 +14,7 @@ use futures::stream::{self, StreamExt, TryStreamExt};
 use proto::id::{FileId, UserId};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, KeptFile, SharedFile};
+use proto::v1::{ItemKind, ItemRow, KeptFile, SharedFile};
 use std::collections::BTreeSet;
 
 /// Maximum number of files read from each log, newest first.
@@ -45,6 +45,19 @@ impl FileFilter {
         let (from_us, to_us) = (time("ts_from")?.unwrap_or(0), time("ts_to")?.unwrap_or(Micros::MAX));
         Ok(Self { user, from_us, to_us, types })
     }
+    /// Returns the file id of an upload or a share that passes the filters.
+    fn matching(&self, id: &str, row: &ItemRow) -> Option<FileId> {
+        let is_of_type = match &row.what {
+            Some(What::KeptFile(KeptFile { file: Some(file), .. })) => {
+                self.matches_type(&file.filetype, file.snippet)
+            }
+            Some(What::SharedFile(SharedFile { filetype, snippet, .. })) => {
+                self.matches_type(filetype, *snippet)
+            }
+            _ => false,
+        };
+        FileId::parse(id.split(':').next()?).ok().filter(|id| is_of_type && self.matches_id(id))
+    }
     /// Checks the owner and the creation time, which are both encoded in the id.
     fn matches_id(&self, id: &FileId) -> bool {
         let by = self.user.is_none() || id.owner() == self.user;
@@ -66,7 +79,9 @@ impl FileFilter {
 /// `files.list`: returns the newest files first. Uses numbered pages, or cursors if `cursor` or `limit` is given.
 pub async fn list(call: &Call) -> ApiResult {
     let file_filter = FileFilter::read(call)?;
-    let ids: Vec<FileId> = ids(call, &file_filter).await?.into_iter().collect();
+    // Numbered pages report the total. A cursor only needs to know whether one more file follows.
+    let (after, limit) = page::cursor_and_limit(&call.args, CURSOR_KIND)?.unwrap_or((None, LISTED_MAX));
+    let ids: Vec<FileId> = ids(call, &file_filter, after.as_ref(), limit + 1).await?.into_iter().collect();
     let (mut rest, paging) = page::by_number_or_cursor(&call.args, CURSOR_KIND, &ids)?;
     let mut files = JsonList::default();
     while !page::is_full(&files) && !rest.is_empty() {
@@ -82,7 +97,7 @@ pub async fn list(call: &Call) -> ApiResult {
 /// Returns up to `max` of the newest files that the caller may access.
 pub async fn newest(call: &Call, max: usize) -> Result<Vec<AccessibleFile>, Failure> {
     let all = FileFilter { user: None, from_us: 0, to_us: Micros::MAX, types: Vec::new() };
-    look_up(call, ids(call, &all).await?.into_iter().take(max).collect()).await
+    look_up(call, ids(call, &all, None, max).await?.into_iter().take(max).collect()).await
 }
 
 pub(crate) async fn look_up(call: &Call, ids: Vec<FileId>) -> Result<Vec<AccessibleFile>, Failure> {
@@ -91,35 +106,33 @@ pub(crate) async fn look_up(call: &Call, ids: Vec<FileId>) -> Result<Vec<Accessi
     Ok(found.into_iter().flatten().collect())
 }
 
-/// Returns the ids of all matching files. File ids sort newest first.
-async fn ids(call: &Call, file_filter: &FileFilter) -> Result<BTreeSet<FileId>, Failure> {
-    let mut ids = BTreeSet::new();
-    let mut take = |id: &str, filetype: &str, snippet: bool| {
-        let id = FileId::parse(id)
-            .ok()
-            .filter(|id| file_filter.matches_id(id) && file_filter.matches_type(filetype, snippet));
-        ids.extend(id);
-    };
+/// Returns the ids of the matching files that follow `after`, up to `wanted` from each log. File ids sort newest first.
+async fn ids(
+    call: &Call,
+    file_filter: &FileFilter,
+    after: Option<&FileId>,
+    wanted: usize,
+) -> Result<BTreeSet<FileId>, Failure> {
+    let mut logs = Vec::new();
     let named = args::text(&call.args, "channel").is_some();
     let own = file_filter.user.as_ref().is_none_or(|user| user == call.user());
     if own && !named {
-        let log = Context::user(call.workspace(), call.user());
-        for (id, row) in read_items(call, &log, ItemKind::File).await? {
-            if let Some(What::KeptFile(KeptFile { file: Some(file), .. })) = row.what {
-                take(&id, &file.filetype, file.snippet);
-            }
-        }
+        logs.push((Context::user(call.workspace(), call.user()), ItemKind::File));
     }
     if named || file_filter.user.as_ref() != Some(call.user()) {
-        for log in conversations(call, named).await? {
-            for (id, row) in read_items(call, &log, ItemKind::SharedFile).await? {
-                if let Some(What::SharedFile(SharedFile { filetype, snippet, .. })) = row.what {
-                    take(id.split(':').next().unwrap_or_default(), &filetype, snippet);
-                }
-            }
-        }
+        logs.extend(conversations(call, named).await?.into_iter().map(|log| (log, ItemKind::SharedFile)));
     }
-    Ok(ids)
+    let of_log = |(log, kind): (LogId, ItemKind)| async move {
+        let mut ids = BTreeSet::new();
+        let take = |id: String, row: ItemRow| {
+            ids.extend(file_filter.matching(&id, &row).filter(|id| Some(id) > after));
+            ids.len() < wanted
+        };
+        // The shares of the cursor's own file sort after it.
+        scan(call, (&log, kind), after.map(FileId::to_string), wanted.saturating_add(1), take).await?;
+        Ok::<_, Failure>(ids)
+    };
+    stream::iter(logs).map(of_log).buffered(CONCURRENT_LOOKUPS).try_concat().await
 }
 
 /// Returns the log of the requested conversation, or those of all the caller's conversations.
@@ -147,14 +160,32 @@ pub(crate) async fn read_items(
     call: &Call,
     log: &LogId,
     kind: ItemKind,
-) -> Result<Vec<(String, proto::v1::ItemRow)>, StoreError> {
-    let mut rows: Vec<(String, proto::v1::ItemRow)> = Vec::new();
+) -> Result<Vec<(String, ItemRow)>, StoreError> {
+    let mut rows = Vec::new();
+    let take = |id, row| {
+        rows.push((id, row));
+        true
+    };
+    scan(call, (log, kind), None, READ_ROWS_MAX, take).await?;
+    Ok(rows)
+}
+
+/// Visits about [`LISTED_MAX`] items at most, until `take` returns false. The first read asks for `expected` rows.
+async fn scan(
+    call: &Call,
+    (log, kind): (&LogId, ItemKind),
+    mut after: Option<String>,
+    expected: usize,
+    mut take: impl FnMut(String, ItemRow) -> bool,
+) -> Result<(), StoreError> {
+    let mut count = 0;
     loop {
-        let after = rows.last().map(|(id, _)| id.clone());
-        let page = call.context.store.items(log, kind, after, READ_ROWS_MAX).await?;
-        rows.extend(page.rows);
-        if !page.more || rows.len() >= LISTED_MAX {
-            return Ok(rows);
+        let limit = if count == 0 { expected.min(READ_ROWS_MAX) } else { READ_ROWS_MAX };
+        let page = call.context.store.items(log, kind, after, limit).await?;
+        after = page.rows.last().map(|(id, _)| id.clone());
+        count += page.rows.len();
+        if !page.rows.into_iter().all(|(id, row)| take(id, row)) || !page.more || count >= LISTED_MAX {
+            return Ok(());
         }
     }
 }
