@@ -53,7 +53,7 @@ test("typing, the toolbar and pasting produce rich text", async ({ server, visit
       text("\n"),
     ),
     { type: "rich_text_list", style: "bullet", indent: 0, elements: [section(text("b"))] },
-    { type: "rich_text_list", style: "ordered", indent: 1, elements: [section(text("c", { italic: true }))] },
+    { type: "rich_text_list", style: "ordered", indent: 1, offset: 0, elements: [section(text("c", { italic: true }))] },
     { type: "rich_text_quote", elements: [text("שלום")] },
     { type: "rich_text_preformatted", language: "rust", elements: [text("a<b\n*c*")] },
   ];

@@ -9,7 +9,7 @@ import { conversation, label } from "../state/conversations";
 import { addToDraft, clearDraft, type Draft, draftKey, draftKeys, drafts } from "../state/drafts";
 import { api, RequestError } from "../state/http";
 import { toUs } from "../state/message";
-import { conversationPath, navigate, type Route } from "../state/router";
+import { conversationPath, navigate, type Route, route } from "../state/router";
 import { ensureScheduled, type Scheduled, scheduled, updateScheduled } from "../state/scheduled";
 import { Mrkdwn } from "../text/Mrkdwn";
 import { IconButton } from "../ui/controls";
@@ -23,7 +23,12 @@ import { InlineEditor } from "./MessageEditor";
 import { scheduleDraft } from "./send";
 import { askSendTime } from "./sendTime";
 
-export const draftsBadge = (): { total: number } => ({ total: draftKeys.value.size + scheduled.value.length });
+/** Leaves out the open message boxes, so that the number does not change with each message. */
+export function draftsBadge(): { total: number } {
+  const { channel = "", threadUs } = route.value;
+  const open = [draftKey(channel), draftKey(channel, threadUs)];
+  return { total: [...draftKeys.value].filter((key) => !open.includes(key)).length + scheduled.value.length };
+}
 
 /** Keeps the focus on the page when its row goes away. */
 const focusTab = (): void => document.querySelector<HTMLElement>(".unsent .tabs [aria-pressed=true]")?.focus();

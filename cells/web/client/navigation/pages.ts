@@ -73,7 +73,6 @@ export const PAGES: Page[] = [
     label: t("Drafts and scheduled"),
     component: DraftsPage,
     badge: draftsBadge,
-    place: "more",
   },
   { name: "browse", icon: Compass, label: t("Browse channels"), component: BrowsePage, key: "L" },
   { name: "people", icon: Users, label: t("People"), component: PeoplePage, key: "E", place: "more" },

@@ -179,6 +179,7 @@ async function upload(key: string): Promise<void> {
   const content = written && JSON.stringify(written);
   try {
     await request("drafts/save", { id: key.slice(PREFIX.length), version: base.version, content, saves });
+    if (baseOf(key).version === base.version) throw new Error("the draft was neither saved nor changed");
     if (!baseOf(key).saves.includes(attempt.id)) due.add(key);
   } catch (error) {
     if (!(error instanceof RequestError && /too_(long|many|large)|^invalid_/.test(error.code))) throw error;
@@ -230,7 +231,10 @@ export function applyToDrafts({ seq, itemKept, itemDropped }: LogEvent): void {
 
 function readStored(name: string): void {
   if (name.startsWith(BASE)) bases.set(name.slice(BASE.length), load<Base>(name) ?? NO_BASE);
-  else showText(name, load<Written>(name) ?? "");
+  else {
+    const stored = load<Written>(name) ?? "";
+    if (!isSame(stored, loadDraft(name))) showText(name, stored);
+  }
 }
 
 /** Reads this browser's drafts, and keeps them in step with its other tabs and with the server. */

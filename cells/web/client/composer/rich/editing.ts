@@ -84,8 +84,8 @@ export function toggleFormat(format: Exclude<Format, "link">): Command {
 const endFenceLine: Command = (state, dispatch) => {
   const { $from } = state.selection;
   const name = $from.parent.textContent;
-  if (!isInCodeBlock(state) || $from.parent.attrs.language || (name && !isLanguage(name))) return false;
-  dispatch?.(state.tr.delete($from.start(), $from.end()).setNodeAttribute($from.before(), "language", name));
+  if (!$from.parent.attrs.isOnFenceLine || $from.parent.attrs.language || (name && !isLanguage(name))) return false;
+  dispatch?.(state.tr.delete($from.start(), $from.end()).setNodeMarkup($from.before(), null, { language: name }));
   return true;
 };
 

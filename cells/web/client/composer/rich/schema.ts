@@ -60,7 +60,7 @@ export const schema = new Schema({
       marks: "",
       code: true,
       defining: true,
-      attrs: { language: { default: "", validate: "string" } },
+      attrs: { language: { default: "", validate: "string" }, isOnFenceLine: { default: false } },
       parseDOM: [
         { tag: "pre", preserveWhitespace: "full", getAttrs: ({ dataset }) => ({ language: dataset.language ?? "" }) },
       ],

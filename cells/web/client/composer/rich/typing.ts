@@ -71,7 +71,7 @@ const fenceAfterText = new InputRule(/ ```$/, ({ tr }, _, start, end) => {
   return tr
     .delete(start, end)
     .split(start)
-    .setBlockType(start + 2, start + 2, nodes.codeBlock);
+    .setBlockType(start + 2, start + 2, nodes.codeBlock, { isOnFenceLine: true });
 });
 
 export const typing = inputRules({
@@ -86,7 +86,7 @@ export const typing = inputRules({
       (match, list) => list.attrs.start + list.childCount === Number(match[1]),
     ),
     wrappingInputRule(/^>\s$/, nodes.quote),
-    textblockTypeInputRule(/^```$/, nodes.codeBlock),
+    textblockTypeInputRule(/^```$/, nodes.codeBlock, { isOnFenceLine: true }),
     fenceAfterText,
     closingFence,
     elementRule(/(?<![\w:]):([^\s:]+):$/, ([whole, name = ""]) => findEmoji(name) && whole),
