@@ -27,7 +27,7 @@ test("typing, the toolbar and pasting produce rich text", async ({ server, visit
   const page = await visit(path, { as: ada });
   const sent = () => newest(server, bob, channel);
   await expect(richComposer(page)).toBeFocused();
-  await type(page, `*Hi* @${bob.name}{Tab}:) \`_a_\`{Shift+Enter}- b{Shift+Enter}{Tab}{Control+Shift+7}{Control+i}c`);
+  await type(page, `*_Hi_* @${bob.name}{Tab}:) \`_a_\`{Shift+Enter}- b{Shift+Enter}{Tab}{Control+Shift+7}{Control+i}c`);
   await type(
     page,
     "{Shift+Enter}{Shift+Enter}{Shift+Enter}> שלום{Shift+Enter}{Shift+Enter}```rust{Enter}a<b{Enter}*c*",
@@ -37,13 +37,13 @@ test("typing, the toolbar and pasting produce rich text", async ({ server, visit
   await expect(message(page, "Hi")).toHaveClass(/plain/);
   const first = await sent();
   expect(first.text).toBe(
-    `*Hi* <@${bob.id}> :slightly_smiling_face: \`_a_\`\n• b\n    1. _c_\n&gt; שלום\n\`\`\`\na&lt;b\n*c*\n\`\`\``,
+    `*_Hi_* <@${bob.id}> :slightly_smiling_face: \`_a_\`\n• b\n    1. _c_\n&gt; שלום\n\`\`\`\na&lt;b\n*c*\n\`\`\``,
   );
   const smile = expect.objectContaining({ type: "emoji", name: "slightly_smiling_face" });
   const mention = { type: "user", user_id: bob.id };
   const parts = [
     section(
-      text("Hi", { bold: true }),
+      text("Hi", { bold: true, italic: true }),
       text(" "),
       mention,
       text(" "),
@@ -53,7 +53,13 @@ test("typing, the toolbar and pasting produce rich text", async ({ server, visit
       text("\n"),
     ),
     { type: "rich_text_list", style: "bullet", indent: 0, elements: [section(text("b"))] },
-    { type: "rich_text_list", style: "ordered", indent: 1, offset: 0, elements: [section(text("c", { italic: true }))] },
+    {
+      type: "rich_text_list",
+      style: "ordered",
+      indent: 1,
+      offset: 0,
+      elements: [section(text("c", { italic: true }))],
+    },
     { type: "rich_text_quote", elements: [text("שלום")] },
     { type: "rich_text_preformatted", language: "rust", elements: [text("a<b\n*c*")] },
   ];

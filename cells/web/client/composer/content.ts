@@ -57,7 +57,14 @@ function toPart(lines: [Line, ...Line[]], isLast: boolean): object {
   }
   if (list) {
     const elements = lines.map((line) => ({ type: "rich_text_section", elements: joined(line.spans) }));
-    return { type: "rich_text_list", style: list, indent, offset: list === "ordered" ? number - 1 : undefined, border, elements };
+    return {
+      type: "rich_text_list",
+      style: list,
+      indent,
+      offset: list === "ordered" ? number - 1 : undefined,
+      border,
+      elements,
+    };
   }
   // As in Slack, a section ends with a line break if another part follows.
   const all = lines.flatMap((line) => [...line.spans, ...textSpans("\n")]);

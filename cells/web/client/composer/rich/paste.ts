@@ -8,11 +8,12 @@ import { isInCodeBlock, paragraphs } from "./editing";
 import { marks, nodes, toDocument } from "./schema";
 
 /** Paragraphs at its ends join the text around the caret. */
-function sliceOf(typed: string): Slice {
-  const { content } = toDocument(asLines(typed));
+function opened(content: Fragment): Slice {
   const [first, last] = [content.firstChild, content.lastChild];
   return new Slice(content, Number(first?.type === nodes.paragraph), Number(last?.type === nodes.paragraph));
 }
+
+const sliceOf = (typed: string): Slice => opened(toDocument(asLines(typed)).content);
 
 /** Replaces the selection, and `replaced` characters before it, with text that may have markup. */
 export function insertTyped({ state, dispatch }: EditorView, typed: string, replaced = 0): void {
@@ -50,5 +51,6 @@ export const clipboard: EditorProps = {
     !isPlain && /^```/m.test(text)
       ? sliceOf(text.replaceAll("\r", ""))
       : new Slice(Fragment.from(paragraphs(text)), 1, 1),
+  transformPasted: (slice) => (slice.openStart + slice.openEnd > 0 ? slice : opened(slice.content)),
   clipboardTextSerializer: ({ content }) => content.textBetween(0, content.size, "\n"),
 };

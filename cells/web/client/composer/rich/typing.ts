@@ -35,7 +35,8 @@ function styleRule(name: StyleName, marker = MARKERS[name]): InputRule {
     if (isLiteral(state, start) || isInCode(start) || (name !== "code" && isLiteral(state, end))) return null;
     if (typed) tr.insertText(typed, start + whole.length - typed.length, end);
     tr.delete(close, close + size).addMark(start, close, marks[name].create());
-    return tr.delete(start, start + size).removeStoredMark(marks[name]);
+    const outside = marks[name].removeFromSet(doc.nodeAt(start)?.marks ?? []);
+    return tr.delete(start, start + size).setStoredMarks(outside);
   });
 }
 
