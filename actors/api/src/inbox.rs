@@ -136,7 +136,8 @@ pub async fn threads(call: &Call) -> ApiResult {
         for us in thread.latest {
             replies.extend(items::message(call, &thread.conversation, us).await?);
         }
-        let mut entry = json!({ "channel": one.channel, "unread_count": thread.unread, "last_read": ts::format(thread.read_us) });
+        let read = ts::format(thread.read_us);
+        let mut entry = json!({ "channel": one.channel, "unread_count": thread.unread, "last_read": read });
         (entry["root"], entry["latest_replies"]) = (root, replies.into());
         page.push(entry);
     }

@@ -54,24 +54,22 @@ pub async fn mark_all(call: &Call) -> ApiResult {
             marks.push(mark_up_to(call, entry, to_us).boxed());
         }
     }
-    let moved: Vec<bool> =
-        stream::iter(marks).buffer_unordered(CONCURRENT_MARKS).try_collect().boxed().await?;
-    Ok(json::object(json!({ "marked": moved.into_iter().filter(|is_moved| *is_moved).count() })))
+    stream::iter(marks).buffer_unordered(CONCURRENT_MARKS).try_collect::<()>().boxed().await?;
+    Ok(Object::new())
 }
 
-/// Returns whether the mark has moved.
-async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<bool, Failure> {
+async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<(), Failure> {
     let (id, range) = (
         &entry.conversation.id,
         MessageRange { from_us: entry.read.us + 1, to_us, newest_first: true, limit: 1 },
     );
-    let Some(last) = call.context.store.messages(&call.log(id), range).await?.pop() else { return Ok(false) };
+    let Some(last) = call.context.store.messages(&call.log(id), range).await?.pop() else { return Ok(()) };
     match read_marks::mark(&call.context, &call.me.login, id, String::new(), last.us).await {
-        Err(Refusal::Named("not_in_channel" | "message_not_found")) => return Ok(false),
+        Err(Refusal::Named("not_in_channel" | "message_not_found")) => return Ok(()),
         result => result?,
     };
     call.mark_applied();
-    Ok(true)
+    Ok(())
 }
 
 /// `conversations.markUnread`: makes the message `ts` the first unread one.

@@ -31,6 +31,7 @@ mod fixture;
 pub mod gateway_drain;
 mod gray_cells;
 pub mod in_flight;
+mod inbox;
 mod nemesis;
 pub mod notifications;
 mod owners;

@@ -92,13 +92,11 @@ impl<'a> Team<'a> {
     }
 
     /// Reads one of Bob's lists in pages of two, and returns these fields of each entry.
-    async fn list(&self, method: &str, name: &str, fields: [&str; 2]) -> Value {
+    async fn list(&self, method: &str, name: &str, fields: fn(&Value) -> Value) -> Value {
         let (mut all, mut args) = (Vec::new(), json!({ "limit": 2 }));
         loop {
             let page = self.call(&self.bob, method, args.clone()).await;
-            all.extend(
-                page[name].as_array().unwrap().iter().map(|entry| json!(fields.map(|at| entry.pointer(at)))),
-            );
+            all.extend(page[name].as_array().unwrap().iter().map(fields));
             args["cursor"] = page["response_metadata"]["next_cursor"].clone();
             if args["cursor"] == "" {
                 return all.into();
@@ -107,11 +105,12 @@ impl<'a> Team<'a> {
     }
 
     async fn threads(&self) -> Value {
-        self.list("subscriptions.thread.list", "threads", ["/root/ts", "/unread_count"]).await
+        self.list("subscriptions.thread.list", "threads", |it| json!([it["root"]["ts"], it["unread_count"]]))
+            .await
     }
 
     async fn activity(&self) -> Value {
-        self.list("activity.list", "items", ["/type", "/is_unread"]).await
+        self.list("activity.list", "items", |it| json!([it["type"], it["is_unread"]])).await
     }
 
     /// Returns the numbers of a user's unread threads and activity items.

@@ -8,10 +8,8 @@
 //! - each user's inbox has every such mention once, and its thread with the right number of unread replies;
 //! - all queues end up empty, and cursors are stored at most once per log and interval.
 
-mod inbox;
-
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
-use super::{POLL_INTERVAL, post, retry_until_acked};
+use super::{POLL_INTERVAL, inbox, post, retry_until_acked};
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::{Crash, Hardware, MachineIncarnation};

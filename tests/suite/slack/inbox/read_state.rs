@@ -50,13 +50,18 @@ fn counts_leave_out_deleted_messages() {
 fn one_call_marks_500_conversations() {
     SlackFixture::run(async |fixture| {
         let (ann, bob) = (fixture.person("ann").await, fixture.person("bob").await);
+        let mut channels = Vec::new();
         for number in 0..500 {
             let channel = fixture.channel(&bob, &format!("c{number}")).await;
             fixture.ok(&ann, "conversations.join", json!({ "channel": channel })).await;
             fixture.post(&ann, &channel, "news").await;
+            channels.push(channel);
         }
         for expected in [500, 0] {
-            assert_eq!(fixture.ok(&bob, "conversations.markAll", json!({})).await["marked"], expected);
+            let counts = fixture.ok(&bob, "conversations.counts", json!({ "channels": channels })).await;
+            let all = counts["channels"].as_array().unwrap();
+            assert_eq!(all.iter().filter(|one| one["unread_count"] != 0).count(), expected);
+            fixture.ok(&bob, "conversations.markAll", json!({})).await;
         }
     });
 }

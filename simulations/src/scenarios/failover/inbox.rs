@@ -1,7 +1,7 @@
 //! Checks the inboxes of the notifications scenario against the messages that were acknowledged.
 
-use super::super::device::login;
-use super::super::fixture::FailoverCluster;
+use super::device::login;
+use super::fixture::FailoverCluster;
 use actors_context::Context;
 use actors_notifications::inbox::{Activity, Inbox};
 use actors_store::StoreError;
