@@ -109,7 +109,12 @@ if (process.argv[2] === "--tests") {
   // The libraries are bundled too, because they hold state that each test needs afresh.
   const client = { ...options, outdir: "build/client", packages: "bundle", mainFields: ["module", "main"] };
   rmSync(client.outdir, { recursive: true, force: true });
-  await build({ entryPoints: ["client/test/*.test.ts", "client/test/modules.ts"], ...client });
+  // The highlighter imports the entry point, which no test may run.
+  await build({
+    entryPoints: ["client/test/*.test.ts", "client/test/modules.ts"],
+    ...client,
+    external: ["./highlight"],
+  });
 } else if (process.argv[2] === "--check") {
   const files = await bundle();
   const present = new Map(builtNames().map((name) => [name, readFileSync(`dist/${name}`, "utf8")]));

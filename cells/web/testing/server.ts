@@ -38,7 +38,9 @@ export class Server {
     const directory = mkdtempSync(join(tmpdir(), "waggle-web-"));
     const log = join(directory, "stderr.log");
     const args = [...command, "--listen", "127.0.0.1:0", "--data", join(directory, "data")];
-    const child = spawn(BINARY, args, { stdio: ["ignore", "pipe", openSync(log, "a")] });
+    // Tests post links to hosts that they do not run. The server must not fetch those.
+    const env = { ...process.env, WAGGLE_PREVIEWS__ENABLED: "false" };
+    const child = spawn(BINARY, args, { env, stdio: ["ignore", "pipe", openSync(log, "a")] });
     const line = await new Promise<string>((ready, failed) => {
       if (child.stdout) createInterface({ input: child.stdout }).once("line", ready);
       child.once("error", failed);

@@ -5,10 +5,18 @@ import { type ComponentChild, h } from "preact";
 import { Link } from "../text/inline";
 import { Markdown } from "../text/Markdown";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { BlockElement } from "./Element";
 import { array, type Json, object, objects, string, words } from "./json";
 import { RichText } from "./RichText";
 import { RemoteImage, Text } from "./Text";
+
+const TASK_STATES = new Map([
+  ["pending", t("pending")],
+  ["in_progress", t("in progress")],
+  ["complete", t("complete")],
+  ["error", t("error")],
+]);
 
 function Section({ block }: { block: Json }) {
   return (
@@ -26,7 +34,7 @@ function InputBlock({ block, error }: { block: Json; error: string }) {
   return (
     <div class="field">
       <strong>
-        <Text of={block.label} /> {block.optional ? <span class="muted">(optional)</span> : null}
+        <Text of={block.label} /> {block.optional ? <span class="muted">{t("(optional)")}</span> : null}
       </strong>
       <BlockElement element={object(block.element)} block={block} />
       {block.hint ? <small>{words(block.hint)}</small> : null}
@@ -45,7 +53,7 @@ function Task({ block }: { block: Json }) {
     <div class="block-task">
       <Icon of={icon} />
       <div>
-        <strong>{words(block.title)}</strong> <small class="muted">{string(block.status).replace("_", " ")}</small>
+        <strong>{words(block.title)}</strong> <small class="muted">{TASK_STATES.get(string(block.status))}</small>
         <RichText block={object(block.details)} />
         <RichText block={object(block.output)} />
       </div>
@@ -117,7 +125,7 @@ function Block({ block, error }: { block: Json; error: string }) {
         </div>
       );
     default:
-      return <small class="muted">This client cannot show this part of the message.</small>;
+      return <small class="muted">{t("This client cannot show this part of the message.")}</small>;
   }
 }
 

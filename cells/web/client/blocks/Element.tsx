@@ -4,6 +4,7 @@ import { Ellipsis } from "lucide";
 import { useContext, useId, useLayoutEffect, useState } from "preact/hooks";
 import { safeUrl } from "../text/markup";
 import { Button, IconButton } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { confirmThen, showMenu } from "../ui/overlay";
 import { type Json, object, objects, string, words } from "./json";
 import { Select, selectedKind } from "./Select";
@@ -30,9 +31,9 @@ interface ElementProps {
 function confirmed(element: Json, act: () => void): void {
   const { title, text, confirm, deny, style } = object(element.confirm);
   const look = style === "danger" ? "danger" : "primary";
-  const [yes, no] = [words(confirm) || "OK", words(deny) || "Cancel"];
+  const [yes, no] = [words(confirm) || t("OK"), words(deny) || t("Cancel")];
   if (element.confirm)
-    confirmThen({ title: words(title) || "Are you sure?", body: <Text of={text} />, yes, no, look }, act);
+    confirmThen({ title: words(title) || t("Are you sure?"), body: <Text of={text} />, yes, no, look }, act);
   else act();
 }
 
@@ -122,7 +123,7 @@ function Stateful({ element, block }: ElementProps) {
       store(current);
       if (isDispatched && field !== "value") dispatch(current);
     });
-  const props = { element, value, onChange, name: words(block.label) || words(element.placeholder) || "Choose" };
+  const props = { element, value, onChange, name: words(block.label) || words(element.placeholder) || t("Choose") };
   if (INPUTS.has(type)) return <Input {...props} onEnter={isDispatched ? () => dispatch(value) : undefined} />;
   if (type.endsWith("_select")) return <Select {...props} identity={{ ...ids, container: surface.container }} />;
   return <Toggles {...props} />;
@@ -152,11 +153,15 @@ export function BlockElement({ element, block }: ElementProps) {
     });
     const items = objects(element.options).map(item);
     return (
-      <IconButton icon={Ellipsis} label="More options" onClick={(event) => showMenu(event, "More options", items)} />
+      <IconButton
+        icon={Ellipsis}
+        label={t("More options")}
+        onClick={(event) => showMenu(event, t("More options"), items)}
+      />
     );
   }
   if (!INPUTS.has(type) && !/_select$|^checkboxes$|^radio_buttons$/.test(type)) {
-    return <small class="muted">This client cannot show this element.</small>;
+    return <small class="muted">{t("This client cannot show this element.")}</small>;
   }
   // A new initial value from the app replaces what a message shows. A modal keeps the user's input.
   const initial = block.type === "input" ? "" : JSON.stringify(element[`initial_${valueName(element)}`]);

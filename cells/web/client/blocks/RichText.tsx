@@ -1,58 +1,123 @@
 // The `rich_text` block.
 
-import { type ComponentChild, h } from "preact";
+import { type ComponentChild, h, type JSX } from "preact";
+import { autolinked, type Budget, newBudget } from "../text/autolink";
+import { CodeBlock } from "../text/CodeBlock";
 import { EmojiGlyph, Link, Reference } from "../text/inline";
-import { type Json, object, objects, string } from "./json";
+import { type ListItem, nestedLists, runs } from "../text/lists";
+import { isOnlyEmoji } from "../text/Mrkdwn";
+import { referenceText } from "../text/markup";
+import { type Json, object, string } from "./json";
 
-const STYLES = { code: "code", bold: "strong", italic: "em", strike: "s" };
-const INDENT_MAX = 6;
+const STYLES = { code: "code", bold: "strong", italic: "em", strike: "s", underline: "u" };
+/** A block with more sections and spans is shown as plain text. */
+const ELEMENTS_MAX = 4000;
 
-function content(element: Json): ComponentChild {
+const inside = ({ elements }: Json): Json[] => (Array.isArray(elements) ? elements.map(object) : []);
+const isList = (part: Json): boolean => part.type === "rich_text_list";
+const isQuoted = (part: Json): boolean => part.type === "rich_text_quote" || Boolean(part.border);
+const emojiName = ({ name, skin_tone }: Json): string =>
+  string(name) + (skin_tone ? `::skin-tone-${string(skin_tone)}` : "");
+
+/** Returns what markup has between `<` and `>` for a mention or a date. */
+function reference(element: Json): string | undefined {
   switch (element.type) {
-    case "link":
-      return <Link url={element.url}>{string(element.text) || string(element.url)}</Link>;
-    case "emoji":
-      return (
-        <EmojiGlyph
-          name={string(element.name) + (element.skin_tone ? `::skin-tone-${string(element.skin_tone)}` : "")}
-        />
-      );
     case "user":
-      return <Reference inside={`@${string(element.user_id)}`} />;
+      return `@${string(element.user_id)}`;
     case "channel":
-      return <Reference inside={`#${string(element.channel_id)}`} />;
+      return `#${string(element.channel_id)}`;
     case "usergroup":
-      return <Reference inside="!subteam|@group" />;
+      return `!subteam^${string(element.usergroup_id)}`;
     case "broadcast":
-      return <Reference inside={`!${string(element.range)}`} />;
+      return `!${string(element.range)}`;
     case "date":
-      return <Reference inside={`!date^${string(element.timestamp)}^|${string(element.fallback)}`} />;
+      return `!date^${string(element.timestamp)}^|${string(element.fallback)}`;
     default:
-      return string(element.text) || string(element.value);
+      return undefined;
   }
 }
 
-function spans(section: Json): ComponentChild[] {
-  return objects(section.elements).map((element) =>
+function plain(element: Json): string {
+  const target = reference(element);
+  if (target) return referenceText(target);
+  if (element.type === "emoji") return `:${emojiName(element)}:`;
+  return string(element.text) || string(element.url) || string(element.value);
+}
+
+const plainSection = (section: Json): string => inside(section).map(plain).join("");
+
+interface Scope extends Budget {
+  markup: string;
+}
+
+function content(element: Json, scope: Scope): ComponentChild {
+  const target = reference(element);
+  if (target) {
+    const label = element.type === "usergroup" && scope.markup.split(`<${target}|`, 2)[1]?.split(">", 1)[0];
+    return <Reference inside={label ? `${target}|${label}` : target} />;
+  }
+  if (element.type === "emoji") return <EmojiGlyph name={emojiName(element)} />;
+  if (element.url) return <Link url={element.url}>{plain(element)}</Link>;
+  return object(element.style).code ? plain(element) : autolinked(plain(element), scope);
+}
+
+function spans(section: Json, scope: Scope): ComponentChild[] {
+  return inside(section).map((element) =>
     Object.entries(STYLES)
       .filter(([style]) => object(element.style)[style])
-      .reduce<ComponentChild>((inner, [, tag]) => h(tag, null, inner), content(element)),
+      .reduce<ComponentChild>((inner, [, tag]) => h(tag, null, inner), content(element, scope)),
   );
 }
 
-function section(part: Json): ComponentChild {
-  if (part.type === "rich_text_preformatted") return <pre dir="ltr">{spans(part)}</pre>;
-  if (part.type === "rich_text_quote") return <blockquote dir="auto">{spans(part)}</blockquote>;
-  if (part.type !== "rich_text_list") return <p dir="auto">{spans(part)}</p>;
-  const style = { marginInlineStart: `${Math.max(0, Math.min(Number(part.indent) || 0, INDENT_MAX)) * 1.4}em` };
-  const items = objects(part.elements).map((item) => h("li", null, spans(item)));
-  return h(
-    part.style === "ordered" ? "ol" : "ul",
-    { dir: "auto", style, start: (Number(part.offset) || 0) + 1 },
-    items,
-  );
+function listItems(lists: Json[], scope: Scope): ListItem[] {
+  // The last number at each indent. A list without an offset continues it after a nested list.
+  const counts = new Map<number, number>();
+  return lists.flatMap((list) => {
+    const indent = Number(string(list.indent)) || 0;
+    const offset = Number(string(list.offset ?? counts.get(indent))) || 0;
+    const isOrdered = list.style === "ordered";
+    for (const other of counts.keys()) if (other >= indent) counts.delete(other);
+    if (isOrdered) counts.set(indent, offset + inside(list).length);
+    return inside(list).map((item, index) => ({
+      indent,
+      number: isOrdered ? offset + index + 1 : undefined,
+      content: spans(item, scope),
+    }));
+  });
 }
 
-export function RichText({ block }: { block: Json }) {
-  return <div class="prose">{objects(block.elements).map(section)}</div>;
+/** A quote takes its direction from its paragraphs only if they have no `dir` of their own. */
+function sections(parts: Json[], scope: Scope): ComponentChild[] {
+  return runs(parts, (first, part) => isList(first) && isList(part)).map((run) => {
+    const [part] = run;
+    if (isList(part)) return nestedLists(listItems(run, scope));
+    if (part.type !== "rich_text_preformatted")
+      return h("p", { dir: isQuoted(part) ? undefined : "auto" }, spans(part, scope));
+    return h(
+      CodeBlock,
+      { text: plainSection(part), language: string(part.language) },
+      spans(part, { ...scope, spans: 0 }),
+    );
+  });
+}
+
+/** `markup` is the message's text. It has the handles of user groups, which guests cannot look up. */
+export function RichText({ block, markup = "" }: { block: Json; markup?: string }): JSX.Element {
+  const parts = inside(block);
+  const lines = parts.flatMap((part) => (isList(part) ? inside(part) : [part]));
+  if (lines.reduce((count, line) => count + 1 + inside(line).length, parts.length) > ELEMENTS_MAX) {
+    return (
+      <div class="prose">
+        <p dir="auto">{lines.map(plainSection).join("\n")}</p>
+      </div>
+    );
+  }
+  const scope = { ...newBudget(), markup };
+  return (
+    <div class={`prose ${isOnlyEmoji(markup) && isOnlyEmoji(lines.map(plainSection).join("")) ? "only-emoji" : ""}`}>
+      {runs(parts, (first, part) => isQuoted(first) === isQuoted(part)).map((run) =>
+        isQuoted(run[0]) ? h("blockquote", { dir: "auto" }, sections(run, scope)) : sections(run, scope),
+      )}
+    </div>
+  );
 }

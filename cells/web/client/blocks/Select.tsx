@@ -8,6 +8,7 @@ import { activeUsers, displayName } from "../state/users";
 import { ranked, useChoices } from "../ui/choices";
 import { SearchField } from "../ui/controls";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { closeOverlay, Layer, show } from "../ui/overlay";
 import { useLoaded } from "../ui/states";
 import { array, type Json, object, objects, string, words } from "./json";
@@ -86,10 +87,10 @@ function Options({ element, name, value, identity, onChange, anchor }: SelectPro
   const { list, aria, onKey } = useChoices(name, choices, query);
   return (
     <Layer label={name} anchor={anchor} look="select-options">
-      <SearchField label="Type to search" onText={setQuery} onKeyDown={onKey} {...aria} />
+      <SearchField label={t("Type to search")} onText={setQuery} onKeyDown={onKey} {...aria} />
       {list ||
         (suggested.value ? (
-          <p class="note">{isTooShort ? "Type to see options." : "Nothing matches."}</p>
+          <p class="note">{isTooShort ? t("Type to see options.") : t("Nothing matches.")}</p>
         ) : (
           suggested.placeholder
         ))}
@@ -109,7 +110,7 @@ export function Select(props: SelectProps) {
       aria-label={text ? `${name}: ${text}` : name}
       onClick={(event) => show(<Options {...props} anchor={event.currentTarget} />)}
     >
-      <bdi class={text ? "grow" : "grow muted"}>{text || words(element.placeholder) || "Select"}</bdi>
+      <bdi class={text ? "grow" : "grow muted"}>{text || words(element.placeholder) || t("Select")}</bdi>
       <Icon of={ChevronDown} size={16} />
     </button>
   );

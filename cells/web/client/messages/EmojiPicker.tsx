@@ -4,12 +4,25 @@ import { load, save } from "../state/storage";
 import { EmojiGlyph } from "../text/inline";
 import { ranked } from "../ui/choices";
 import { SearchField } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { closeOverlay, Layer, moveFocus, show } from "../ui/overlay";
 
 const COLUMNS = 8;
 const RESULTS_MAX = 120;
 const FAVOURITES = ["+1", "white_check_mark", "eyes", "tada", "heart", "joy", "pray", "rocket"];
 const STEPS = { ArrowLeft: -1, ArrowRight: 1, ArrowUp: -COLUMNS, ArrowDown: COLUMNS };
+const CATEGORIES: Record<string, string> = {
+  Custom: t("Custom"),
+  "Smileys & Emotion": t("Smileys & Emotion"),
+  "People & Body": t("People & Body"),
+  "Animals & Nature": t("Animals & Nature"),
+  "Food & Drink": t("Food & Drink"),
+  "Travel & Places": t("Travel & Places"),
+  Activities: t("Activities"),
+  Objects: t("Objects"),
+  Symbols: t("Symbols"),
+  Flags: t("Flags"),
+};
 
 const recentNames = () => [...new Set([...(load<string[]>("emoji") ?? []), ...FAVOURITES])].slice(0, COLUMNS);
 
@@ -46,24 +59,27 @@ function EmojiPicker({ anchor, onPick }: { anchor: Element; onPick(name: string)
     </>
   );
   return (
-    <Layer label="Emoji" anchor={anchor}>
+    <Layer label={t("Emoji")} anchor={anchor}>
       {/* biome-ignore lint/a11y/noStaticElementInteractions: this moves the focus among the controls inside. */}
       <div class="emoji-picker" onKeyDown={onKeyDown}>
-        <SearchField label="Search emoji" onText={setQuery} />
+        <SearchField label={t("Search emoji")} onText={setQuery} />
         <div class="emoji-list">
           {!query &&
             grid(
-              "Frequently used",
+              t("Frequently used"),
               recentNames().flatMap((name) => findEmoji(name) ?? []),
             )}
-          {grid(query ? (shown.length ? "Results" : "No emoji matches") : category, shown)}
+          {grid(
+            query ? (shown.length ? t("Results") : t("No emoji matches")) : (CATEGORIES[category] ?? category),
+            shown,
+          )}
         </div>
         <div class="emoji-categories">
           {categories.map(({ name, category: title }) => (
             <button
               key={title}
               type="button"
-              aria-label={title}
+              aria-label={CATEGORIES[title] ?? title}
               aria-pressed={title === category}
               onClick={() => setCategory(title)}
             >

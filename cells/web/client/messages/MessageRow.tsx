@@ -4,22 +4,27 @@ import { Eye, Pin } from "lucide";
 import { useState } from "preact/hooks";
 import { RemoteImage } from "../blocks/Text";
 import { MessageEditor } from "../composer/MessageEditor";
+import { UserStatus } from "../navigation/UserStatus";
 import { showProfile } from "../screens/people";
 import { myId } from "../state/http";
 import type { Message } from "../state/message";
 import { isPinned } from "../state/pins";
 import { conversationPath, permalink } from "../state/router";
 import type { Timeline } from "../state/timeline";
+import { isMyUsergroup } from "../state/usergroups";
 import { displayName, user, withoutBidiControls } from "../state/users";
 import { EmojiGlyph } from "../text/inline";
 import { InlineMrkdwn } from "../text/Mrkdwn";
 import { safeImageUrl } from "../text/markup";
+import { mentionsOf } from "../text/messageText";
 import { dateAndTime, shortTime, timeOfDay } from "../ui/format";
 import { Icon } from "../ui/Icon";
+import { t } from "../ui/i18n";
 import { Avatar } from "./Avatar";
 import { editing, MessageActions } from "./actions";
 import { Reactions, SavedFlag, SendFailure, ThreadSummary } from "./footers";
 import { MessageBody } from "./MessageBody";
+import { linksElsewhere, PageCards } from "./Previews";
 
 interface MessageRowProps {
   timeline: Timeline;
@@ -31,11 +36,13 @@ interface MessageRowProps {
 }
 
 /** Only apps may post under another name or picture. Imported messages without an author have a name too. */
-const hasOwnIdentity = (message: Message) => !message.user || Boolean(user(message.user)?.is_bot);
+export const hasOwnIdentity = (message: Message) => !message.user || Boolean(user(message.user)?.is_bot);
 
 export function authorName(message: Message): string {
   return (hasOwnIdentity(message) && withoutBidiControls(message.username ?? "")) || displayName(message.user);
 }
+
+const mentionsMe = (message: Message): boolean => mentionsOf(message).some((id) => id === myId() || isMyUsergroup(id));
 
 function AuthorPicture({ message }: { message: Message }) {
   const { iconUrl, iconEmoji } = hasOwnIdentity(message) ? message : ({} as Partial<Message>);
@@ -50,7 +57,7 @@ function AuthorPicture({ message }: { message: Message }) {
 
 function Time({ timeline, message }: { timeline: Timeline; message: Message }) {
   const { us, kind, threadUs, failure } = message;
-  if (kind === "pending") return <span class="time">{failure ? "" : "Sending…"}</span>;
+  if (kind === "pending") return <span class="time">{failure ? "" : t("Sending…")}</span>;
   if (kind === "ephemeral") return <span class="time">{timeOfDay(us)}</span>;
   return (
     <a class="time" href={permalink(timeline.channel, us, threadUs)} title={dateAndTime(us)} tabIndex={-1}>
@@ -65,16 +72,17 @@ function Header({ timeline, message }: { timeline: Timeline; message: Message })
       <button type="button" class="author" onClick={(event) => showProfile(event, message.user)}>
         <bdi>{authorName(message)}</bdi>
       </button>
-      {hasOwnIdentity(message) && <span class="tag">App</span>}
+      <UserStatus id={message.user} />
+      {hasOwnIdentity(message) && <span class="tag">{t("App")}</span>}
       <Time timeline={timeline} message={message} />
       {message.kind === "ephemeral" && (
         <span class="flag">
-          <Icon of={Eye} size={13} /> Only visible to you
+          <Icon of={Eye} size={13} /> {t("Only visible to you")}
         </span>
       )}
       {isPinned(timeline.channel, message.us) && (
         <span class="flag pinned">
-          <Icon of={Pin} size={13} /> Pinned
+          <Icon of={Pin} size={13} /> {t("Pinned")}
         </span>
       )}
     </div>
@@ -86,7 +94,12 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
   const { us, kind } = message;
   // The actions exist only for the rows in use, which keeps long lists light.
   const [isHovered, setHovered] = useState(false);
-  const [hasFocus, setFocus] = useState(false);
+  const [hasFocus, setFocusNow] = useState(false);
+  // On a touch screen the actions take up room. The rows must not move before the tap has become a click.
+  const setFocus = (value: boolean): void => {
+    if (matchMedia("(hover: none)").matches) setTimeout(() => setFocusNow(value));
+    else setFocusNow(value);
+  };
   const isEditing = editing.value?.us === us && editing.value.timeline === timeline;
   if (kind === "system") {
     return (
@@ -99,7 +112,8 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
     );
   }
   const isHeaderless = isContinued && !isPinned(channel, us);
-  const looks = { continued: isHeaderless, target: isTarget, mentioning: message.text.includes(`<@${myId()}>`) };
+  const looks = { continued: isHeaderless, target: isTarget, mentioning: mentionsMe(message) };
+  const isOwn = canAct && kind === "plain" && message.user === myId();
   return (
     <article
       class={["message", kind, ...Object.entries(looks).flatMap(([name, is]) => (is ? name : []))].join(" ")}
@@ -125,15 +139,16 @@ export function MessageRow({ timeline, message, isContinued, isTarget, canAct }:
         {!isHeaderless && <Header timeline={timeline} message={message} />}
         {message.isBroadcast && !timeline.threadUs && (
           <a class="replied" href={conversationPath(channel, message.threadUs)}>
-            Replied to a thread
+            {t("Replied to a thread")}
           </a>
         )}
         {isEditing ? (
           <MessageEditor channel={channel} message={message} />
         ) : (
-          <MessageBody channel={channel} message={message} />
+          <MessageBody channel={channel} message={message} isOwn={isOwn} />
         )}
         <SavedFlag channel={channel} message={message} />
+        {linksElsewhere(message) && <PageCards channel={channel} us={us} isOwn={isOwn} />}
         <Reactions channel={channel} message={message} />
         {!timeline.threadUs && <ThreadSummary channel={channel} message={message} />}
         <SendFailure message={message} />

@@ -4,15 +4,16 @@ import { ensureConversation, isDirect } from "../state/conversations";
 import { web } from "../state/http";
 import { toTs } from "../state/message";
 import { Field, Form } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { closeOverlay, Dialog, toast } from "../ui/overlay";
 
 const NOTE_CHARS_MAX = 200;
 
 export const REPORT_KINDS = {
-  spam: "Spam",
-  abuse: "Abuse or harassment",
-  inappropriate: "Inappropriate content",
-  other: "Something else",
+  spam: t("Spam"),
+  abuse: t("Abuse or harassment"),
+  inappropriate: t("Inappropriate content"),
+  other: t("Something else"),
 };
 
 export function ReportDialog({ channel, us }: { channel: string; us: number }) {
@@ -20,13 +21,13 @@ export function ReportDialog({ channel, us }: { channel: string; us: number }) {
   const send = async ({ kind, note }: Record<string, string>) => {
     await web("admin/message.report", { channel, ts: toTs(us), kind, note: note || undefined });
     closeOverlay();
-    toast("The message is reported.");
+    toast(t("The message is reported."));
   };
   return (
-    <Dialog label="Report message">
-      <Form submit="Report" onSubmit={send}>
+    <Dialog label={t("Report message")}>
+      <Form submit={t("Report")} onSubmit={send}>
         <fieldset>
-          <legend>What is wrong with it?</legend>
+          <legend>{t("What is wrong with it?")}</legend>
           {Object.entries(REPORT_KINDS).map(([kind, label]) => (
             <label key={kind} class="toggle">
               <input type="radio" name="kind" value={kind} required /> {label}
@@ -34,15 +35,15 @@ export function ReportDialog({ channel, us }: { channel: string; us: number }) {
           ))}
         </fieldset>
         <Field
-          label="Note (optional)"
+          label={t("Note (optional)")}
           name="note"
           maxLength={NOTE_CHARS_MAX}
           autocomplete="off"
-          hint="The administrators see your name, the author’s name and this note."
+          hint={t("The administrators see your name, the author’s name and this note.")}
         />
         {(isDirect(where) || where.info?.is_private) && (
           <p class="callout">
-            Administrators outside this private conversation cannot read the message. Describe it in the note.
+            {t("Administrators outside this private conversation cannot read the message. Describe it in the note.")}
           </p>
         )}
       </Form>

@@ -2,7 +2,20 @@
 
 import { signal } from "@preact/signals";
 import type { LogEvent } from "@waggle/client";
-import { Copy, Ellipsis, FileX, Flag, Link, MessageSquareText, Pencil, Pin, SmilePlus, Trash, Zap } from "lucide";
+import {
+  Copy,
+  Ellipsis,
+  FileX,
+  Flag,
+  Forward,
+  Link,
+  MessageSquareText,
+  Pencil,
+  Pin,
+  SmilePlus,
+  Trash,
+  Zap,
+} from "lucide";
 import { inboxItems } from "../inbox/menu";
 import { shortcuts } from "../state/apps";
 import { client } from "../state/connection";
@@ -16,8 +29,10 @@ import { type Timeline, timelinesOf } from "../state/timeline";
 import { withoutBidiControls } from "../state/users";
 import { plainText } from "../text/markup";
 import { IconButton } from "../ui/controls";
+import { t } from "../ui/i18n";
 import { confirmThen, copy, type MenuItem, reporting, show, showMenu } from "../ui/overlay";
 import { pickEmoji } from "./EmojiPicker";
+import { ForwardDialog } from "./Forward";
 import { ReportDialog } from "./Report";
 
 const QUICK_REACTIONS = { "+1": "👍", white_check_mark: "✅", eyes: "👀" };
@@ -38,9 +53,9 @@ function applyUnlessMember(channel: string, body: Partial<LogEvent>): void {
 
 export function confirmDelete(channel: string, targetUs: number): void {
   const question = {
-    title: "Delete message?",
-    body: "It will be removed for everyone. This cannot be undone.",
-    yes: "Delete",
+    title: t("Delete message?"),
+    body: t("It will be removed for everyone. This cannot be undone."),
+    yes: t("Delete"),
   };
   const apply = () => applyUnlessMember(channel, { deleted: { targetUs: String(targetUs) } });
   confirmThen(question, () => reporting(client().send("delete", { channel, targetUs }).then(apply)));
@@ -50,11 +65,11 @@ export const canEdit = (message: Message) =>
   message.kind === "plain" && message.user === myId() && isInEditWindow(message.us);
 
 function fileDeletion(channel: string, us: number, { id, name }: FileInfo): MenuItem {
-  const label = `Delete ${withoutBidiControls(name)}`;
-  const body = "The file will be removed wherever it is shared. This cannot be undone.";
+  const label = t("Delete {name}", { name: withoutBidiControls(name) });
+  const body = t("The file will be removed wherever it is shared. This cannot be undone.");
   const apply = () => applyUnlessMember(channel, { itemDropped: { kind: "ITEM_KIND_SHARED_FILE", id: `${id}:${us}` } });
   const act = () =>
-    confirmThen({ title: `${label}?`, body, yes: "Delete" }, () =>
+    confirmThen({ title: t("Delete {name}?", { name: withoutBidiControls(name) }), body, yes: t("Delete") }, () =>
       reporting(api("files.delete", { file: id }).then(apply)),
     );
   return { label, icon: FileX, isDanger: true, act };
@@ -64,9 +79,9 @@ function moderationItems(channel: string, { us, user, files = [] }: Message, can
   const isMine = user === myId();
   const canDelete = isAdmin.value || (isMine && canAct);
   return [
-    !isMine && { label: "Report message", icon: Flag, act: () => show(<ReportDialog channel={channel} us={us} />) },
+    !isMine && { label: t("Report message"), icon: Flag, act: () => show(<ReportDialog channel={channel} us={us} />) },
     ...files.filter(({ path }) => canDelete && path).map((file) => fileDeletion(channel, us, file)),
-    canDelete && { label: "Delete message", icon: Trash, isDanger: true, act: () => confirmDelete(channel, us) },
+    canDelete && { label: t("Delete message"), icon: Trash, isDanger: true, act: () => confirmDelete(channel, us) },
   ];
 }
 
@@ -86,14 +101,14 @@ function showMore(event: Event, { timeline, message, canAct }: ActionsProps): vo
   const edit = () => {
     editing.value = { timeline, us };
   };
-  showMenu(event, "Message actions", [
-    canAct && canEdit(message) && { label: "Edit message", icon: Pencil, act: edit },
-    { label: "Copy link", icon: Link, act: () => copy(link, "Link copied") },
-    { label: "Copy text", icon: Copy, act: () => copy(plainText(message.text), "Text copied") },
+  showMenu(event, t("Message actions"), [
+    canAct && canEdit(message) && { label: t("Edit message"), icon: Pencil, act: edit },
+    { label: t("Copy link"), icon: Link, act: () => copy(link, t("Link copied")) },
+    { label: t("Copy text"), icon: Copy, act: () => copy(plainText(message.text), t("Text copied")) },
     ...inboxItems(timeline, message),
     canAct &&
       mayPost(ensureConversation(channel)) && {
-        label: pinned ? "Unpin" : "Pin to conversation",
+        label: pinned ? t("Unpin") : t("Pin to conversation"),
         icon: Pin,
         act: () => reporting(api(pinned ? "pins.remove" : "pins.add", { channel, timestamp: toTs(us) })),
       },
@@ -112,9 +127,22 @@ export function MessageActions(props: ActionsProps) {
   const react = (name: string) => toggleReaction(channel, message, name);
   const reply = () => navigate(conversationPath(channel, message.threadUs ?? message.us));
   const more = (
-    <IconButton icon={Ellipsis} data-key="." label="More actions" onClick={(event) => showMore(event, props)} />
+    <IconButton icon={Ellipsis} data-key="." label={t("More actions")} onClick={(event) => showMore(event, props)} />
   );
-  if (!canAct) return <div class="message-actions">{more}</div>;
+  const forward = (
+    <IconButton
+      icon={Forward}
+      label={t("Forward message")}
+      onClick={() => show(<ForwardDialog channel={channel} message={message} />)}
+    />
+  );
+  if (!canAct)
+    return (
+      <div class="message-actions">
+        {forward}
+        {more}
+      </div>
+    );
   return (
     <div class="message-actions">
       {Object.entries(timeline.threadUs ? {} : QUICK_REACTIONS).map(([name, char]) => (
@@ -122,14 +150,20 @@ export function MessageActions(props: ActionsProps) {
           key={name}
           type="button"
           class="icon-button emoji"
-          aria-label={`React with ${name}`}
+          aria-label={t("React with {name}", { name })}
           onClick={() => react(name)}
         >
           {char}
         </button>
       ))}
-      <IconButton icon={SmilePlus} data-key="r" label="Add reaction" onClick={(event) => pickEmoji(event, react)} />
-      {!timeline.threadUs && <IconButton icon={MessageSquareText} label="Reply in thread" onClick={reply} />}
+      <IconButton
+        icon={SmilePlus}
+        data-key="r"
+        label={t("Add reaction")}
+        onClick={(event) => pickEmoji(event, react)}
+      />
+      {!timeline.threadUs && <IconButton icon={MessageSquareText} label={t("Reply in thread")} onClick={reply} />}
+      {forward}
       {more}
     </div>
   );

@@ -28,6 +28,7 @@ import { discardPending, restorePending } from "./pending";
 import { isPinned, loadPins, pins } from "./pins";
 import { applyToPrefs, applyToZone, loadPrefs } from "./prefs";
 import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from "./presence";
+import { applyToPreviews } from "./previews";
 import { renewPush } from "./push";
 import { ensureSettings, refreshSettings } from "./rights";
 import { applyToScheduled, ensureScheduled } from "./scheduled";
@@ -147,6 +148,7 @@ export async function start(): Promise<void> {
     else if (channel.startsWith("ws:")) workspaceEvent(event);
     else conversationEvent(channel, event);
   });
+  client.on("event", applyToPreviews);
   client.on("reset", reset);
   client.on("profiles", addPushedUsers);
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));

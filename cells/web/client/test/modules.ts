@@ -1,6 +1,7 @@
 // The code under test. It is bundled on its own, so that each page of a test can load it with fresh state.
 
 export { h, render } from "preact";
+export * from "../blocks/RichText";
 export * from "../composer/content";
 export * from "../composer/lines";
 export { fromDocument, toDocument } from "../composer/rich/schema";

@@ -12,18 +12,19 @@ function outline(node: ComponentChildren): string {
   const { type, props } = node as VNode<Record<string, string | undefined>>;
   if (typeof type === "function") return outline((type as (props: object) => ComponentChildren)(props));
   assert.equal(props.dangerouslySetInnerHTML, undefined);
-  const [url, inside] = [props.href ?? props.src, outline(props.children)];
+  if (props.class?.includes("icon-button")) return "";
+  const [url, inside] = [props.href ?? props.src ?? props.value, outline(props.children)];
   if (type === "a" && props.target) assert.equal(props.rel, "noopener noreferrer");
   if (["div", "p", "bdi", "span"].includes(type) && !/mention|only-emoji/.test(props.class ?? "")) return inside;
   const classes = props.class?.match(/\b(mention|me|only-emoji)\b/g) ?? [];
   return `${[type, ...classes].join(".")}${url ? `[${url}]` : ""}(${inside})`;
 }
 
-function rendered({ app }: Page, text: string, format: "Mrkdwn" | "Markdown" = "Mrkdwn"): string {
+function rendered({ app }: Page, text: string, format: "Mrkdwn" | "Markdown" | "RichText" = "Mrkdwn"): string {
   let result = "";
   // Hooks work only during a rendering. This one creates no element, so it needs no document.
   const Describe = (): null => {
-    result = outline(app.h(app[format], { text }));
+    result = outline(format === "RichText" ? app.h(app.RichText, JSON.parse(text)) : app.h(app[format], { text }));
     return null;
   };
   app.render(app.h(Describe, null), {} as Element);
@@ -61,6 +62,53 @@ testCases("mrkdwn code and quotes", rendered, [
   ["before\n```\n*a*\n  <https://a.test>\n```\nafter", "beforepre(*a*\n  https://a.test)after"],
   ["&gt; one\n&gt; *two*\nthree", "blockquote(one\nstrong(two))three"],
   ["1 &gt; 0", "1 > 0"],
+]);
+
+testCases("mrkdwn lists", rendered, [
+  ["to do\n- *a*\n* b\n• c\ndone", "to doul(li(strong(a))li(b)li(c))done"],
+  ["3. a\n  - b\n    1) c\n7. d\n- e", "ol(li[3](aul(li(bol(li[1](c)))))li[7](d))ul(li(e))"],
+  ["&gt; a\n&gt; - b", "blockquote(aul(li(b)))"],
+  ["-1 degrees\n--force\n1.5 litres\n2024. A year\n- "],
+  ["```ls\n- a```", "pre(ls\n- a)"],
+]);
+
+testCases("addresses and emoticons", rendered, [
+  ["(www.a.test/_b_/c?d&amp;e).", "(a[https://www.a.test/_b_/c?d&e](www.a.test/_b_/c?d&e))."],
+  ["*Www.a.test*", "strong(a[https://www.a.test/](Www.a.test))"],
+  ["to o'b_c+d@www.a.test.", "to a[mailto:o'b_c+d@www.a.test](o'b_c+d@www.a.test)."],
+  ["awww.nice www... /var/www.old git@a.b.test:c/d icon@2x.png preact@10.2.1 @ada@a.test"],
+  [":) fine ;-) (yes :D) :'(", "🙂 fine 😉 (yes 😄) 😢"],
+  ["f(a:) C:/ :Done :/path a[1:)"],
+  ["`:) www.a.test a@a.test`", "code(:) www.a.test a@a.test)"],
+]);
+
+const part = (type: string, text: string, more = {}) => ({
+  type: `rich_text_${type}`,
+  elements: [{ type: "text", text }],
+  ...more,
+});
+const item = (style: string, text: string, more = {}) => ({
+  type: "rich_text_list",
+  style,
+  elements: [part("section", text)],
+  ...more,
+});
+const rich = (elements: object[], markup = "") => JSON.stringify({ block: { elements }, markup });
+
+testCases("rich text", (page, text) => rendered(page, text, "RichText"), [
+  [
+    rich([item("ordered", "a"), item("bullet", "b", { indent: 1 }), item("ordered", "c")]),
+    "ol(li[1](aul(li(b)))li[2](c))",
+  ],
+  [
+    rich([part("quote", "a"), item("ordered", "b", { border: 1, offset: 4 }), part("section", "c")]),
+    "blockquote(aol(li[5](b)))c",
+  ],
+  [rich([part("section", "*a* <!here> &amp; :)"), part("preformatted", ":)")]), "*a* <!here> &amp; 🙂pre(:))"],
+  [rich([{ elements: [{ type: "usergroup", usergroup_id: "S1" }] }], "<!subteam^S1|@ops>"), "bdi.mention(@ops)"],
+  [rich([{ elements: [{ type: "emoji", name: "tada" }] }], ":tada:"), "div.only-emoji(🎉)"],
+  [rich(Array(300).fill(item("bullet", "a"))), `ul(${"li(a)".repeat(300)})`],
+  [rich(Array(3000).fill(item("bullet", "a"))), "a\n".repeat(3000).trim()],
 ]);
 
 testCases("mentions", rendered, [

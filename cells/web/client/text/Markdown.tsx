@@ -3,8 +3,9 @@
 import { Lexer, type MarkedToken, type Token, type Tokens } from "marked";
 import { type ComponentChild, h } from "preact";
 import { useMemo } from "preact/hooks";
+import { CodeBlock } from "./CodeBlock";
 import { Link, Reference } from "./inline";
-import { CodeBlock, WithEmoji } from "./Mrkdwn";
+import { WithEmoji } from "./Mrkdwn";
 import { unescaped } from "./markup";
 
 /** Longer texts, and those with more markers, stay plain, because the lexer's time can grow quadratically. */
@@ -50,7 +51,7 @@ function one(token: MarkedToken): ComponentChild {
     case "br":
       return h(token.type, null);
     case "code":
-      return <CodeBlock text={token.text} />;
+      return <CodeBlock text={token.text} language={token.lang} />;
     case "codespan":
       return <code>{token.text}</code>;
     case "list":

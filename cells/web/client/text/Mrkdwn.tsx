@@ -1,12 +1,16 @@
 // Slack's mrkdwn as elements. Text only ever becomes text nodes.
 
 import { type ComponentChild, h } from "preact";
-import { EmojiGlyph, Link, Reference } from "./inline";
-import { BARE_URL, plainText, unescaped } from "./markup";
+import { WEB_ADDRESS } from "./addresses";
+import { autolinked, type Budget, newBudget } from "./autolink";
+import { CodeBlock, fencedCode } from "./CodeBlock";
+import { EmojiGlyph, Reference } from "./inline";
+import { nestedLists, runs } from "./lists";
+import { plainText, unescaped } from "./markup";
 
 const NESTING_MAX = 3;
-/** The formatted spans of one text. The rest stays plain, which bounds the elements that a message can create. */
-const SPANS_MAX = 1500;
+const QUOTE = /^(?:&gt;|>) ?/;
+const LIST_ITEM = /^([ \t]{0,40})(?:[-*•◦▪]\ufe0e?|(\d{1,3})[.)]) +(?=\S)/;
 const STYLES: Record<string, string> = { "*": "strong", _: "em", "~": "s" };
 
 /** Letters and digits, roughly. Unicode's exact classes would make the patterns slow to compile at start-up. */
@@ -18,7 +22,7 @@ const styled = (mark: string) =>
   String.raw`(?<!${WORD})[${mark}](?!\s)` +
   String.raw`(?:<[^<>\n]*>|[^<\n${mark}]|(?<=${WORD})[${mark}](?=${WORD}))+(?<!\s)[${mark}](?!${WORD})`;
 const SPAN = new RegExp(
-  ["`[^`\\n]+`", "<[^<>\\n]+>", BARE_URL.source, `(?<!\\d)${EMOJI}`, ...Object.keys(STYLES).map(styled)].join("|"),
+  ["`[^`\\n]+`", "<[^<>\\n]+>", WEB_ADDRESS, `(?<!\\d)${EMOJI}`, ...Object.keys(STYLES).map(styled)].join("|"),
   "g",
 );
 const EMOJI_NAMES = new RegExp(`(${EMOJI})`);
@@ -27,9 +31,7 @@ const ONLY_EMOJI = new RegExp(
   "u",
 );
 
-interface Budget {
-  spans: number;
-}
+export const isOnlyEmoji = (text: string): boolean => text.length < 400 && /^\W/.test(text) && ONLY_EMOJI.test(text);
 
 function span(source: string, depth: number, budget: Budget): ComponentChild {
   const [mark, inside] = [source.charAt(0), source.slice(1, -1)];
@@ -38,7 +40,7 @@ function span(source: string, depth: number, budget: Budget): ComponentChild {
   if (mark === "`") return <code>{plainText(inside)}</code>;
   if (mark === "<") return <Reference inside={inside} />;
   if (mark === ":") return <EmojiGlyph name={inside} />;
-  return <Link url={unescaped(source)}>{unescaped(source)}</Link>;
+  return autolinked(unescaped(source), budget);
 }
 
 function inline(text: string, depth: number, budget: Budget): ComponentChild[] {
@@ -46,38 +48,57 @@ function inline(text: string, depth: number, budget: Budget): ComponentChild[] {
   let end = 0;
   for (const match of depth > NESTING_MAX ? [] : text.matchAll(SPAN)) {
     if (budget.spans-- <= 0) break;
-    parts.push(unescaped(text.slice(end, match.index)), span(match[0], depth, budget));
+    parts.push(autolinked(unescaped(text.slice(end, match.index)), budget), span(match[0], depth, budget));
     end = match.index + match[0].length;
   }
-  return [...parts, unescaped(text.slice(end))];
+  return [...parts, autolinked(unescaped(text.slice(end)), budget)];
 }
 
-export function CodeBlock({ text }: { text: string }) {
-  return <pre dir="ltr">{text.replace(/^\n|\n$/g, "")}</pre>;
+/** Renders paragraphs and lists. A quote takes its direction from paragraphs that have no `dir`. */
+function paragraphs(lines: string[], budget: Budget, dir?: "auto"): ComponentChild[] {
+  const marked = lines.map((line) => ({
+    line,
+    marker: LIST_ITEM.test(line) && budget.spans-- > 0 && line.match(LIST_ITEM),
+  }));
+  return runs(marked, (first, next) => !first.marker === !next.marker).map((run) => {
+    if (!run[0].marker) {
+      const text = run
+        .map(({ line }) => line)
+        .join("\n")
+        .replace(/^\n|\n$/g, "");
+      return text && h("p", { dir }, inline(text, 0, budget));
+    }
+    const items = run.map(({ line, marker }) => {
+      const [start = "", indent = "", number] = marker || [];
+      const content = inline(line.slice(start.length), 0, budget);
+      return { indent: indent.length, number: number ? Number(number) : undefined, content };
+    });
+    return nestedLists(items);
+  });
 }
 
-/** Renders the paragraphs and quotes between code blocks. */
+/** Renders the text between code blocks. */
 function prose(text: string, budget: Budget): ComponentChild[] {
-  return text.split(/((?:^(?:&gt;|>).*\n?)+)/m).map((part, index) => {
-    const trimmed = part.replace(/^\n|\n$/g, "");
-    if (index % 2 === 0) return trimmed && <p dir="auto">{inline(trimmed, 0, budget)}</p>;
-    return h("blockquote", { dir: "auto" }, inline(trimmed.replace(/^(?:&gt;|>) ?/gm, ""), 0, budget));
+  return runs(text.split("\n"), (first, line) => QUOTE.test(first) === QUOTE.test(line)).map((lines) => {
+    if (!QUOTE.test(lines[0])) return paragraphs(lines, budget, "auto");
+    const quoted = lines.map((line) => line.replace(QUOTE, ""));
+    return h("blockquote", { dir: "auto" }, paragraphs(quoted, budget));
   });
 }
 
 export function Mrkdwn({ text }: { text: string }) {
-  const budget = { spans: SPANS_MAX };
+  const budget = newBudget();
   const parts = text.split(/```([\s\S]+?)```/);
   return (
-    <div class={`prose ${text.length < 400 && !/^\w/.test(text) && ONLY_EMOJI.test(text) ? "only-emoji" : ""}`}>
-      {parts.map((part, index) => (index % 2 ? h(CodeBlock, { text: plainText(part) }) : prose(part, budget)))}
+    <div class={`prose ${isOnlyEmoji(text) ? "only-emoji" : ""}`}>
+      {parts.map((part, index) => (index % 2 ? h(CodeBlock, fencedCode(plainText(part))) : prose(part, budget)))}
     </div>
   );
 }
 
 /** Renders mrkdwn within a line. */
 export function InlineMrkdwn({ text }: { text: string }) {
-  return <>{inline(text, 0, { spans: SPANS_MAX })}</>;
+  return <>{inline(text, 0, newBudget())}</>;
 }
 
 /** Renders text in which only emoji names have a meaning. */

@@ -5,6 +5,7 @@ import { showProfile } from "../screens/people";
 import { findEmoji } from "../state/emoji";
 import { myId } from "../state/http";
 import { conversationPath } from "../state/router";
+import { isMyUsergroup, usergroup } from "../state/usergroups";
 import { withoutBidiControls } from "../state/users";
 import { dateAndTime } from "../ui/format";
 import { referenceText, safeImageUrl, safeUrl, splitReference, unescaped } from "./markup";
@@ -51,6 +52,14 @@ export function Reference({ inside }: { inside: string }) {
       <a class="mention" href={conversationPath(id)}>
         <bdi>{text}</bdi>
       </a>
+    );
+  }
+  if (target.startsWith("!subteam^")) {
+    const group = target.slice("!subteam^".length);
+    return (
+      <bdi class={`mention ${isMyUsergroup(group) ? "me" : ""}`} title={usergroup(group)?.name}>
+        {text}
+      </bdi>
     );
   }
   if (target.startsWith("!")) return <bdi class="mention me">{text}</bdi>;

@@ -1,0 +1,35 @@
+// Nests list items. Both markup and `rich_text` give them as a flat sequence with indents.
+
+import { type ComponentChild, h } from "preact";
+
+const DEPTH_MAX = 8;
+
+export interface ListItem {
+  indent: number;
+  /** Absent in a bulleted list. */
+  number?: number;
+  content: ComponentChild;
+}
+
+/** Splits a sequence into runs. An entry joins the current run if it `belongs` to the run's first entry. */
+export function runs<T>(entries: T[], belongs: (first: T, entry: T) => boolean): [T, ...T[]][] {
+  const all: [T, ...T[]][] = [];
+  for (const entry of entries) {
+    const run = all.at(-1);
+    if (run && belongs(run[0], entry)) run.push(entry);
+    else all.push([entry]);
+  }
+  return all;
+}
+
+export function nestedLists(items: ListItem[], depth = 0): ComponentChild[] {
+  const tag = (item: ListItem): string => (item.number === undefined ? "ul" : "ol");
+  const trees = runs(items, (parent, item) => depth < DEPTH_MAX && item.indent > parent.indent);
+  return runs(trees, ([first], [item]) => tag(first) === tag(item)).map((list) =>
+    h(
+      tag(list[0][0]),
+      { dir: depth ? undefined : "auto" },
+      list.map(([item, ...inner]) => h("li", { value: item.number }, item.content, nestedLists(inner, depth + 1))),
+    ),
+  );
+}
