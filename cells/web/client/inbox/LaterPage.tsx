@@ -3,6 +3,7 @@
 import { AlarmClock, Bookmark, BookmarkX, Check, Plus, Trash } from "lucide";
 import type { JSX } from "preact";
 import { MessageBody } from "../messages/MessageBody";
+import { LinkedMessages } from "../messages/Previews";
 import type { Listing } from "../navigation/Paged";
 import { useNow } from "../state/clock";
 import { conversation, refreshConversation } from "../state/conversations";
@@ -87,6 +88,7 @@ async function loadReminders(isComplete: boolean, cursor?: string): Promise<List
 function ReminderCard({ id, text, time, recurring, complete_ts, channel }: Reminder): JSX.Element {
   const isOpen = !recurring && !complete_ts;
   const isDue = useNow(time * 1000) >= time * 1000 && isOpen;
+  const isOnlyLink = /^<\/archives\/\w+\/p\d+[^\s|>]*>$/.test(text.replace(location.origin, ""));
   const call = (method: string): void => reporting(api(method, { reminder: id }));
   const actions = (
     <>
@@ -105,7 +107,11 @@ function ReminderCard({ id, text, time, recurring, complete_ts, channel }: Remin
   return (
     <Card title={dateAndTime(time * 1e6)} detail={detail} news={isDue && t("Due")} actions={actions}>
       <div class="card-text">
-        <MessageBody channel={channel ?? ""} message={{ us: 0, user: "", kind: "plain", text }} />
+        {isOnlyLink ? (
+          <LinkedMessages text={text} />
+        ) : (
+          <MessageBody channel={channel ?? ""} message={{ us: 0, user: "", kind: "plain", text }} />
+        )}
       </div>
     </Card>
   );

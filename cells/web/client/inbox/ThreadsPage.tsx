@@ -2,7 +2,7 @@
 
 import { BellOff, Check, CheckCheck, MessagesSquare } from "lucide";
 import { Fragment, type JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { Composer } from "../composer/Composer";
 import type { Listing } from "../navigation/Paged";
 import { conversation } from "../state/conversations";
@@ -36,12 +36,14 @@ interface Thread {
 }
 
 function ReplyBox({ timeline }: { timeline: Timeline }): JSX.Element | null {
-  const [isOpen, setOpen] = useState(false);
+  const [card, setCard] = useState<Element | null>(null);
+  // On a touch screen, the message box does not take the focus by itself.
+  useLayoutEffect(() => card?.querySelector<HTMLElement>(".composer .message-input")?.focus(), [card]);
   const of = conversation(timeline.channel);
   if (!of || !canWrite(of.id) || !mayPost(of, true)) return null;
-  if (isOpen) return <Composer timeline={timeline} label={t("Reply")} canBroadcast={mayPost(of)} />;
+  if (card) return <Composer timeline={timeline} label={t("Reply")} canBroadcast={mayPost(of)} />;
   return (
-    <button type="button" class="reply-opener" onClick={() => setOpen(true)}>
+    <button type="button" class="reply-opener" onClick={(event) => setCard(event.currentTarget.parentElement)}>
       {t("Reply…")}
     </button>
   );

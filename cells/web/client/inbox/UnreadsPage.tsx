@@ -18,7 +18,7 @@ import { threadsBadge } from "../state/inbox";
 import { conversationPath } from "../state/router";
 import { attention, listedConversations } from "../state/sidebar";
 import { timeline } from "../state/timeline";
-import { Button } from "../ui/controls";
+import { Button, IconButton } from "../ui/controls";
 import { dayName } from "../ui/format";
 import { t, tn } from "../ui/i18n";
 import { reporting } from "../ui/overlay";
@@ -57,11 +57,7 @@ function UnreadCard({ of }: { of: Conversation }): JSX.Element {
       href={href}
       detail={first && dayName(first.us)}
       news={tn("{count} new message", "{count} new messages", count)}
-      actions={
-        <Button look="small" icon={Check} onClick={read}>
-          {t("Mark as read")}
-        </Button>
-      }
+      actions={<IconButton icon={Check} label={t("Mark as read")} onClick={read} />}
     >
       {!isReady && (list.error ? <Failure error={list.error} retry={() => list.open()} /> : <Skeleton />)}
       {isReady && count > rows.length && (

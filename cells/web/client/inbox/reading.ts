@@ -56,7 +56,8 @@ export function useThreadReading(of: Conversation, list: Timeline): Reading {
   if (isKept) markedUs.current = threadUs;
   const mark = (): void => {
     const newest = list.messages.findLast(({ kind }) => kind === "plain");
-    if (!newest || newest.us <= markedUs.current || !of.isMember) return;
+    // The effect of an earlier rendering may call this after "Mark unread".
+    if (!newest || newest.us <= markedUs.current || keptUnreadThread.peek() || !of.isMember) return;
     markedUs.current = newest.us;
     markThread(of.id, threadUs, newest.us);
   };

@@ -1,6 +1,6 @@
 // The scrolling list of a conversation or thread. Only the rows near the viewport are in the document.
 
-import { ArrowDown, Check } from "lucide";
+import { ArrowDown } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
 import { Receipts } from "../inbox/Receipts";
@@ -158,6 +158,14 @@ function LoadedList(props: ListProps) {
   const isAway = !isAtEnd && (timeline.hasNewer || (virtualizer.range?.endIndex ?? Infinity) < rows.length - 1);
   return (
     <div class={`message-list ${timeline.threadUs ? "" : "from-end"}`}>
+      {props.onMarkRead && (
+        <p class="kept-unread">
+          {t("Marked as unread")}
+          <button type="button" class="text-button" onClick={props.onMarkRead}>
+            {t("Mark as read")}
+          </button>
+        </p>
+      )}
       <section
         ref={scroller}
         // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrolling region must be reachable by keyboard.
@@ -180,11 +188,6 @@ function LoadedList(props: ListProps) {
           ))}
         </div>
       </section>
-      {props.onMarkRead && (
-        <Button look="floating at-top" icon={Check} onClick={props.onMarkRead}>
-          {t("Mark as read")}
-        </Button>
-      )}
       {timeline.error ? (
         <RetryButton timeline={timeline} />
       ) : (

@@ -145,7 +145,7 @@ export function useRowFocus(
     const [list, article, step] = [event.currentTarget as HTMLElement, articleOf(event), STEPS[event.key]];
     if (!step || !(article || (event.target === list && !event.altKey))) return false;
     event.preventDefault();
-    if (step === Infinity && timeline.hasNewer) {
+    if (step === Infinity && timeline.hasNewer && !timeline.threadUs) {
       awaitedEnd = timeline;
       void timeline.open();
     } else if (article) moveTo(rowIndex(article) + step);

@@ -38,6 +38,8 @@ interface Mark {
   channel: string;
   threadUs: number;
   us: number;
+  /** Whether the user is moving the mark back. */
+  isBackwards?: boolean;
 }
 
 /** The marks that the server has not confirmed. They wait through an offline period. */
@@ -57,8 +59,8 @@ export const sendThreadMarks = refresher(async () => {
   }
 });
 
-export function markThread(channel: string, threadUs: number, us: number): void {
-  if (unsentMarks.size < THREADS_MAX) unsentMarks.set(keyOf(channel, threadUs), { channel, threadUs, us });
+export function markThread(channel: string, threadUs: number, us: number, isBackwards = false): void {
+  if (unsentMarks.size < THREADS_MAX) unsentMarks.set(keyOf(channel, threadUs), { channel, threadUs, us, isBackwards });
   sendThreadMarks();
 }
 
@@ -67,7 +69,7 @@ export async function markThreadUnread(channel: string, threadUs: number, us: nu
   if (!(await loadFollowing(channel, threadUs))) await follow(channel, threadUs, true);
   const mark = { channel, threadUs, us: Math.max(threadUs, us - 1) };
   if (route.peek().threadUs === threadUs) keptUnreadThread.value = mark;
-  markThread(channel, threadUs, mark.us);
+  markThread(channel, threadUs, mark.us, true);
 }
 
 /** An item of the user's log. The start of its id says what it records. */
@@ -88,5 +90,5 @@ export function applyToThreads({ itemKept }: LogEvent): void {
   else if (step === "THREAD_STEP_LEFT") setFollowing(channel, Number(threadUs), false);
   // A mark that has waited must not undo another device's later one.
   const isOvertaken = itemKept.id.startsWith("read:") && Number(readUs) > (unsentMarks.get(key)?.us ?? Infinity);
-  if (isOvertaken && keptUnreadThread.peek()?.threadUs !== Number(threadUs)) unsentMarks.delete(key);
+  if (isOvertaken && !unsentMarks.get(key)?.isBackwards) unsentMarks.delete(key);
 }
