@@ -44,6 +44,8 @@ pub fn append<'a>(text: &'a str, words: &mut Vec<String>) -> Vec<&'a str> {
     let simplified =
         pieces.iter().filter(|piece| piece.is_simplified && piece.span.len() <= 4 * WORD_CHARS_MAX);
     let spellings = simplified.map(|piece| &text[piece.span.clone()]).collect();
+    // Callers add a separator.
+    words.reserve(pieces.len() + 1);
     words.extend(pieces.into_iter().map(|piece| piece.text));
     spellings
 }

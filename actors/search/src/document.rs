@@ -36,7 +36,7 @@ pub mod tag {
     }
     /// The tag of a conversation's messages.
     pub fn conversation(channel: &ConversationId) -> String {
-        format!("in:{channel}")
+        ["in:", channel.as_str()].concat()
     }
     /// The tag of a thread's parent and replies.
     pub fn thread(channel: &ConversationId, parent_us: Micros) -> String {
@@ -44,7 +44,7 @@ pub mod tag {
     }
     /// The tag of a user's messages.
     pub fn sender(user: &str) -> String {
-        format!("from:{user}")
+        ["from:", user].concat()
     }
     /// The tag of the messages that mention a user.
     pub fn mention(user: &str) -> String {

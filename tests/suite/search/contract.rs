@@ -134,6 +134,7 @@ async fn ranks_and_removes(index: &dyn Index) {
         .await
         .unwrap();
     assert_eq!(found(index, phrase("tea"), Order::Relevance).await, [2, 4, 1]);
+    assert_eq!(found(index, Condition::tag(tag::message(&channel(1), 4)), Order::Oldest).await, [4]);
     index.remove(workspace(2), Condition::All(Vec::new())).await.unwrap();
     index.remove(workspace(1), Condition::Time(0..3)).await.unwrap();
     assert_eq!(found(index, phrase("tea"), Order::Oldest).await, [4]);

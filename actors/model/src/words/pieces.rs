@@ -56,7 +56,9 @@ pub(super) fn split(text: &str) -> Vec<Piece> {
         let ascii = text.as_bytes()[at..].iter().take_while(|byte| byte.is_ascii_alphanumeric()).count();
         let span = at..at + ascii.max(char.len_utf8());
         at = span.end;
-        if ascii > 0 {
+        if char == ' ' {
+            splitter.open = None;
+        } else if ascii > 0 {
             splitter.push_ascii(&text[span.clone()], span);
         } else if char.is_ascii() {
             splitter.push_sign(char, span);

@@ -11,6 +11,10 @@ const LEADING: &[u8] = b"./\\#$+-";
 
 /// Makes one word of `C++`, of `C#`, and of a number with dots. Their parts mean something else.
 pub(super) fn joined(pieces: Vec<Piece>) -> Vec<Piece> {
+    let may_join = |piece: &Piece| matches!(sign(piece), b'+' | b'#' | b'0'..=b'9');
+    if !pieces.iter().any(may_join) {
+        return pieces;
+    }
     let mut done: Vec<Piece> = Vec::with_capacity(pieces.len());
     let mut pieces = pieces.into_iter().peekable();
     while let Some(piece) = pieces.next() {

@@ -1,8 +1,9 @@
 //! An open index folder, and the blocking operations on it.
 
-use super::schema::{CURSORS, Fields, TOMBSTONES, US, VERSION};
+use super::schema::{CURSORS, Fields, TOMBSTONES, US, VERSION, message_key};
 use super::without_panic;
 use actors_search::condition::Condition;
+use actors_search::document::tag;
 use actors_search::index::{Change, FORMAT, Hits, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
 use parking_lot::Mutex;
@@ -129,7 +130,7 @@ impl OpenFolder {
         self.commit(|writer| {
             let (searcher, fields, mut written) = (self.reader.searcher(), &self.fields, BTreeMap::new());
             for Change { workspace, channel, us, version, document } in changes {
-                let key = format!("{workspace}/{channel}/{us}");
+                let key = message_key(workspace.as_str(), &tag::message(&channel, us));
                 let known = match written.get(&key) {
                     Some(version) => Some(*version),
                     None => stored_version(&searcher, &fields.key(&key))?,

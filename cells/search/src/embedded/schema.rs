@@ -23,6 +23,14 @@ pub(super) const CURSORS: &str = "cursors";
 /// The `group` of deleted messages.
 pub(super) const TOMBSTONES: &str = "tombstones";
 
+/// The start of the tag that identifies a message. Unique terms are costly to index, so the key stands for it.
+const MESSAGE_TAG: &str = "id:";
+
+/// Returns the key of the message with this tag.
+pub(super) fn message_key(workspace: &str, tag: &str) -> String {
+    [workspace, "/", tag].concat()
+}
+
 /// The fields. Changing them, or the analysis of words, needs a new `index::FORMAT`.
 pub(super) struct Fields {
     pub(super) schema: Schema,
@@ -79,7 +87,8 @@ impl Fields {
         document: &Document,
     ) -> TantivyDocument {
         let mut entry = self.entry(key, workspace.as_str(), document.us, version);
-        document.tags.iter().for_each(|tag| entry.add_text(self.tags, tag));
+        let tags = document.tags.iter().filter(|tag| !tag.starts_with(MESSAGE_TAG));
+tags.for_each(|tag| entry.add_text(self.tags, tag));
         entry.add_text(self.words, document.words.join(" "));
         entry.add_text(self.stored, format!("{} {} {}", document.channel, document.us, document.thread_us));
         entry
@@ -109,21 +118,25 @@ impl Fields {
     /// Returns the query for the entries of a group that match a condition.
     pub(super) fn query(&self, group: &str, condition: &Condition) -> Box<dyn Query> {
         let mut clauses = vec![(Occur::Must, unscored(exact(self.group, group)))];
-        self.require(condition, &mut clauses);
+        self.require(group, condition, &mut clauses);
         Box::new(BooleanQuery::new(clauses))
     }
 
     /// Adds a condition to a conjunction. A flat conjunction lets the rarest term drive the search.
-    fn require(&self, condition: &Condition, clauses: &mut Vec<(Occur, Box<dyn Query>)>) {
+    fn require(&self, group: &str, condition: &Condition, clauses: &mut Vec<(Occur, Box<dyn Query>)>) {
         match condition {
-            Condition::All(all) => all.iter().for_each(|condition| self.require(condition, clauses)),
-            Condition::Not(condition) => clauses.push((Occur::MustNot, self.translate(condition))),
-            other => clauses.push((Occur::Must, self.translate(other))),
+            Condition::All(all) => all.iter().for_each(|condition| self.require(group, condition, clauses)),
+            Condition::Not(condition) => clauses.push((Occur::MustNot, self.translate(group, condition))),
+            other => clauses.push((Occur::Must, self.translate(group, other))),
         }
     }
 
-    fn translate(&self, condition: &Condition) -> Box<dyn Query> {
+    fn translate(&self, group: &str, condition: &Condition) -> Box<dyn Query> {
         let word = |word: &str| Term::from_field_text(self.words, word);
+        let tagged = |tag: &String| match tag.starts_with(MESSAGE_TAG) {
+            true => exact(self.key, &message_key(group, tag)),
+            false => exact(self.tags, tag),
+        };
         match condition {
             Condition::Phrase(words) => match &words[..] {
                 [] => Box::new(EmptyQuery),
@@ -134,7 +147,7 @@ impl Fields {
                 let last = word(&format!("{prefix}{}", char::MAX));
                 Box::new(RangeQuery::new(Bound::Included(word(prefix)), Bound::Included(last)))
             }
-            Condition::AnyTag(tags) => unscored(any(tags.iter().map(|tag| exact(self.tags, tag)).collect())),
+            Condition::AnyTag(tags) => unscored(any(tags.iter().map(tagged).collect())),
             Condition::Time(Range { start, end }) if start >= end => Box::new(EmptyQuery),
             Condition::Time(Range { start, end }) => {
                 let (start, end) =
@@ -142,11 +155,11 @@ impl Fields {
                 unscored(Box::new(RangeQuery::new(Bound::Included(start), Bound::Excluded(end))))
             }
             Condition::Any(conditions) => {
-                any(conditions.iter().map(|condition| self.translate(condition)).collect())
+                any(conditions.iter().map(|condition| self.translate(group, condition)).collect())
             }
             Condition::All(_) | Condition::Not(_) => {
                 let mut clauses = vec![(Occur::Must, unscored(Box::new(AllQuery)))];
-                self.require(condition, &mut clauses);
+                self.require(group, condition, &mut clauses);
                 Box::new(BooleanQuery::new(clauses))
             }
         }
