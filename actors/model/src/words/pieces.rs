@@ -62,6 +62,9 @@ pub(super) fn split(text: &str) -> Vec<Piece> {
             splitter.push_ascii(&text[span.clone()], span);
         } else if char.is_ascii() {
             splitter.push_sign(char, span);
+        } else if matches!(char, 'а'..='и' | 'к'..='я') {
+            // These Cyrillic letters are already in their searchable form.
+            splitter.push_letter(char, Script::Cyrillic, span);
         } else {
             // ™ decomposes into letters, which do not belong to the word before it.
             splitter.open.take_if(|_| category(char) == GeneralCategory::OtherSymbol);
@@ -157,12 +160,20 @@ impl Splitter {
             _ if char == 'ー' => Script::Katakana,
             _ => CodePointMapData::<Script>::new().get(char),
         };
+        let has_case = kind_of(script) == Kind::Word;
+        self.push_letter(
+            if has_case { CaseMapperBorrowed::new().simple_fold(char) } else { char },
+            script,
+            span,
+        );
+    }
+
+    fn push_letter(&mut self, folded: char, script: Script, span: Range<usize>) {
         let kind = kind_of(script);
-        if !(self.is_in(kind) && (kind == Kind::Word || korean::continues_syllable(char))) {
+        if !(self.is_in(kind) && (kind == Kind::Word || korean::continues_syllable(folded))) {
             self.start(kind, &span);
         }
         self.open = Some(script);
-        let folded = if kind == Kind::Word { CaseMapperBorrowed::new().simple_fold(char) } else { char };
         let plain = plain_letters(folded);
         match plain {
             Some(letters) => letters.chars().for_each(|letter| self.extend(letter)),

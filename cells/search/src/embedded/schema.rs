@@ -88,7 +88,7 @@ impl Fields {
     ) -> TantivyDocument {
         let mut entry = self.entry(key, workspace.as_str(), document.us, version);
         let tags = document.tags.iter().filter(|tag| !tag.starts_with(MESSAGE_TAG));
-tags.for_each(|tag| entry.add_text(self.tags, tag));
+        tags.for_each(|tag| entry.add_text(self.tags, tag));
         entry.add_text(self.words, document.words.join(" "));
         entry.add_text(self.stored, format!("{} {} {}", document.channel, document.us, document.thread_us));
         entry
