@@ -4,6 +4,7 @@ mod child;
 mod clamd;
 mod encrypted_zip;
 pub mod images;
+mod pdf;
 pub mod text;
 
 use crate::blobs::Config;

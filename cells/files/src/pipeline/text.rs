@@ -2,9 +2,9 @@
 //! hostile one can harm only that process.
 
 mod office;
-mod pdf;
 
 use super::child::{self, unavailable};
+use super::pdf;
 use actors_files::blobs::BlobReader;
 use actors_files::text::{
     DOCUMENT_BYTES_MAX, ExtractError, TEXT_BYTES_MAX, TextExtractor, TextFormat, decode,
@@ -20,7 +20,7 @@ use tokio::process::ChildStdin;
 /// The child's limit on memory, in bytes.
 const MEMORY_BYTES_MAX: u64 = 512 * 1024 * 1024;
 /// Maximum size of a decompressed part of a document, in bytes.
-const PART_BYTES_MAX: usize = 32 * 1024 * 1024;
+pub(super) const PART_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// The node's side.
 pub(super) struct Extractor {

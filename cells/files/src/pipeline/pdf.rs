@@ -9,7 +9,7 @@ mod joining;
 mod lines;
 mod standard_widths;
 
-use super::PART_BYTES_MAX;
+use super::text::PART_BYTES_MAX;
 use actors_files::text::TEXT_BYTES_MAX;
 use lopdf::{Dictionary, Document, LoadOptions, Object};
 
