@@ -22,7 +22,7 @@ import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { moveFocus, reporting } from "../ui/overlay";
 import type { Active, Format, Input } from "./input";
-import { LANGUAGES } from "./languages";
+import { LANGUAGES } from "../text/languages";
 
 /** The keys are pressed together with Ctrl or ⌘. */
 const FORMATS: { format: Format; label: string; icon: IconNode; keys: string[] }[] = [

@@ -21,6 +21,7 @@ import {
 
 /** A larger message is sent as markup alone, which keeps it within the server's limits for blocks and frames. */
 const CONTENT_BYTES_MAX = 120 * 1024;
+const PARTS_MAX = 1000;
 
 export interface Content {
   text: string;
@@ -28,11 +29,7 @@ export interface Content {
   blocks?: string;
 }
 
-/** The readers of blocks stop after a number of elements. */
-const isReadWhole = (elements: unknown): boolean =>
-  !Array.isArray(elements) ||
-  (objects(elements).length === elements.length && objects(elements).every((one) => isReadWhole(one.elements)));
-
+const inside = ({ elements }: Json): Json[] => (Array.isArray(elements) ? elements.map(object) : []);
 const isParagraph = ({ list, language }: Line): boolean => !list && language === undefined;
 
 function isSamePart(a: Line, b: Line): boolean {
@@ -89,7 +86,7 @@ function convert(written: Written): Content {
   const lines = trimmed(written).map(withReferences);
   const elements = runs(lines, isSamePart).map((run, index, all) => toPart(run, index === all.length - 1));
   const content = { text: linesMarkup(lines), blocks: JSON.stringify([{ type: "rich_text", elements }]) };
-  const fits = isReadWhole(elements) && new Blob([JSON.stringify(content)]).size <= CONTENT_BYTES_MAX;
+  const fits = elements.length <= PARTS_MAX && new Blob([JSON.stringify(content)]).size <= CONTENT_BYTES_MAX;
   return fits ? content : { text: linesMarkup(lines, true) };
 }
 
@@ -108,7 +105,7 @@ export async function resolveContent(written: Written): Promise<Content> {
 }
 
 const spansOf = (part: Json): Span[] =>
-  objects(part.elements).map((one) => ({
+  inside(part).map((one) => ({
     ...one,
     type: string(one.type),
     text: string(one.text) || undefined,
@@ -127,7 +124,7 @@ function fromPart(part: Json): Line[] {
     const indent = Math.max(0, Math.min(Math.trunc(Number(part.indent)) || 0, INDENT_MAX));
     const number = (at: number): number | undefined =>
       list === "ordered" ? (Number(part.offset) || 0) + at + 1 : undefined;
-    return objects(part.elements).map((item, at) => ({
+    return inside(part).map((item, at) => ({
       spans: spansOf(item),
       isQuoted,
       list,
@@ -149,6 +146,6 @@ function fromPart(part: Json): Line[] {
 /** Returns a message for editing. Its text stands in for blocks that are not rich text. */
 export function fromMessage({ text, blocks }: { text: string; blocks?: unknown }): Line[] {
   const all = objects(blocks);
-  const isRich = all.length > 0 && isReadWhole(blocks) && all.every(({ type }) => type === "rich_text");
-  return isRich ? all.flatMap(({ elements }) => objects(elements)).flatMap(fromPart) : parseMarkup(text);
+  const isRich = all.length > 0 && all.every(({ type }) => type === "rich_text");
+  return isRich ? all.flatMap(inside).flatMap(fromPart) : parseMarkup(text);
 }

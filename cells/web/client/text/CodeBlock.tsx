@@ -7,16 +7,11 @@ import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { onDemand } from "../ui/lazy";
 import { copy } from "../ui/overlay";
+import { isLanguage } from "./languages";
 
 /** Larger blocks stay plain, because some grammars take quadratic time. */
 const HIGHLIGHTED_CHARS_MAX = 10_000;
 const LINE_CHARS_MAX = 1000;
-/** Any other word after an opening fence is the first line of the code. */
-const LANGUAGES = new Set(
-  `bash c c# c++ console cpp cs csharp css diff go golang graphql html ini java javascript js json jsx kotlin kt less lua
-  makefile markdown md objc objectivec patch perl php plaintext py python r rb rs ruby rust scss sh shell sql swift text
-  toml ts tsx txt typescript vbnet wasm xml yaml yml zsh`.split(/\s+/),
-);
 
 const highlighter = onDemand(() => import("./highlight"));
 
@@ -28,7 +23,7 @@ interface Code {
 /** Reads what is between two fences. */
 export function fencedCode(inside: string): Code {
   const [line = "", word = ""] = inside.match(/^(\S+)\r?\n(?=\s*\S)/) ?? [];
-  const language = LANGUAGES.has(word.toLowerCase()) ? word : undefined;
+  const language = isLanguage(word) ? word : undefined;
   return { language, text: inside.slice(language ? line.length : 0).replace(/^\n|\n$/g, "") };
 }
 
@@ -36,7 +31,7 @@ export function fencedCode(inside: string): Code {
 export function CodeBlock({ text, language = "", children }: Code & { children?: ComponentChildren }): JSX.Element {
   const isSmall =
     text.length <= HIGHLIGHTED_CHARS_MAX && text.split("\n").every((line) => line.length <= LINE_CHARS_MAX);
-  const isKnown = LANGUAGES.has(language.toLowerCase());
+  const isKnown = isLanguage(language);
   const module = isKnown && isSmall ? highlighter().module : undefined;
   const highlighted = useMemo(() => module?.highlight(text, language), [module, text, language]);
   return (

@@ -17,7 +17,7 @@ import type { MarkType, Node, NodeType } from "prosemirror-model";
 import { liftListItem, sinkListItem, splitListItem, wrapInList } from "prosemirror-schema-list";
 import { type Command, type EditorState, Selection, TextSelection } from "prosemirror-state";
 import type { Active, Format } from "../input";
-import { isLanguage } from "../languages";
+import { isLanguage } from "../../text/languages";
 import { STYLES, textSpans } from "../lines";
 import { inlineNodes, isList, marks, nodes, schema } from "./schema";
 
