@@ -18,11 +18,11 @@ import {
 import type { JSX, RefObject } from "preact";
 import { useState } from "preact/hooks";
 import { prefs, savePrefs } from "../state/prefs";
+import { LANGUAGES } from "../text/languages";
 import { IconButton } from "../ui/controls";
 import { t } from "../ui/i18n";
 import { moveFocus, reporting } from "../ui/overlay";
 import type { Active, Format, Input } from "./input";
-import { LANGUAGES } from "../text/languages";
 
 /** The keys are pressed together with Ctrl or ⌘. */
 const FORMATS: { format: Format; label: string; icon: IconNode; keys: string[] }[] = [

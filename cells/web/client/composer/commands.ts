@@ -9,7 +9,7 @@ import { sendMessage } from "../state/pending";
 import { channelPrefs, loadPrefs, prefs, saveChannel, snoozedUntilMs } from "../state/prefs";
 import { navigate } from "../state/router";
 import { usergroup } from "../state/usergroups";
-import { toMarkup } from "../text/markup";
+import { escaped, toMarkup } from "../text/markup";
 import { dateAndTime, shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { confirmThen, reporting, toast } from "../ui/overlay";
@@ -100,7 +100,7 @@ async function inviteNamed(typed: string, { channel }: Destination): Promise<voi
 async function topic(typed: string, { channel }: Destination): Promise<void> {
   await api("conversations.setTopic", {
     channel,
-    topic: typed || refuse(t("Add the topic, as in “/topic Launch on Friday”.")),
+    topic: escaped(typed) || refuse(t("Add the topic, as in “/topic Launch on Friday”.")),
   });
 }
 

@@ -3,8 +3,8 @@
 import { conversation } from "../state/conversations";
 import { findEmoji } from "../state/emoji";
 import { usergroup } from "../state/usergroups";
-import { escaped, plainText, referenceText, splitReference, toMarkup, toTyped, unescaped } from "../text/markup";
 import { isLanguage } from "../text/languages";
+import { escaped, plainText, referenceText, splitReference, toMarkup, toTyped, unescaped } from "../text/markup";
 
 /** From the outermost to the innermost. */
 export const MARKERS = { bold: "*", italic: "_", strike: "~", code: "`" };

@@ -16,8 +16,8 @@ import { keymap } from "prosemirror-keymap";
 import type { MarkType, Node, NodeType } from "prosemirror-model";
 import { liftListItem, sinkListItem, splitListItem, wrapInList } from "prosemirror-schema-list";
 import { type Command, type EditorState, Selection, TextSelection } from "prosemirror-state";
-import type { Active, Format } from "../input";
 import { isLanguage } from "../../text/languages";
+import type { Active, Format } from "../input";
 import { STYLES, textSpans } from "../lines";
 import { inlineNodes, isList, marks, nodes, schema } from "./schema";
 
