@@ -34,7 +34,7 @@ import { PageHeader } from "./PageHeader";
 export const PEOPLE_SHOWN_MAX = 200;
 const CHOICES_MAX = 6;
 /** The server reports this for a user without a time zone. */
-const UNSET_ZONE = t("Etc/UTC");
+const UNSET_ZONE = "Etc/UTC";
 
 /** Returns the id of the direct conversation with these people, which is created if necessary. */
 export async function directChannel(users: string[]): Promise<string> {
