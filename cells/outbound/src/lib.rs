@@ -1,4 +1,4 @@
-//! Requests that a node sends to other servers: to apps, linked sites, mail servers, push services and trace collectors.
+//! A node's requests to other servers: to apps, linked sites, mail servers, push services and trace collectors.
 
 pub mod http_client;
 pub mod notifications;

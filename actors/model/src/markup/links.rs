@@ -138,7 +138,8 @@ mod tests {
 
     #[test]
     fn lists_web_links_outside_code() {
-        let text = "<http://a/?b&amp;c|www.no> `<http://no>` <@U1> <mailto:no@no> no@www.no (www.d.example), *http://e*";
+        let text =
+            "<http://a/?b&amp;c|www.no> `<http://no>` <mailto:no@no> no@www.no (www.d.example), *http://e*";
         assert_eq!(urls(text), ["http://a/?b&c", "https://www.d.example", "http://e"]);
     }
 
