@@ -1,13 +1,14 @@
 // Builds dist/, which the server embeds.
 //
-//   node build.mjs            writes dist/
-//   node build.mjs --check    fails unless dist/ is what the source gives
+//   node build.mjs            writes dist/ and the English catalogue
+//   node build.mjs --check    fails unless both are what the source gives
 //   node build.mjs --tests    compiles the SDK's tests into build/, and the client's into build/client/
 
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { build } from "esbuild";
 import { gemoji } from "gemoji";
+import { englishTexts, translations } from "./catalogue.mjs";
 
 process.chdir(import.meta.dirname);
 
@@ -95,6 +96,7 @@ async function bundle() {
   return new Map([
     ...client.files,
     ...pdfjs(),
+    ...translations(englishTexts()),
     ...outputFiles.map((file) => [basename(file.path), file.text]),
     ...readdirSync("client/static").map((name) => [name, readFileSync(`client/static/${name}`, "utf8")]),
     ["console.html", readFileSync("console/console.html", "utf8")],
@@ -102,6 +104,10 @@ async function bundle() {
     ["licenses.txt", licenses(Object.keys({ ...client.inputs, ...metafile.inputs }))],
   ]);
 }
+
+const CATALOGUE = "client/locales/en.json";
+/** @type {() => string} */
+const catalogue = () => `${JSON.stringify({ texts: englishTexts() }, null, 2)}\n`;
 
 if (process.argv[2] === "--tests") {
   const options = { outdir: "build", bundle: true, format: "esm", platform: "node", packages: "external" };
@@ -120,12 +126,14 @@ if (process.argv[2] === "--tests") {
   const present = new Map(builtNames().map((name) => [name, readFileSync(`dist/${name}`, "utf8")]));
   const names = new Set([...files.keys(), ...present.keys()]);
   const stale = [...names].filter((name) => files.get(name) !== present.get(name));
+  if (readFileSync(CATALOGUE, "utf8") !== catalogue()) stale.push(CATALOGUE);
   if (stale.length > 0) {
     console.error(`dist/ does not match the source (${stale.join(", ")}). Run \`npm run build\` in cells/web.`);
     process.exit(1);
   }
 } else {
   const files = await bundle();
+  writeFileSync(CATALOGUE, catalogue());
   mkdirSync("dist", { recursive: true });
   for (const name of builtNames()) if (!files.has(name)) rmSync(`dist/${name}`);
   for (const [name, text] of files) {

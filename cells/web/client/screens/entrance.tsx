@@ -19,7 +19,7 @@ export function Card({ title, children }: { title?: string; children: ComponentC
   return (
     <main class="entrance">
       <div class="brand">
-        <img src="/icon.svg" alt="" width={36} height={36} /> {t("Waggle")}
+        <img src="/icon.svg" alt="" width={36} height={36} /> Waggle
       </div>
       <div class="entrance-card">
         {title && <h1>{title}</h1>}

@@ -30,9 +30,6 @@ export function dayName(us: number): string {
 /** Returns the time for today, and otherwise the date too. */
 export const shortTime = (us: number) => (dayName(us) === t("Today") ? timeOfDay(us) : dateAndTime(us));
 
-export const plural = (count: number, one: string, many = `${one}s`) =>
-  `${count.toLocaleString()} ${count === 1 ? one : many}`;
-
 export function fileSize(bytes: number): string {
   // Each limit is the smallest size that would be rounded to 1000 of the smaller unit.
   const power = [1000, 999_950, 999_950_000].filter((limit) => bytes >= limit).length;
