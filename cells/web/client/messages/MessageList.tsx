@@ -118,7 +118,7 @@ function LoadedList(props: ListProps) {
   );
   const { scroller, isAtEnd, follow, onScroll, stick } = useFollowing(timeline, start < 0 && !timeline.hasNewer);
   const focus = useRowFocus(scroller, rows, timeline, onScroll);
-  const virtualizer = useVirtualList(scroller, rows, start < 0 ? rows.length : start, focus.index);
+  const virtualizer = useVirtualList(timeline, scroller, rows, start < 0 ? rows.length : start, focus.index);
   const lastOwn = useMemo(
     () =>
       timeline.threadUs || timeline.hasNewer

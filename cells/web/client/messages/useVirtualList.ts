@@ -9,40 +9,55 @@ import {
   Virtualizer,
 } from "@tanstack/virtual-core";
 import type { RefObject } from "preact";
-import { useCallback, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useLayoutEffect, useReducer, useRef, useState } from "preact/hooks";
 
 const ESTIMATED_ROW_PX = 56;
 const OVERSCAN_ROWS = 4;
+const OVERSCAN_DELAY_MS = 150;
 const PADDING_PX = 24;
+const END_PADDING_PX = 8;
 /** What stays visible above a row that the list scrolls to. */
 const CONTEXT_PX = 48;
 
+/** The sizes of each timeline's list when it was last shown. With those estimates, one layout is enough. */
+const lastSizes = new WeakMap<object, { height?: number; rows: Map<string, number> }>();
+
 /** Returns a virtualiser that keeps the visible rows in place when rows are added or removed at either end. */
 export function useVirtualList(
+  timeline: object,
   scroller: RefObject<HTMLElement>,
   rows: { key: string }[],
   startIndex: number,
   keptIndex: number,
 ) {
   const [, render] = useReducer<number, void>((count) => count + 1, 0);
-  const [windowHeight] = useState(() => innerHeight);
+  const [last] = useState(() => lastSizes.get(timeline));
+  const [height] = useState(() => last?.height || innerHeight);
+  const estimateSize = (index: number): number => last?.rows.get(rows[index]?.key ?? "") ?? ESTIMATED_ROW_PX;
+  const offsetOf = (end: number): number => rows.slice(0, end).reduce((sum, _, index) => sum + estimateSize(index), 0);
+  // The first frame has only the visible rows.
+  const [overscan, setOverscan] = useState(0);
+  useEffect(() => {
+    const timer = setTimeout(() => setOverscan(OVERSCAN_ROWS), OVERSCAN_DELAY_MS);
+    return () => clearTimeout(timer);
+  }, []);
   const options = {
     count: rows.length,
     getItemKey: useCallback((index: number) => rows[index]?.key ?? String(index), [rows]),
     getScrollElement: () => scroller.current,
-    estimateSize: () => ESTIMATED_ROW_PX,
-    initialRect: { width: 0, height: windowHeight },
+    estimateSize,
+    initialRect: { width: 0, height },
     initialOffset: () =>
-      Math.max(0, Math.min(startIndex * ESTIMATED_ROW_PX, rows.length * ESTIMATED_ROW_PX - windowHeight)),
+      Math.max(0, Math.min(offsetOf(startIndex), offsetOf(rows.length) + PADDING_PX + END_PADDING_PX - height)),
     // The row with the focus stays in the document, however far the list scrolls.
     rangeExtractor: useCallback(
       (range: Range) =>
         [...new Set([...defaultRangeExtractor(range), keptIndex])].filter((index) => index >= 0).sort((a, b) => a - b),
       [keptIndex],
     ),
-    overscan: OVERSCAN_ROWS,
+    overscan,
     paddingStart: PADDING_PX,
-    paddingEnd: PADDING_PX / 3,
+    paddingEnd: END_PADDING_PX,
     scrollPaddingStart: CONTEXT_PX,
     anchorTo: "end" as const,
     scrollToFn: elementScroll,
@@ -55,6 +70,7 @@ export function useVirtualList(
   const firstKey = useRef(rows[0]?.key);
   if (firstKey.current !== rows[0]?.key) scroller.current?.dispatchEvent(new Event("scroll"));
   firstKey.current = rows[0]?.key;
+  lastSizes.set(timeline, { height: virtualizer.scrollRect?.height, rows: virtualizer.itemSizeCache });
   virtualizer.setOptions(options);
   useLayoutEffect(() => virtualizer._didMount(), [virtualizer]);
   useLayoutEffect(() => virtualizer._willUpdate());

@@ -70,10 +70,10 @@ export function Workspace() {
   }, []);
   // The control that opened a page or the sidebar may be gone. A conversation focuses its message box itself.
   useEffect(() => {
-    const isLost =
+    const isLost = (): boolean =>
       !(document.activeElement as HTMLElement | null)?.offsetParent && !document.querySelector("dialog[open]");
     if (isSidebarOpen.value) focusRegion(document.querySelector<HTMLElement>(".sidebar"));
-    else if (isLost && !route.value.channel) focusRegion(document.querySelector<HTMLElement>("main h1"));
+    else if (!route.value.channel && isLost()) focusRegion(document.querySelector<HTMLElement>("main h1"));
   }, [route.value, isSidebarOpen.value]);
   return (
     <div class={`shell ${isSidebarOpen.value ? "sidebar-open" : ""}`}>

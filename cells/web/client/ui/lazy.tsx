@@ -15,15 +15,18 @@ export interface Loaded<T> {
 /** Returns a function that starts the load on its first call. A component that calls it renders again when it ends. */
 export function onDemand<T>(load: () => Promise<T>): () => Loaded<T> {
   const state = signal<Loaded<T>>({});
-  let loading: Promise<void> | undefined;
+  let hasStarted = false;
   const settle = (result: Loaded<T>): void => {
     state.value = result;
   };
   return () => {
-    loading ??= load().then(
-      (module) => settle({ module }),
-      () => settle({ hasFailed: true }),
-    );
+    if (!hasStarted) {
+      hasStarted = true;
+      load().then(
+        (module) => settle({ module }),
+        () => settle({ hasFailed: true }),
+      );
+    }
     return state.value;
   };
 }
