@@ -1,4 +1,11 @@
-import { defineConfig } from "@playwright/test";
+import { defineConfig, type LaunchOptions } from "@playwright/test";
+
+const WHOLE_BROWSER = /notifications\.spec/;
+
+const launch = (program: string): LaunchOptions => ({
+  executablePath: process.env.CHROMIUM ?? `/usr/lib/chromium/${program}`,
+  args: ["--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+});
 
 export default defineConfig({
   testDir: "browser",
@@ -15,9 +22,10 @@ export default defineConfig({
     timezoneId: "UTC",
     viewport: { width: 1280, height: 800 },
     screenshot: "only-on-failure",
-    launchOptions: {
-      executablePath: process.env.CHROMIUM ?? "/usr/lib/chromium/chromium",
-      args: ["--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
-    },
   },
+  // The headless shell opens no windows, which makes it much cheaper. It cannot show notifications.
+  projects: [
+    { name: "shell", grepInvert: WHOLE_BROWSER, use: { launchOptions: launch("chromium-headless-shell") } },
+    { name: "browser", grep: WHOLE_BROWSER, use: { launchOptions: launch("chromium") } },
+  ],
 });
