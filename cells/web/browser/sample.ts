@@ -58,7 +58,7 @@ export async function createSample(server: Server) {
     bob,
     channel,
     "I found the slow start-up. We read *every* setting twice:\n" +
-      "```const settings = await cache.get(team, () => load(team));```",
+      "```js\nconst settings = await cache.get(team, load);\n```",
   );
   for (const [person, name] of [
     [ada, "tada"],
