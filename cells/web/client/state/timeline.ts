@@ -19,6 +19,8 @@ const PAGE_MESSAGES = 60;
 /** A reader who has scrolled through this many messages gets pages of that size. */
 const LONG_PAGE_MESSAGES = 200;
 const THREAD_PAGE_MESSAGES = 500;
+/** A thread is read from its start. The rest of a longer one loads as the reader scrolls. */
+const THREAD_PAGES_MAX = 20;
 /** The size of the window. Beyond it, messages are dropped at the end that is further from the reader. */
 const MESSAGES_MAX = 1200;
 const MESSAGES_AFTER_TRIM = 900;
@@ -68,7 +70,7 @@ export class Timeline {
     this.error = undefined;
     this.changes.now();
     const request = async (): Promise<[Page | undefined, Page | undefined]> => {
-      if (this.threadUs) return [undefined, await this.page({})];
+      if (this.threadUs) return [undefined, await this.wholeThread()];
       if (!aroundUs) return [await this.page({}), undefined];
       const ts = toTs(aroundUs);
       return Promise.all([this.page({ latest: ts, inclusive: true }), this.page({ oldest: ts })]);
@@ -125,6 +127,17 @@ export class Timeline {
     if (before?.us !== us) return;
     const after = change(before);
     this.messages.splice(index, 1, ...(after ? [after] : []));
+  }
+
+  private async wholeThread(): Promise<Page> {
+    const all = await this.page({});
+    for (let pages = 1; all.hasMore && pages < THREAD_PAGES_MAX; pages++) {
+      const lastUs = all.messages.at(-1)?.us ?? 0;
+      const { messages, hasMore } = await this.page({ oldest: toTs(lastUs) });
+      all.messages.push(...messages.filter(({ us }) => us > lastUs));
+      all.hasMore = hasMore;
+    }
+    return all;
   }
 
   private async page(bounds: object, isLong = false): Promise<Page> {

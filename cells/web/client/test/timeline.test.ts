@@ -218,3 +218,16 @@ test("an excerpt gets the changes since its request, and no other message", asyn
   await page.deliver(GENERAL, deleted(10), posted(30, "later"));
   assert.deepEqual(texts(excerpt), []);
 });
+
+test("a thread of several pages opens with its newest reply", async (t) => {
+  const page = await Page.open(t);
+  const thread = await page.show([stored(10, "parent")], 10);
+  page.methods["conversations.replies"] = ({ oldest, limit }) => {
+    const later = Array.from({ length: 1100 }, (_, index) => index + 11).filter((us) => us > toUs(oldest ?? "0"));
+    const messages = [10, ...later.slice(0, Number(limit))].map((us) => stored(us, String(us)));
+    return { messages, has_more: later.length > Number(limit) };
+  };
+  await thread.open();
+  assertSpans(thread, 10, 1110);
+  assert.equal(thread.hasNewer, false);
+});
