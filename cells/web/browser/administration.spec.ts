@@ -26,9 +26,10 @@ test("people: role, name, sign-in, deactivation, erasure and transfer", async ({
   await on.post(bob, channel, "soon forgotten");
   const [a, b] = await Promise.all([visit(path, { as: ada, on }), visit("/client/admin/people", { as: bob, on })]);
   await expect(b.getByText("Only for administrators")).toBeVisible();
-  await expect(composer(a)).toBeVisible();
+  await expect(composer(a)).toHaveAttribute("contenteditable");
   const loaded = await a.evaluate(() => performance.getEntriesByType("resource").map(({ name }) => name));
-  expect(loaded.flatMap((url) => url.match(/[^/]+\.(?:js|css)$/) ?? []).sort()).toEqual(["app.css", "app.js"]);
+  const names = loaded.flatMap((url) => url.match(/[^/]+\.(?:js|css)$/)?.[0].replace(/-\w+/, "") ?? []);
+  expect(names.sort()).toEqual(["RichInput.js", "app.css", "app.js", "chunk.js"]);
   await openPage(a, "Administration");
 
   await button(a, "Actions for Ada").focus();

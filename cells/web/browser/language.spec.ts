@@ -7,7 +7,7 @@ test("times follow the browser's locale, and texts the chosen language", async (
   for (const text of ["one", "two"]) await server.post(bob, channel, text, { thread_ts });
   const page = await visit(path, { as: ada, locale: "de-DE" });
   const parent = page.locator("article").filter({ hasText: "Send {count}" });
-  await expect(parent.locator("time").first()).toHaveText(/^\d\d?:\d\d$/);
+  await expect(parent.locator(".time").first()).toHaveText(/^\d\d?:\d\d$/);
   await expect(parent).toContainText("2 replies");
 
   await button(page, /^Account/).click();

@@ -19,7 +19,7 @@ async function inspectWidths(page: Page, name: string): Promise<void> {
 async function download(page: Page): Promise<string> {
   const [file] = await Promise.all([
     page.waitForEvent("download", SOON),
-    page.getByRole("link", { name: "Download" }).click(SOON),
+    page.getByRole("link", { name: "Download", exact: true }).click(SOON),
   ]);
   return file.path();
 }
