@@ -88,7 +88,7 @@ function listItems(lists: Json[], scope: Scope): ListItem[] {
 
 /** A quote takes its direction from its paragraphs only if they have no `dir` of their own. */
 function sections(parts: Json[], scope: Scope): ComponentChild[] {
-  return runs(parts, (first, part) => isList(first) && isList(part)).map((run) => {
+  return runs(parts, (last, part) => isList(last) && isList(part)).map((run) => {
     const [part] = run;
     if (isList(part)) return nestedLists(listItems(run, scope));
     if (part.type !== "rich_text_preformatted")
@@ -115,7 +115,7 @@ export function RichText({ block, markup = "" }: { block: Json; markup?: string 
   const scope = { ...newBudget(), markup };
   return (
     <div class={`prose ${isOnlyEmoji(markup) && isOnlyEmoji(lines.map(plainSection).join("")) ? "only-emoji" : ""}`}>
-      {runs(parts, (first, part) => isQuoted(first) === isQuoted(part)).map((run) =>
+      {runs(parts, (last, part) => isQuoted(last) === isQuoted(part)).map((run) =>
         isQuoted(run[0]) ? h("blockquote", { dir: "auto" }, sections(run, scope)) : sections(run, scope),
       )}
     </div>

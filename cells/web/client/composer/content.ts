@@ -3,6 +3,7 @@
 import { type Json, object, objects, string } from "../blocks/json";
 import { client } from "../state/connection";
 import { RequestError } from "../state/http";
+import { runs } from "../text/lists";
 import { lookUpNames, plainText, toMarkup } from "../text/markup";
 import {
   asTyped,
@@ -11,7 +12,6 @@ import {
   type Line,
   linesMarkup,
   parseMarkup,
-  runs,
   type Span,
   spanMarkup,
   textSpans,

@@ -4,6 +4,7 @@ import { conversation } from "../state/conversations";
 import { findEmoji } from "../state/emoji";
 import { usergroup } from "../state/usergroups";
 import { isLanguage } from "../text/languages";
+import { runs } from "../text/lists";
 import { escaped, plainText, referenceText, splitReference, toMarkup, toTyped, unescaped } from "../text/markup";
 
 /** From the outermost to the innermost. */
@@ -131,17 +132,6 @@ export function spanMarkup(span: Span): string {
     default:
       return escaped(String(span.text ?? span.value ?? ""));
   }
-}
-
-/** Splits a list wherever an entry does not continue the one before it. */
-export function runs<T>(entries: T[], continues: (previous: T, next: T) => boolean): [T, ...T[]][] {
-  const all: [T, ...T[]][] = [];
-  for (const entry of entries) {
-    const run = all.at(-1);
-    if (run && continues(run.at(-1) as T, entry)) run.push(entry);
-    else all.push([entry]);
-  }
-  return all;
 }
 
 /** Markers enclose each line of a styled run, without the spaces at its ends. */

@@ -113,7 +113,7 @@ function Pages({ opened, children }: { opened: Opened; children: ComponentChildr
         {count < opened.pdf.numPages && <p class="note">{t("Download the file to see the rest.")}</p>}
       </section>
       <div class="toolbar">
-        <small class="grow muted">{t("Page {page} of {count}", { page, count: opened.pdf.numPages })}</small>
+        <small class="pdf-position muted">{t("Page {page} of {count}", { page, count: opened.pdf.numPages })}</small>
         <IconButton
           icon={ZoomOut}
           label={t("Zoom out")}

@@ -60,7 +60,7 @@ function paragraphs(lines: string[], budget: Budget, dir?: "auto"): ComponentChi
     line,
     marker: LIST_ITEM.test(line) && budget.spans-- > 0 && line.match(LIST_ITEM),
   }));
-  return runs(marked, (first, next) => !first.marker === !next.marker).map((run) => {
+  return runs(marked, (last, next) => !last.marker === !next.marker).map((run) => {
     if (!run[0].marker) {
       const text = run
         .map(({ line }) => line)
@@ -79,7 +79,7 @@ function paragraphs(lines: string[], budget: Budget, dir?: "auto"): ComponentChi
 
 /** Renders the text between code blocks. */
 function prose(text: string, budget: Budget): ComponentChild[] {
-  return runs(text.split("\n"), (first, line) => QUOTE.test(first) === QUOTE.test(line)).map((lines) => {
+  return runs(text.split("\n"), (last, line) => QUOTE.test(last) === QUOTE.test(line)).map((lines) => {
     if (!QUOTE.test(lines[0])) return paragraphs(lines, budget, "auto");
     const quoted = lines.map((line) => line.replace(QUOTE, ""));
     return h("blockquote", { dir: "auto" }, paragraphs(quoted, budget));

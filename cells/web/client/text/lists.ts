@@ -11,12 +11,12 @@ export interface ListItem {
   content: ComponentChild;
 }
 
-/** Splits a sequence into runs. An entry joins the current run if it `belongs` to the run's first entry. */
-export function runs<T>(entries: T[], belongs: (first: T, entry: T) => boolean): [T, ...T[]][] {
+/** Splits a sequence into runs. An entry joins the current run if it `belongs` there. */
+export function runs<T>(entries: T[], belongs: (previous: T, entry: T, first: T) => boolean): [T, ...T[]][] {
   const all: [T, ...T[]][] = [];
   for (const entry of entries) {
     const run = all.at(-1);
-    if (run && belongs(run[0], entry)) run.push(entry);
+    if (run && belongs(run.at(-1) as T, entry, run[0])) run.push(entry);
     else all.push([entry]);
   }
   return all;
@@ -24,8 +24,8 @@ export function runs<T>(entries: T[], belongs: (first: T, entry: T) => boolean):
 
 export function nestedLists(items: ListItem[], depth = 0): ComponentChild[] {
   const tag = (item: ListItem): string => (item.number === undefined ? "ul" : "ol");
-  const trees = runs(items, (parent, item) => depth < DEPTH_MAX && item.indent > parent.indent);
-  return runs(trees, ([first], [item]) => tag(first) === tag(item)).map((list) =>
+  const trees = runs(items, (_, item, parent) => depth < DEPTH_MAX && item.indent > parent.indent);
+  return runs(trees, ([last], [item]) => tag(last) === tag(item)).map((list) =>
     h(
       tag(list[0][0]),
       { dir: depth ? undefined : "auto" },

@@ -1,18 +1,9 @@
 // The editor's document, and its conversion to and from lines. Pasted HTML keeps only what this schema names.
 
 import { type Mark, type MarkSpec, type Node, Schema, type TagParseRule } from "prosemirror-model";
+import { runs } from "../../text/lists";
 import { BARE_URL, plainText, safeUrl } from "../../text/markup";
-import {
-  INDENT_MAX,
-  type Line,
-  parseSpans,
-  runs,
-  type Span,
-  STYLES,
-  spanMarkup,
-  textSpans,
-  type Written,
-} from "../lines";
+import { INDENT_MAX, type Line, parseSpans, type Span, STYLES, spanMarkup, textSpans, type Written } from "../lines";
 
 /** Pasted `style` attributes arrive as `data-style`. See `paste.ts`. */
 const hasStyle = (element: HTMLElement, pattern: RegExp): boolean => pattern.test(element.dataset.style ?? "");
