@@ -31,6 +31,14 @@ const EXTERNAL_REFERENCES: [&str; 10] = [
 const INJECTED_BUG_SWITCH: &str = "cluster/src/lib.rs";
 /// The tidy rules themselves are exempt, because they must name the words that they ban.
 const SELF: &str = "tests/suite/tidy/";
+/// Bundled libraries are exempt too: the highlighter looks for reminder notes, and PDF.js has a virtual home folder.
+const LIBRARIES: [&str; 2] = ["cells/web/dist/highlight-", "cells/web/dist/pdfjs-"];
+
+fn own_texts(tree: &Tree) -> impl Iterator<Item = &File> {
+    tree.files
+        .iter()
+        .filter(|file| !LIBRARIES.iter().chain([&SELF]).any(|start| file.path.starts_with(start)))
+}
 
 /// The banned-word rules.
 pub const RULES: &[Rule] = &[UNFINISHED_WORK, QUEUES, UNSAFE, BANNED_APIS, INJECTED_BUGS, SELF_CONTAINED];
@@ -40,7 +48,7 @@ const UNFINISHED_WORK: Rule = Rule {
     check: |tree| {
         let code =
             tree.ending(".rs").flat_map(|file| occurrences(file, &rust::code(&file.text), &UNFINISHED));
-        let texts = tree.files.iter().filter(|file| !file.path.starts_with(SELF));
+        let texts = own_texts(tree);
         code.chain(texts.flat_map(|file| occurrences(file, &file.text, &NOTES))).collect()
     },
 };
@@ -107,10 +115,7 @@ const SELF_CONTAINED: Rule = Rule {
     description: "The repository must be self-contained: do not refer to outside directories, machines or \
                   registry hosts",
     check: |tree| {
-        let files = tree
-            .files
-            .iter()
-            .filter(|file| !file.path.ends_with("Cargo.lock") && !file.path.starts_with(SELF));
+        let files = own_texts(tree).filter(|file| !file.path.ends_with("Cargo.lock"));
         files.flat_map(|file| occurrences(file, &file.text, &EXTERNAL_REFERENCES)).collect()
     },
 };
