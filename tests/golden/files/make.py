@@ -21,7 +21,7 @@ fo:hyphenate="true"/></style:style>"""
 FONTS = {"hebrew": "Noto Sans Hebrew", "arabic": "Noto Naskh Arabic"}
 
 
-def document(paragraphs, font):
+def document(paragraphs: list[str], font: str) -> str:
     body = ""
     for text in paragraphs:
         direction = "rl" if unicodedata.bidirectional(text[0]) in ("R", "AL") else "lr"
@@ -33,7 +33,7 @@ xmlns:fo="{ODF}:xsl-fo-compatible:1.0" office:version="1.3" office:mimetype="app
 <office:body><office:text>{body}</office:text></office:body></office:document>"""
 
 
-def make_documents(scratch):
+def make_documents(scratch: Path) -> None:
     rows = [line.split("\t") for line in (HERE / "texts.tsv").read_text().splitlines()]
     for name in dict(rows):
         paragraphs = [text for other, text in rows if other == name]
@@ -42,7 +42,7 @@ def make_documents(scratch):
     subprocess.run([*office, "--convert-to", "pdf", "--outdir", HERE, *scratch.glob("*.fodt")], check=True)
 
 
-def make_images(scratch):
+def make_images(scratch: Path) -> None:
     """Each image is meant to be shown 64 by 96 pixels, with a white top right quarter. Most are stored sideways."""
     stored = Image.new("RGB", (96, 64))
     stored.paste("white", (0, 0, 48, 32))

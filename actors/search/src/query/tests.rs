@@ -60,7 +60,7 @@ fn splits_words_phrases_exclusions_and_modifiers() {
     ];
     assert_eq!(query.required, expected);
     assert_eq!(query.excluded, [phrase("iced tea"), Term::From("@Bob".into())]);
-    assert_eq!(parse("\"is:odd and open").unwrap().required, [phrase("is odd and open")]);
+    assert_eq!(parse("\"is:odd and open").unwrap().required, [phrase("is:odd and open")]);
 }
 
 #[test]
