@@ -338,7 +338,7 @@ test("retention, and renaming and deleting the workspace", async ({ visit }) => 
   await a.getByLabel(/^Search the/).fill("ran ");
   await expect(row(a, / ran /), "entries without a sentence").toHaveText([]);
 
-  await openPage(a, "Name and deletion");
+  await openPage(a, "General");
   await a.getByLabel("Workspace name").fill("Acme");
   await button(a, "Rename").click();
   await expect(b).toHaveTitle(/Acme/);

@@ -21,7 +21,7 @@ test("from the first link to single sign-on, without a terminal", async ({ visit
     await openPage(owner, "Administration");
     await choose(owner, "@admin", "Rename");
     await finish(owner, "Save", { "Full name": "Olga" });
-    await openPage(owner, "Name and deletion");
+    await openPage(owner, "General");
     await owner.getByLabel("Workspace name").fill("Acme Labs");
     await button(owner, "Rename").click();
     await expect(owner).toHaveTitle(/Acme Labs/);

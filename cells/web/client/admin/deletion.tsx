@@ -58,7 +58,7 @@ function Running({ id, onDone }: { id: string; onDone(): void }) {
       <p role="status">
         {isDone
           ? t("The deletion is complete.")
-          : t("The deletion goes on if you close this. “Name and deletion” lists it.")}
+          : t("The deletion goes on if you close this. “General” lists it.")}
       </p>
       <div class="dialog-actions">
         <Button look="primary" onClick={closeOverlay}>

@@ -58,7 +58,7 @@ export const PAGES: Page[] = [
   { path: "audit", title: t("Audit log"), group: t("Workspace"), icon: icons.ScrollText, View: Audit },
   {
     path: "workspace",
-    title: t("Name and deletion"),
+    title: t("General"),
     group: t("Workspace"),
     icon: icons.Settings,
     View: WorkspacePage,
