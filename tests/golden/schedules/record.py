@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Records data.zip with a binary from before users had time zones: record.py WAGGLE.
+"""Records data.zip with the release 427d8617, in which users have no time zones: record.py WAGGLE.
 
 A user has a Do Not Disturb schedule with a fixed offset, and a daily reminder that is due after the node has stopped.
 """
