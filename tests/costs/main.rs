@@ -37,6 +37,7 @@ const FIRST_ROUNDS: usize = 3;
 const CHANNELS: usize = 18;
 const POSTS: usize = 200;
 const LISTENERS: usize = 50;
+const IDLE_SAMPLES: usize = 3;
 const IDLE_TIME: Duration = Duration::from_secs(2);
 
 fn check(what: &str, measured: f64, max: f64) -> Option<String> {
@@ -93,7 +94,7 @@ fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Resul
         idle.extend(connect(group)?);
         session_bytes.push((heap_bytes(&node) - before) / GROUP as f64);
     }
-    let wake_ups = node.polls_per_s(IDLE_TIME);
+    let wake_ups = median((0..IDLE_SAMPLES).map(|_| node.polls_per_s(IDLE_TIME)).collect());
 
     drop(idle);
     clients.truncate(1 + LISTENERS);
