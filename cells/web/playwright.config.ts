@@ -11,7 +11,8 @@ export default defineConfig({
   testDir: "browser",
   testMatch: process.env.WAGGLE_BENCH_SCALE ? "*.bench.ts" : "*.spec.ts",
   outputDir: "build/browser",
-  workers: 1,
+  // Each worker has its own server. Benchmarks need the machine for themselves.
+  workers: process.env.WAGGLE_BENCH_SCALE ? 1 : 2,
   forbidOnly: true,
   timeout: 120_000,
   expect: { timeout: 15_000 },

@@ -56,9 +56,7 @@ function Running({ id, onDone }: { id: string; onDone(): void }) {
     <>
       {job && !isDone && <JobProgress job={job} />}
       <p role="status">
-        {isDone
-          ? t("The deletion is complete.")
-          : t("The deletion goes on if you close this. “General” lists it.")}
+        {isDone ? t("The deletion is complete.") : t("The deletion goes on if you close this. “General” lists it.")}
       </p>
       <div class="dialog-actions">
         <Button look="primary" onClick={closeOverlay}>
