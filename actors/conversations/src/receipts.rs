@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 pub const MEMBERS_MAX: usize = 10;
 /// The setting that is `false` if the user neither gives nor sees receipts.
 const SETTING: &str = "read_receipts";
-/// Number of the newest messages that a mark has passed whose authors are told.
+/// When a read mark moves, the authors of this many of the newest messages that it passes get an event.
 const PASSED_MAX: usize = 50;
 
 /// Returns whether a user is an active person who has not turned receipts off.
