@@ -68,11 +68,14 @@ pub async fn open(
     let added = context.execute(log.clone(), command(add)).await?;
     let already = added.event.is_none();
     if already {
-        let create = command(Operation::Create { name, kind, members });
+        let create = command(Operation::Create { name, kind, members: members.clone() });
         context.execute(Context::conversation(workspace, &channel), create).await?;
     }
     run_follow_ups(context, log, added).await?;
-    if let Some(user) = by {
+    // If the dispatcher created the conversation first, its follow-ups have not run here.
+    let is_direct = matches!(kind, ConversationKind::Im | ConversationKind::Mpim);
+    let others = if is_direct { &members[..] } else { &[] };
+    for user in others.iter().chain(by).collect::<BTreeSet<_>>() {
         record_membership(context, workspace, user, &channel, kind).await?;
     }
     Ok(OpenedConversation { channel, already })

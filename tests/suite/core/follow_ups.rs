@@ -2,12 +2,14 @@
 
 use super::rig::{Rig, user_id};
 use actors_context::Context;
+use actors_conversations::create_conversation::{self, NewConversation};
 use actors_model::command::{Command, Operation};
 use proto::id::{ChannelId, ConversationId};
 use proto::refusal::Refusal;
 use proto::v1::ConversationKind;
 use proto::v1::event::Body;
 use simulations::world::hooked_store::{AppendBlocker, AppendMode};
+use std::time::Duration;
 
 #[test]
 fn follow_ups_run_after_a_channel_panic_without_subscribers() {
@@ -52,5 +54,27 @@ fn name_stays_taken_if_the_workspace_actor_restarts_during_a_rename() {
         assert_eq!(refused, Refusal::Named("name_taken"));
         rig.context.execute(log, take("before")).await.expect("the old name is free again");
         held.set_mode(AppendMode::Pass);
+    });
+}
+
+#[test]
+fn opening_a_conversation_waits_for_every_member_if_the_dispatcher_created_it() {
+    let held = AppendBlocker::new(|log| log.channel == ChannelId::User(user_id("bob")));
+    Rig::run_with_hook(Rig::config(), &held, async |rig| {
+        let (ann, bob, kind) = (user_id("ann"), user_id("bob"), ConversationKind::Im);
+        let members = vec![ann.clone(), bob.clone()];
+        let channel = proto::id::direct(&rig.workspace, &members);
+        let plan =
+            NewConversation { channel: channel.clone(), name: String::new(), kind, members: members.clone() };
+        held.set_mode(AppendMode::Wait);
+        let add = Operation::AddConversation { channel, name: String::new(), kind, members };
+        rig.context.execute(Context::workspace(&rig.workspace), Command::system("", add)).await.unwrap();
+        rig.until("the dispatcher reaches bob's log", async || held.waiting() > 0).await;
+
+        let mut opening = Box::pin(create_conversation::open(&rig.context, &rig.workspace, Some(&ann), plan));
+        assert!(rig.context.host.timeout(Duration::from_millis(100), &mut opening).await.is_err());
+        held.set_mode(AppendMode::Pass);
+        opening.await.unwrap();
+        assert_eq!(rig.store.joined(&rig.workspace, &bob, None, 10).await.unwrap().rows.len(), 1);
     });
 }
