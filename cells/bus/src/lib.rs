@@ -1,0 +1,1 @@
+//! The bus on Valkey or Redis.
