@@ -116,6 +116,13 @@ async fn notification(node: &Node, token: &str, channel: &Value, alert: &str) ->
     }
 }
 
+/// Returns a gateway's line of metrics that counts its timed deliveries, if it has had one.
+async fn delivery_count(url: &str) -> Result<Option<String>> {
+    let page = Box::pin(http::send("GET", &format!("{url}metrics"), &[], Vec::new())).await?.text();
+    let line = page.lines().find(|line| line.starts_with("waggle_message_delivery_duration_seconds_count"));
+    Ok(line.map(str::to_owned))
+}
+
 /// Connects, reconnects, posts and looks a user up at every gateway, so that each panel has something to show.
 async fn use_cluster(fixture: &NodeFixture, token: &str, channel: &str) -> Result<()> {
     for (_, _, url) in processes(&fixture.node)?.into_iter().filter(|(name, ..)| name != "store") {
@@ -123,7 +130,18 @@ async fn use_cluster(fixture: &NodeFixture, token: &str, channel: &str) -> Resul
             (http::socket_url(&url, "connect"), json!([{ "channel": channel, "seq": "1" }]));
         let (_socket, _) = RawSocket::welcomed(&connect, token, cursors).await?;
         let (api, post) = (format!("{url}api/"), json!({ "channel": channel, "text": "hello" }));
-        ensure!(http::api(&api, "chat.postMessage", token, &post).await?["ok"] == true);
+        // A delivery is not timed while the session still catches up.
+        let before = delivery_count(&url).await?;
+        let posts = async {
+            loop {
+                ensure!(http::api(&api, "chat.postMessage", token, &post).await?["ok"] == true);
+                pause().await;
+                if delivery_count(&url).await? != before {
+                    return anyhow::Ok(());
+                }
+            }
+        };
+        step("a timed delivery", Box::pin(posts)).await??;
         http::api(&api, "users.lookupByEmail", token, &json!({ "email": "ann@example.com" })).await?;
     }
     Ok(())
@@ -152,7 +170,9 @@ async fn dashboard_has_data_and_a_full_disk_is_reported_in_a_channel() -> Result
     let channel = fixture.channel("tea", &[&ann]).await?;
     // A rate needs a change between two samples of a series.
     Box::pin(use_cluster(&fixture, &ann.token, &channel)).await?;
-    monitoring.wait_for("count(waggle_node_info) == 4").await?;
+    let used_at = monitoring.wait_for("vector(time())").await?;
+    monitoring.wait_for(&format!("count(timestamp(waggle_node_info) > {used_at}) == 4")).await?;
+    let channel = fixture.channel("coffee", &[&ann]).await?;
     Box::pin(use_cluster(&fixture, &ann.token, &channel)).await?;
     assert_eq!(monitoring.wait_for("waggle:request_success:ratio5m").await?, 1.0);
     assert_eq!(monitoring.query("ALERTS{alertstate='firing'}").await?.len(), 0);
