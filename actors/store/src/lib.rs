@@ -12,6 +12,7 @@ mod compat;
 pub mod erasure;
 pub mod fence;
 pub mod identity;
+pub mod indexes;
 pub mod journal;
 pub mod link;
 pub mod live;
@@ -29,6 +30,7 @@ mod wire;
 
 use cluster::ownership::slots::Slot;
 use futures::future::BoxFuture;
+use indexes::ChangeKey;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
@@ -38,7 +40,7 @@ use proto::v1::{
 };
 pub use redaction::redact;
 pub use snapshots::{ActivationSnapshot, AggregateRows, LoginSnapshot, MembershipSnapshot};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 pub use view_write::ViewWrite;
@@ -233,6 +235,9 @@ pub fn body_hash(event: &Event) -> u64 {
 /// The future that a store operation returns. It does not borrow from the call.
 pub type StoreFuture<T> = BoxFuture<'static, Result<T, StoreError>>;
 
+/// The future of a read that takes several others on an engine without indexes. It borrows the store.
+pub type ScanFuture<'a, T> = BoxFuture<'a, Result<T, StoreError>>;
+
 /// A page of a view in key order: the rows after a given key, and whether more follow.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ListPage<K, V> {
@@ -338,8 +343,33 @@ pub trait Store: Send + Sync + 'static {
         after: Option<ConversationId>,
         limit: usize,
     ) -> StoreFuture<ListPage<ConversationId, ConversationRow>>;
-    /// Lists the workspaces by id.
+    /// Lists all workspaces by id. Its cost grows with the installation, so requests and periodic jobs do not use it.
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>>;
+    /// Returns one workspace.
+    fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
+        indexes::scan_workspace(self, id.clone())
+    }
+    /// Returns the workspaces with this name or domain, ignoring ASCII case, by id.
+    fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
+        indexes::scan_names(self, name.to_owned())
+    }
+    /// Lists a page of the workspaces by id.
+    fn workspace_page(
+        &self,
+        after: Option<WorkspaceId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<WorkspaceId, WorkspaceRow>> {
+        indexes::scan_workspace_page(self, after, limit)
+    }
+    /// Lists a workspace's tokens by hash, including revoked ones.
+    fn workspace_tokens(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<String>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
+        Box::pin(indexes::scan_tokens(self, workspace.clone(), after, limit))
+    }
     /// Returns the token with this hash. This lookup takes no workspace, because the token determines the workspace.
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>>;
     /// Lists the tokens of all workspaces by hash, including revoked ones.
@@ -362,8 +392,35 @@ pub trait Store: Send + Sync + 'static {
     /// Returns the log's schedule: when and why its actor must be active. The row is empty if nothing is scheduled.
     fn due(&self, log: &LogId) -> StoreFuture<DueRow>;
     /// Lists the logs that have a schedule, each with its earliest time (0 if the row is damaged), ordered by the log's
-    /// name as text. A node reads this when it claims slots.
+    /// name as text.
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>>;
+    /// Like [`Self::all_due`], for the logs that are due by `until_us` and whose [`row_keys::home_slot`] is one of
+    /// `slots`. The order is by slot, and then by name.
+    fn due_in(
+        &self,
+        slots: &BTreeSet<Slot>,
+        until_us: Micros,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
+        Box::pin(indexes::scan_due(self, slots.clone(), until_us, after, limit))
+    }
+    /// Returns the newest minute of [`Self::active`] for each of these slots that has one. Further appends may be
+    /// recorded under the same minute. Returns `None` if the store does not support [`Self::changed_logs`].
+    fn newest_changes(&self, _slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
+        Box::pin(std::future::ready(Ok(None)))
+    }
+    /// Lists the rows of [`Self::active`] from the given minute of each slot, by slot, minute and the log's name as
+    /// text. `after` is the last row of the previous page. Rows more than [`fence::ACTIVE_MINUTES_MAX`] before their
+    /// slot's newest minute may be gone.
+    fn changed_logs(
+        &self,
+        _from: &BTreeMap<Slot, u64>,
+        _after: Option<(ChangeKey, LogId)>,
+        _limit: usize,
+    ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
+        Box::pin(std::future::ready(Err(StoreError::Unavailable("this engine cannot list changes".into()))))
+    }
     /// Returns the channels of a slot that were appended to in a minute (us / 60,000,000). A slot's minutes never
     /// decrease: while the clock is behind the newest recorded minute, channels are recorded under that minute.
     fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>>;

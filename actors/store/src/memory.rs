@@ -5,6 +5,7 @@ mod log;
 mod reads;
 mod views;
 
+use crate::indexes::ChangeKey;
 use crate::message_pages::PageSize;
 use crate::{
     ActivationSnapshot, AggregateRows, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot,
@@ -65,7 +66,7 @@ impl State {
                 members: views.members(log, None, READ_ROWS_MAX),
             },
             ChannelId::Workspace(_) => AggregateRows::Workspace {
-                row: views.workspaces().into_iter().find(|(id, _)| id == workspace),
+                row: views.workspaces.get(workspace).map(|row| (workspace.clone(), row.clone())),
                 users: views.users(workspace, None, READ_ROWS_MAX),
                 conversations: views.conversations(workspace, None, READ_ROWS_MAX),
             },
@@ -229,6 +230,9 @@ impl Store for MemoryStore {
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         self.ready_with(|state| state.views.workspaces())
     }
+    fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
+        self.ready_with(|state| state.views.workspaces.get(id).cloned())
+    }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
         self.ready_with(|state| state.views.token(hash))
     }
@@ -263,6 +267,17 @@ impl Store for MemoryStore {
         limit: usize,
     ) -> StoreFuture<ListPage<LogId, Head>> {
         self.ready_with(|state| state.logs.last_active(slots, after, limit))
+    }
+    fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
+        self.ready_with(|state| Some(state.logs.newest_changes(slots)))
+    }
+    fn changed_logs(
+        &self,
+        from: &BTreeMap<Slot, u64>,
+        after: Option<(ChangeKey, LogId)>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
+        self.ready_with(|state| state.logs.changed_logs(from, after, limit))
     }
     fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
         self.ready_with(|state| state.logs.active(slot, minute))

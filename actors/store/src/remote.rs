@@ -5,12 +5,14 @@
 
 mod injected_bugs;
 
+use crate::indexes::{self, ChangeKey};
 use crate::wire::{
-    MalformedMessage, WireResult, claim_message, count_to_wire, encode_after, enrolment_message,
+    MalformedMessage, WireResult, change_message, claim_message, count_to_wire, encode_after,
+    enrolment_message, minute_message,
 };
 use crate::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, Store, StoreError, StoreFuture, fence,
+    ReactionCount, ScanFuture, Store, StoreError, StoreFuture, fence,
 };
 use bytes::Bytes;
 use cluster::node::NodeId;
@@ -22,6 +24,7 @@ use prost::Message;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::store_call::Call;
+use proto::v1::store_lookup::Lookup;
 use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     SlotRow, StoreAnswer, StoreCall, StoreClaim, StoreGetActive, StoreGetAllDue, StoreGetArrivals,
@@ -32,8 +35,11 @@ use proto::v1::{
     StoreGetTokens, StoreGetUser, StoreGetUsers, StoreGetWaking, StoreGetWorkspaces, StoreRefusal,
     StoreRefusalKind, StoreRetainLog, StoreRetainViews, TokenRow, UserRow, WorkspaceRow, store_answer,
 };
-use proto::v1::{LayoutRow, StoreGetLayout, StoreLayoutReplaced, StoreRange};
-use std::collections::BTreeSet;
+use proto::v1::{
+    LayoutRow, StoreGetChanges, StoreGetDueIn, StoreGetLayout, StoreGetNewestChanges,
+    StoreGetWorkspaceTokens, StoreLayoutReplaced, StoreLookup, StoreRange,
+};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Transports calls to the node that holds the store, and returns the responses.
@@ -119,9 +125,35 @@ impl RemoteStore {
         .boxed()
     }
 
+    /// Reads an index. An older store rejects the call as malformed, and `scan` then supplies the result.
+    fn look_up<T: WireResult>(
+        &self,
+        lookup: Lookup,
+        limit: usize,
+        scan: impl FnOnce(&Self) -> ScanFuture<'_, T> + Send + 'static,
+    ) -> StoreFuture<T> {
+        let (store, read) = (self.clone(), self.read::<T>(lookup_call(lookup, limit)));
+        Box::pin(async move {
+            match read.await {
+                Err(CallFailure::Refused(why)) if why.kind() == StoreRefusalKind::Malformed => {
+                    scan(&store).await
+                }
+                found => found.map_err(CallFailure::into_read_error),
+            }
+        })
+    }
+
     fn put<T: WireResult>(&self, call: Call) -> StoreFuture<T> {
         self.call(call).map(|result| result.map_err(CallFailure::into_write_error)).boxed()
     }
+}
+
+fn lookup_call(lookup: Lookup, limit: usize) -> Call {
+    Call::Lookup(StoreLookup { lookup: Some(lookup), limit: count_to_wire(limit) })
+}
+
+fn numbers(slots: &BTreeSet<Slot>) -> Vec<u32> {
+    slots.iter().map(|slot| slot.number().into()).collect()
 }
 
 /// Decodes a response into its result.
@@ -303,6 +335,33 @@ impl Store for RemoteStore {
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         self.get(Call::Workspaces(StoreGetWorkspaces {}))
     }
+    fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
+        let id = id.clone();
+        self.look_up(Lookup::Workspace(id.to_string()), 0, move |store| indexes::scan_workspace(store, id))
+    }
+    fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
+        let name = name.to_owned();
+        self.look_up(Lookup::WorkspacesNamed(name.clone()), 0, move |store| indexes::scan_names(store, name))
+    }
+    fn workspace_page(
+        &self,
+        after: Option<WorkspaceId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<WorkspaceId, WorkspaceRow>> {
+        let lookup = Lookup::WorkspacePage(encode_after(after.as_ref()));
+        self.look_up(lookup, limit, move |store| indexes::scan_workspace_page(store, after, limit))
+    }
+    fn workspace_tokens(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<String>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
+        let of =
+            StoreGetWorkspaceTokens { workspace: workspace.to_string(), after: encode_after(after.as_ref()) };
+        let (lookup, id) = (Lookup::WorkspaceTokens(of), workspace.clone());
+        self.look_up(lookup, limit, move |store| indexes::scan_tokens(store, id, after, limit).boxed())
+    }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
         self.get(Call::Token(StoreGetToken { hash: hash.into() }))
     }
@@ -335,6 +394,33 @@ impl Store for RemoteStore {
         let after = after.as_ref().map(Into::into);
         self.get(Call::AllDue(StoreGetAllDue { after, limit: count_to_wire(limit) }))
     }
+    fn due_in(
+        &self,
+        slots: &BTreeSet<Slot>,
+        until_us: Micros,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
+        let of = StoreGetDueIn { slots: numbers(slots), until_us, after: after.as_ref().map(Into::into) };
+        let (lookup, slots) = (Lookup::DueIn(of), slots.clone());
+        self.look_up(lookup, limit, move |store| {
+            indexes::scan_due(store, slots, until_us, after, limit).boxed()
+        })
+    }
+    fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
+        let lookup = Lookup::NewestChanges(StoreGetNewestChanges { slots: numbers(slots) });
+        self.look_up(lookup, 0, |_| std::future::ready(Ok(None)).boxed())
+    }
+    fn changed_logs(
+        &self,
+        from: &BTreeMap<Slot, u64>,
+        after: Option<(ChangeKey, LogId)>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
+        let starts = from.iter().map(|(slot, minute)| minute_message((*slot, *minute))).collect();
+        let of = StoreGetChanges { starts, after: after.map(change_message) };
+        self.get(lookup_call(Lookup::Changes(of), limit))
+    }
     fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
         self.get(Call::Active(StoreGetActive { slot: slot.number().into(), minute }))
     }
@@ -349,7 +435,7 @@ impl Store for RemoteStore {
             // On the wire, an empty list would mean all slots.
             return Box::pin(std::future::ready(Ok(ListPage::default())));
         }
-        let slots = slots.iter().map(|slot| slot.number().into()).collect();
+        let slots = numbers(slots);
         self.get(Call::LastActive(StoreGetLastActive { slots, after, limit: count_to_wire(limit) }))
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {

@@ -1,12 +1,23 @@
-//! Derives the bucket, item kind and due time under which a row is stored.
+//! Derives the slot, bucket, item kind and due time under which a row is stored.
 
-use crate::BUCKET_ROWS;
+use crate::{BUCKET_ROWS, LogId};
+use cluster::ownership::slots::{Slot, slot_of};
+use proto::id::Spread;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{DueRow, ItemKind, ItemRow};
 
 /// The time of an entry that keeps the actor active continuously instead of firing.
 pub const ALWAYS: Micros = 0;
+
+/// Returns the slot that follows from a log's id.
+pub fn home_slot(log: &LogId) -> Slot {
+    let (span, block) = match log.workspace.spread() {
+        Spread::Blocks(power) => (1 << power, None),
+        Spread::Block(block) => (1, Some(block.into())),
+    };
+    slot_of(log.workspace.as_str().as_bytes(), log.channel.text().as_bytes(), span, block)
+}
 
 /// Returns the bucket that holds a seq. Buckets have a fixed number of rows, so no lookup is needed.
 pub fn bucket_of(seq: u64) -> u32 {

@@ -4,8 +4,8 @@
 //! the caller's bug, so the node that holds the store does not panic.
 
 use crate::wire::{
-    MalformedMessage, WireResult, after, claim, count_from_wire, each, enrolment, item_kind, log, partition,
-    range, slot,
+    MalformedMessage, WireResult, after, change, claim, count_from_wire, each, enrolment, item_kind, log,
+    minutes, partition, range, required, slot,
 };
 use crate::{ACTIVE_ROWS_MAX, ListPage, LogId, Store, StoreError, StoreFuture};
 use bytes::Bytes;
@@ -16,11 +16,13 @@ use futures::future::{BoxFuture, ready};
 use prost::Message;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::store_call::Call;
+use proto::v1::store_lookup::Lookup;
 use proto::v1::{
     Head, StoreAnswer, StoreCall, StoreEnrol, StoreGetLastActive, StoreRefusal, StoreRefusalKind,
     store_answer,
 };
-use proto::v1::{LayoutRow, MessageRow, StoreLayoutReplaced, StoreRange};
+use proto::v1::{LayoutRow, MessageRow, StoreLayoutReplaced, StoreLookup, StoreRange};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Serves a store and its slot table to other nodes.
@@ -61,8 +63,7 @@ impl StoreService {
     /// Validates a call's arguments and passes it to the store.
     fn execute(&self, call: Call) -> Result<ResponseFuture, MalformedMessage> {
         let (store, claims) = (&self.store, &self.claims);
-        let workspace = WorkspaceId::parse;
-        let (user, channel) = (UserId::parse, ConversationId::parse);
+        let (workspace, user, channel) = (WorkspaceId::parse, UserId::parse, ConversationId::parse);
         Ok(match call {
             Call::Append(append) => respond(store.append(append.try_into()?)),
             Call::RetainLog(of) => {
@@ -118,6 +119,7 @@ impl StoreService {
                 respond(store.conversations(&workspace(&of.workspace)?, after(&of.after)?, limit))
             }
             Call::Workspaces(_) => respond(store.workspaces()),
+            Call::Lookup(of) => look_up(store.clone(), of)?,
             Call::Token(of) => respond(store.token(&of.hash)),
             Call::Tokens(of) => respond(store.tokens(non_empty(of.after), count_from_wire(of.limit))),
             Call::Arrival(of) => respond_with_single(store.arrivals(vec![of.hash])),
@@ -129,6 +131,31 @@ impl StoreService {
             }
         })
     }
+}
+
+/// Reads an index.
+fn look_up(store: Arc<dyn Store>, call: StoreLookup) -> Result<ResponseFuture, MalformedMessage> {
+    let limit = count_from_wire(call.limit);
+    Ok(match required(call.lookup, "lookup")? {
+        Lookup::Workspace(id) => respond(store.workspace(&WorkspaceId::parse(&id)?)),
+        Lookup::WorkspacesNamed(name) => respond(store.workspaces_named(&name)),
+        Lookup::WorkspacePage(id) => respond(store.workspace_page(after(&id)?, limit)),
+        Lookup::WorkspaceTokens(of) => {
+            let (workspace, after) = (WorkspaceId::parse(&of.workspace)?, non_empty(of.after));
+            respond(async move { store.workspace_tokens(&workspace, after, limit).await }.boxed())
+        }
+        Lookup::DueIn(of) => {
+            let (slots, until_us) = (BTreeSet::from_iter(each(of.slots, slot)?), of.until_us);
+            let after = of.after.map(LogId::try_from).transpose()?;
+            respond(async move { store.due_in(&slots, until_us, after, limit).await }.boxed())
+        }
+        Lookup::NewestChanges(of) => {
+            respond(store.newest_changes(&BTreeSet::from_iter(each(of.slots, slot)?)))
+        }
+        Lookup::Changes(of) => {
+            respond(store.changed_logs(&minutes(of.starts)?, of.after.map(change).transpose()?, limit))
+        }
+    })
 }
 
 fn non_empty(text: String) -> Option<String> {

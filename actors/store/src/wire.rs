@@ -8,6 +8,7 @@ mod snapshots;
 mod views;
 
 use crate::fence::{InvalidAppend, validate_append};
+use crate::indexes::ChangeKey;
 use cluster::ownership::claims::{Claim, MembershipChange};
 pub use results::WireResult;
 
@@ -16,8 +17,10 @@ use cluster::node::{NameError, NodeId};
 use cluster::ownership::claimant::PARTITIONS;
 use cluster::ownership::slots::Slot;
 use proto::id::{ChannelId, IdError, WorkspaceId};
-use proto::v1::{ItemKind, StoreAppend, StoreEnrol, StoreLog, StoreRange, StoreSlotClaim};
-use std::collections::BTreeSet;
+use proto::v1::{
+    ItemKind, StoreAppend, StoreChange, StoreEnrol, StoreLog, StoreRange, StoreSlotClaim, StoreSlotMinute,
+};
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 /// The reason why bytes are not a valid call, or not a valid response to a call.
@@ -197,6 +200,27 @@ impl TryFrom<StoreAppend> for Append {
         validate_append(&append)?;
         Ok(append)
     }
+}
+
+/// Encodes a slot and a minute.
+pub fn minute_message((slot, minute): ChangeKey) -> StoreSlotMinute {
+    StoreSlotMinute { slot: slot.number().into(), minute }
+}
+
+/// Decodes a list of the outputs of [`minute_message`].
+pub fn minutes(rows: Vec<StoreSlotMinute>) -> Result<BTreeMap<Slot, u64>, MalformedMessage> {
+    rows.into_iter().map(|row| Ok((slot(row.slot)?, row.minute))).collect()
+}
+
+/// Encodes a change of a log.
+pub fn change_message((at, log): (ChangeKey, LogId)) -> StoreChange {
+    StoreChange { at: Some(minute_message(at)), log: Some((&log).into()) }
+}
+
+/// Decodes the output of [`change_message`].
+pub fn change(message: StoreChange) -> Result<(ChangeKey, LogId), MalformedMessage> {
+    let at = required(message.at, "change's minute")?;
+    Ok(((slot(at.slot)?, at.minute), log(message.log)?))
 }
 
 /// Encodes a claim.

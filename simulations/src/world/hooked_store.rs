@@ -1,8 +1,9 @@
 //! A store wrapper whose hook can count, delay or fail calls, or falsify their results.
 
+use actors_store::indexes::ChangeKey;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, Store, StoreError, StoreFuture,
+    ReactionCount, ScanFuture, Store, StoreError, StoreFuture,
 };
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
@@ -148,6 +149,24 @@ impl<S, H> HookedStore<S, H> {
     }
 }
 
+/// Starts a read under a hook.
+fn hooked<'a, T: 'static>(
+    hook: &impl StoreHook,
+    name: &'static str,
+    start: impl FnOnce() -> ScanFuture<'a, T>,
+) -> ScanFuture<'a, T> {
+    hook.read(name);
+    if hook.breaks(name) {
+        return async { panic!("injected panic in a store read") }.boxed();
+    }
+    let read = start();
+    let Some(delay) = hook.delay(name) else { return read };
+    Box::pin(async move {
+        delay.await?;
+        read.await
+    })
+}
+
 macro_rules! store_behind_a_hook {
     ($($name:ident($($arg:ident: $type:ty),*) -> $answer:ty;)+) => {
         impl<S: Store, H: StoreHook> Store for HookedStore<S, H> {
@@ -165,20 +184,18 @@ macro_rules! store_behind_a_hook {
                 }
                 .boxed()
             }
+            fn workspace_tokens(
+                &self, workspace: &WorkspaceId, after: Option<String>, limit: usize
+            ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
+                hooked(&self.hook, "workspace_tokens", || self.inner.workspace_tokens(workspace, after, limit))
+            }
+            fn due_in(
+                &self, slots: &BTreeSet<Slot>, until_us: Micros, after: Option<LogId>, limit: usize
+            ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
+                hooked(&self.hook, "due_in", || self.inner.due_in(slots, until_us, after, limit))
+            }
             $(fn $name(&self, $($arg: $type),*) -> StoreFuture<$answer> {
-                self.hook.read(stringify!($name));
-                if self.hook.breaks(stringify!($name)) {
-                    return async { panic!("injected panic in a store read") }.boxed();
-                }
-                let read = self.inner.$name($($arg),*);
-                match self.hook.delay(stringify!($name)) {
-                    None => read,
-                    Some(delay) => async move {
-                        delay.await?;
-                        read.await
-                    }
-                    .boxed(),
-                }
+                hooked(&self.hook, stringify!($name), || self.inner.$name($($arg),*))
             })+
         }
     };
@@ -213,6 +230,9 @@ store_behind_a_hook! {
         workspace: &WorkspaceId, after: Option<ConversationId>, limit: usize
     ) -> ListPage<ConversationId, ConversationRow>;
     workspaces() -> Vec<(WorkspaceId, WorkspaceRow)>;
+    workspace(id: &WorkspaceId) -> Option<WorkspaceRow>;
+    workspaces_named(name: &str) -> Vec<(WorkspaceId, WorkspaceRow)>;
+    workspace_page(after: Option<WorkspaceId>, limit: usize) -> ListPage<WorkspaceId, WorkspaceRow>;
     token(hash: &str) -> Option<TokenRow>;
     tokens(after: Option<String>, limit: usize) -> ListPage<String, TokenRow>;
     arrivals(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
@@ -220,6 +240,9 @@ store_behind_a_hook! {
     items(log: &LogId, kind: ItemKind, after: Option<String>, limit: usize) -> ListPage<String, ItemRow>;
     due(log: &LogId) -> DueRow;
     all_due(after: Option<LogId>, limit: usize) -> ListPage<LogId, Micros>;
+    newest_changes(slots: &BTreeSet<Slot>) -> Option<BTreeMap<Slot, u64>>;
+    changed_logs(from: &BTreeMap<Slot, u64>, after: Option<(ChangeKey, LogId)>, limit: usize)
+        -> ListPage<ChangeKey, LogId>;
     active(slot: Slot, minute: u64) -> Vec<LogId>;
     last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
     retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;

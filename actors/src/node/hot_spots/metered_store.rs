@@ -1,9 +1,10 @@
 //! A store that counts its calls and passes them on.
 
 use super::Meter;
+use actors_store::indexes::ChangeKey;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, Store, StoreError, StoreFuture,
+    ReactionCount, ScanFuture, Store, StoreError, StoreFuture,
 };
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
@@ -13,7 +14,7 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
     TokenRow, UserRow, WorkspaceRow,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub(super) struct MeteredStore {
@@ -67,6 +68,27 @@ impl Store for MeteredStore {
         self.store.message_page(log, parent_us, range)
     }
 
+    fn workspace_tokens(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<String>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
+        self.meter.count_call("workspace_tokens");
+        self.store.workspace_tokens(workspace, after, limit)
+    }
+
+    fn due_in(
+        &self,
+        slots: &BTreeSet<Slot>,
+        until_us: Micros,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
+        self.meter.count_call("due_in");
+        self.store.due_in(slots, until_us, after, limit)
+    }
+
     counted! {
         head(log: &LogId) -> Option<(u32, Head)>;
         heads(logs: Vec<LogId>) -> Vec<Option<Head>>;
@@ -91,6 +113,9 @@ impl Store for MeteredStore {
         conversations(workspace: &WorkspaceId, after: Option<ConversationId>, limit: usize)
             -> ListPage<ConversationId, ConversationRow>;
         workspaces() -> Vec<(WorkspaceId, WorkspaceRow)>;
+        workspace(id: &WorkspaceId) -> Option<WorkspaceRow>;
+        workspaces_named(name: &str) -> Vec<(WorkspaceId, WorkspaceRow)>;
+        workspace_page(after: Option<WorkspaceId>, limit: usize) -> ListPage<WorkspaceId, WorkspaceRow>;
         token(hash: &str) -> Option<TokenRow>;
         tokens(after: Option<String>, limit: usize) -> ListPage<String, TokenRow>;
         arrivals(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
@@ -98,6 +123,9 @@ impl Store for MeteredStore {
         items(log: &LogId, kind: ItemKind, after: Option<String>, limit: usize) -> ListPage<String, ItemRow>;
         due(log: &LogId) -> DueRow;
         all_due(after: Option<LogId>, limit: usize) -> ListPage<LogId, Micros>;
+        newest_changes(slots: &BTreeSet<Slot>) -> Option<BTreeMap<Slot, u64>>;
+        changed_logs(from: &BTreeMap<Slot, u64>, after: Option<(ChangeKey, LogId)>, limit: usize)
+            -> ListPage<ChangeKey, LogId>;
         active(slot: Slot, minute: u64) -> Vec<LogId>;
         last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
         retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;

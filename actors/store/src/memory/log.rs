@@ -1,6 +1,7 @@
 //! In-memory logs: rows, heads, the bucket directory and active channels.
 
 use crate::fence::{ACTIVE_MINUTES_MAX, ACTIVE_PRUNED_MAX, BucketAction, LAST_ACTIVE_MINUTES};
+use crate::indexes::{ChangeKey, page_of, sort_key};
 use crate::page::{LOG_PAGE_BYTES, rows_max};
 use crate::{
     ACTIVE_ROWS_MAX, Append, Appended, KeyRecord, ListPage, LogId, LogPage, body_hash, erasure, fence,
@@ -118,6 +119,29 @@ impl Logs {
     pub fn active(&self, slot: Slot, minute: u64) -> Vec<LogId> {
         let of_minute = self.active.get(&slot).and_then(|minutes| minutes.get(&minute));
         of_minute.into_iter().flatten().cloned().collect()
+    }
+
+    pub fn newest_changes(&self, slots: &BTreeSet<Slot>) -> BTreeMap<Slot, u64> {
+        let used = self.active.iter().filter(|(slot, _)| slots.contains(*slot));
+        used.filter_map(|(slot, minutes)| Some((*slot, *minutes.last_key_value()?.0))).collect()
+    }
+
+    pub fn changed_logs(
+        &self,
+        from: &BTreeMap<Slot, u64>,
+        after: Option<(ChangeKey, LogId)>,
+        limit: usize,
+    ) -> ListPage<ChangeKey, LogId> {
+        let position = |(at, log): &(ChangeKey, LogId)| (*at, sort_key(log));
+        let (after, mut rows) = (after.as_ref().map(position), Vec::new());
+        for (slot, minutes) in &self.active {
+            let Some(&first) = from.get(slot) else { continue };
+            for (minute, logs) in minutes.range(first..) {
+                rows.extend(logs.iter().map(|log| ((*slot, *minute), log.clone())));
+            }
+        }
+        rows.sort_by_cached_key(position);
+        page_of(rows.into_iter().filter(|row| Some(position(row)) > after), limit)
     }
 
     pub fn last_active(

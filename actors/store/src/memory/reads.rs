@@ -1,6 +1,7 @@
 //! Reads of the in-memory views.
 
-use super::views::{Views, sort_key};
+use super::views::Views;
+use crate::indexes::{page_of, sort_key};
 use crate::message_pages::PageSize;
 use crate::page::{ReactionCounter, rows_max};
 use crate::{ListPage, LogId, MessageRange, ReactionCount, row_keys};
@@ -163,7 +164,5 @@ fn page<'a>(
 }
 
 fn listed<K: Ord, V>(rows: impl Iterator<Item = (K, V)>, after: Option<K>, limit: usize) -> ListPage<K, V> {
-    let mut rest = rows.filter(|(key, _)| after.as_ref().is_none_or(|after| key > after));
-    let rows: Vec<_> = rest.by_ref().take(rows_max(limit)).collect();
-    ListPage { more: rest.next().is_some(), rows }
+    page_of(rows.filter(|(key, _)| after.as_ref().is_none_or(|after| key > after)), limit)
 }

@@ -1,5 +1,6 @@
 //! In-memory views: one map per table, updated by blind writes.
 
+use crate::indexes::{LogSortKey, sort_key};
 use crate::row_keys::kind_of;
 use crate::{LogId, ViewWrite};
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
@@ -26,13 +27,6 @@ pub struct Views {
     pub(super) items: BTreeMap<(LogId, ItemKind, String), ItemRow>,
     /// The schedules, in the order in which logs are listed.
     pub(super) due: BTreeMap<LogSortKey, (LogId, DueRow)>,
-}
-
-/// The parts of a log's name, which determine the order in which logs are listed.
-pub(super) type LogSortKey = (WorkspaceId, u16, u32, String);
-
-pub(super) fn sort_key(log: &LogId) -> LogSortKey {
-    (log.workspace.clone(), log.region, log.generation, log.channel.to_string())
 }
 
 impl Views {

@@ -1,7 +1,11 @@
 //! Encoding of call results. Each result type maps to one variant of the response.
 
 use super::snapshots::{decode_activation, encode_activation};
-use super::{MalformedMessage, count_from_wire, count_to_wire, each, nodes, required, sixteen_bytes, slot};
+use super::{
+    MalformedMessage, change, change_message, count_from_wire, count_to_wire, each, minute_message, minutes,
+    nodes, required, sixteen_bytes, slot,
+};
+use crate::indexes::ChangeKey;
 use crate::{
     ActivationSnapshot, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MembershipSnapshot,
     ReactionCount,
@@ -17,14 +21,14 @@ use proto::v1::{
     StoreAllDue, StoreAppended, StoreArrival, StoreArrivals, StoreBucket, StoreCell, StoreClaimOutcome,
     StoreClaimed, StoreConversation, StoreConversations, StoreDirectory, StoreDue, StoreFoundConversation,
     StoreFoundDue, StoreFoundHead, StoreFoundItem, StoreFoundMessage, StoreFoundToken, StoreFoundUser,
-    StoreHead, StoreHeads, StoreItem, StoreItems, StoreJoined, StoreJoinedPage, StoreKey, StoreKeys,
-    StoreLog, StoreLogPage, StoreLogs, StoreMark, StoreMarks, StoreMember, StoreMembers, StoreMembership,
-    StoreMemberships, StoreMessages, StoreOutcome, StoreReacted, StoreReactionCount, StoreReactions,
-    StoreRetained, StoreSlot, StoreSlots, StoreStay, StoreToken, StoreTokens, StoreUser, StoreUsers,
-    StoreWorkspace, StoreWorkspaces, TokenRow, UserRow, WorkspaceRow,
+    StoreFoundWorkspace, StoreHead, StoreHeads, StoreItem, StoreItems, StoreJoined, StoreJoinedPage,
+    StoreKey, StoreKeys, StoreLog, StoreLogPage, StoreLogs, StoreMark, StoreMarks, StoreMember, StoreMembers,
+    StoreMembership, StoreMemberships, StoreMessages, StoreOutcome, StoreReacted, StoreReactionCount,
+    StoreReactions, StoreRetained, StoreSlot, StoreSlots, StoreStay, StoreToken, StoreTokens, StoreUser,
+    StoreUsers, StoreWorkspace, StoreWorkspaces, TokenRow, UserRow, WorkspaceRow,
 };
-use proto::v1::{LayoutRow, StoreLayoutReplaced};
-use std::collections::BTreeSet;
+use proto::v1::{LayoutRow, StoreChanges, StoreLayoutReplaced, StoreNewestChanges, StoreWorkspacePage};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A call's result, convertible to and from a response.
 pub trait WireResult: Sized + Send + 'static {
@@ -168,6 +172,25 @@ carried! {
         |message| each(message.rows, |of| {
             Ok((WorkspaceId::parse(&of.workspace)?, required(of.row, "workspace")?))
         });
+    ListPage<WorkspaceId, WorkspaceRow> = WorkspacePage:
+        |ListPage { rows, more }| StoreWorkspacePage {
+            rows: map_each(rows, |(id, row)| StoreWorkspace { workspace: id.to_string(), row: Some(row) }),
+            more,
+        },
+        |StoreWorkspacePage { rows, more }| Ok(ListPage {
+            rows: each(rows, |of| Ok((WorkspaceId::parse(&of.workspace)?, required(of.row, "workspace")?)))?,
+            more,
+        });
+    Option<WorkspaceRow> = Workspace: |row| StoreFoundWorkspace { row }, |message| Ok(message.row);
+    Option<BTreeMap<Slot, u64>> = NewestChanges:
+        |newest| StoreNewestChanges {
+            is_supported: newest.is_some(),
+            rows: newest.into_iter().flatten().map(minute_message).collect(),
+        },
+        |StoreNewestChanges { rows, is_supported }| is_supported.then(|| minutes(rows)).transpose();
+    ListPage<ChangeKey, LogId> = Changes:
+        |ListPage { rows, more }| StoreChanges { rows: map_each(rows, change_message), more },
+        |StoreChanges { rows, more }| Ok(ListPage { rows: each(rows, change)?, more });
     Option<TokenRow> = Token: |row| StoreFoundToken { row }, |message| Ok(message.row);
     ListPage<String, TokenRow> = Tokens:
         |ListPage { rows, more }| StoreTokens {
