@@ -35,7 +35,7 @@ pub struct Query<K, V> {
 
 /// Looks up logins by token hash. Each user may be in 1000 conversations; two such responses fit in a link's queue.
 pub const LOGIN_SNAPSHOTS: Query<String, LoginSnapshot> =
-    Query { read: |store, hashes| store.arrivals(hashes), keys_max: 128, reads_max: 2 };
+    Query { read: |store, hashes| store.logins(hashes), keys_max: 128, reads_max: 2 };
 /// Looks up the heads of logs.
 pub const HEADS: Query<LogId, Head> =
     Query { read: |store, logs| store.heads(logs), keys_max: READ_ROWS_MAX, reads_max: 8 };

@@ -379,6 +379,11 @@ pub trait Store: Send + Sync + 'static {
     /// Returns a login snapshot for each token hash, covering the first [`READ_ROWS_MAX`] conversations that the user
     /// has joined. Takes one read, and each snapshot is consistent.
     fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>>;
+    /// Like [`Self::arrivals`], but an engine that would read each log separately returns only the token and the user,
+    /// with `stays.more` set. The session then takes the tails from the owners.
+    fn logins(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        self.arrivals(hashes)
+    }
     /// Returns one item of a log.
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>>;
     /// Lists a log's items of one kind by id.

@@ -164,6 +164,7 @@ impl Store for LiveStore {
         token(hash: &str) -> Option<TokenRow>;
         tokens(after: Option<String>, limit: usize) -> ListPage<String, TokenRow>;
         arrivals(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
+        logins(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
         item(log: &LogId, kind: ItemKind, id: &str) -> Option<ItemRow>;
         items(log: &LogId, kind: ItemKind, after: Option<String>, limit: usize) -> ListPage<String, ItemRow>;
         due(log: &LogId) -> DueRow;

@@ -47,11 +47,11 @@ pub fn layout(table: Table) -> Layout {
         // The users and conversations of a workspace.
         Table::User => ("workspace_user", ["workspace", "part"], "user_id", "ASC"),
         Table::Conversation => ("conversation", ["workspace", "part"], "conversation_id", "ASC"),
-        // All workspaces.
+        // All workspaces. For lookups, each is also in a scope of its own, and is listed in the scope `name`.
         Table::Workspace => ("workspace", ["scope", "part"], "workspace_id", "ASC"),
-        // All tokens, in 256 partitions by the start of their hash.
+        // All tokens, in 256 partitions by the start of their hash. A workspace's scope lists its hashes.
         Table::Token => ("access_token", ["scope", "prefix"], "hash", "ASC"),
-        // The schedules of all logs, in 16 partitions.
+        // The schedules of all logs, in 16 partitions. The scope `slots` has their earliest times by slot, in 64.
         Table::Due => ("due", ["scope", "shard"], "log", "ASC"),
 
         // The logs of a slot that were appended to in each minute. A new owner finds unfinished appends here.
@@ -73,6 +73,10 @@ pub fn register(register: Register) -> (&'static str, &'static str) {
         Register::Cell => ("cell", "name"),
     }
 }
+
+/// The name of the key column of `head` from schema 2 on. Releases that write no indexes know only the old name, so the
+/// database rejects their appends, whenever they reconnect.
+pub const FENCED_HEAD_KEY: &str = "log_name";
 
 /// How long a deletion is remembered, in seconds: 10 days. Replicas must be repaired within this time.
 const GRACE_SECONDS: u32 = 864_000;
@@ -129,8 +133,7 @@ pub struct RegisterCql {
     pub list_next: String,
 }
 
-pub fn register_cql(keyspace: &str, which: Register) -> RegisterCql {
-    let (name, key) = register(which);
+pub fn register_cql(keyspace: &str, (name, key): (&str, &str)) -> RegisterCql {
     let table = format!("\"{keyspace}\".{name}");
     RegisterCql {
         create: format!(
@@ -203,26 +206,36 @@ pub fn create_lock(keyspace: &str, is_scylla: bool) -> String {
     )
 }
 
-/// A step from one schema version to the next. Its statements are idempotent, so an interrupted step can be repeated.
+/// A step from one schema version to the next. An interrupted step can be repeated.
 pub struct Migration {
     pub summary: &'static str,
     pub statements: fn(keyspace: &str) -> Vec<String>,
 }
 
 /// The steps to versions 1, 2 and so on.
-pub const MIGRATIONS: &[Migration] = &[Migration {
-    summary: "create the tables",
-    statements: |keyspace| {
-        let registers = Register::ALL.iter().map(|register| register_cql(keyspace, *register).create);
-        registers.chain(Table::ALL.iter().map(|table| table_cql(keyspace, *table).create)).collect()
+pub const MIGRATIONS: &[Migration] = &[
+    Migration {
+        summary: "create the tables",
+        statements: |keyspace| {
+            let registers = Register::ALL.iter().map(|which| register_cql(keyspace, register(*which)).create);
+            registers.chain(Table::ALL.iter().map(|table| table_cql(keyspace, *table).create)).collect()
+        },
     },
-}];
+    Migration {
+        summary: "lock out older releases, and index workspaces, tokens and schedules",
+        statements: |keyspace| {
+            vec![format!("ALTER TABLE \"{keyspace}\".head RENAME log TO {FENCED_HEAD_KEY}")]
+        },
+    },
+];
 
 // ---- The database's own tables ----
 
 pub const KEYSPACE: &str =
     "SELECT replication, durable_writes FROM system_schema.keyspaces WHERE keyspace_name = ?";
 pub const TABLE_NAMES: &str = "SELECT table_name FROM system_schema.tables WHERE keyspace_name = ?";
+pub const HEAD_COLUMNS: &str =
+    "SELECT column_name FROM system_schema.columns WHERE keyspace_name = ? AND table_name = 'head'";
 /// The commit log mode of the node that receives the statement, on Cassandra 4.0 and later.
 pub const COMMIT_LOG_CASSANDRA: &str =
     "SELECT value FROM system_views.settings WHERE name = 'commitlog_sync'";

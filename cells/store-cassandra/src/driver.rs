@@ -5,7 +5,8 @@ use crate::statement::{
     Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap,
     Table, Versioned, Write,
 };
-use futures::future::try_join_all;
+use futures::future::{BoxFuture, try_join_all};
+use futures::{FutureExt, TryFutureExt};
 use scylla::client::session::Session;
 use scylla::errors::{DbError, ExecutionError, PrepareError, RequestAttemptError};
 use scylla::response::PagingState;
@@ -17,7 +18,7 @@ use scylla::value::{self, CqlValue};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::ops::ControlFlow;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 struct TableStatements {
     select_ascending: PreparedStatement,
@@ -42,6 +43,9 @@ struct Prepared {
     session: Arc<Session>,
     tables: BTreeMap<Table, TableStatements>,
     registers: BTreeMap<Register, RegisterStatements>,
+    keyspace: String,
+    /// The statements on `head` once a migration has renamed its key while this process was running.
+    fenced_head: OnceLock<RegisterStatements>,
 }
 
 /// The statements of one keyspace.
@@ -58,7 +62,8 @@ impl Driver {
             .collect();
         let tables = try_join_all(tables).await?.into_iter().collect();
         let registers = try_join_all(registers).await?.into_iter().collect();
-        Ok(Self(Arc::new(Prepared { session, tables, registers })))
+        let (keyspace, fenced_head) = (keyspace.to_owned(), OnceLock::new());
+        Ok(Self(Arc::new(Prepared { session, tables, registers, keyspace, fenced_head })))
     }
 }
 
@@ -91,13 +96,29 @@ async fn prepare_register(
     keyspace: &str,
     register: Register,
 ) -> Result<(Register, RegisterStatements), PrepareError> {
-    let cql = cql::register_cql(keyspace, register);
+    let statements = match Box::pin(prepare_keyed(session, keyspace, cql::register(register))).await {
+        Err(_) if register == Register::Head => prepare_fenced_head(session, keyspace).await,
+        prepared => prepared,
+    };
+    Ok((register, statements?))
+}
+
+async fn prepare_fenced_head(session: &Session, keyspace: &str) -> Result<RegisterStatements, PrepareError> {
+    Box::pin(prepare_keyed(session, keyspace, (cql::register(Register::Head).0, cql::FENCED_HEAD_KEY))).await
+}
+
+async fn prepare_keyed(
+    session: &Session,
+    keyspace: &str,
+    table_and_key: (&str, &str),
+) -> Result<RegisterStatements, PrepareError> {
+    let cql = cql::register_cql(keyspace, table_and_key);
     let get = idempotent(session, cql.get).await?;
     // Two Paxos rounds on one row would contend with each other, so the driver repeats none of them.
     let mut get_serial = get.clone();
     get_serial.set_consistency(Consistency::LocalSerial);
     get_serial.set_is_idempotent(false);
-    let statements = RegisterStatements {
+    Ok(RegisterStatements {
         get,
         get_serial,
         get_with_redo: idempotent(session, cql.get_with_redo).await?,
@@ -105,11 +126,26 @@ async fn prepare_register(
         update: Box::pin(session.prepare(cql.update)).await?,
         list_first: idempotent(session, cql.list_first).await?,
         list_next: idempotent(session, cql.list_next).await?,
-    };
-    Ok((register, statements))
+    })
 }
 
 impl Prepared {
+    /// Runs a statement on a register. Repeats it with the new name of the head's key if the database rejects the old.
+    async fn on_register<'a, T>(
+        &'a self,
+        register: Register,
+        run: impl Fn(&'a RegisterStatements) -> BoxFuture<'a, Result<T, StatementError>>,
+    ) -> Result<T, StatementError> {
+        let is_head = register == Register::Head;
+        let fenced = self.fenced_head.get().filter(|_| is_head);
+        let rejection = match run(fenced.unwrap_or(&self.registers[&register])).await {
+            Err(error @ StatementError::Rejected(_)) if is_head && fenced.is_none() => error,
+            result => return result,
+        };
+        let fenced = prepare_fenced_head(&self.session, &self.keyspace).await.map_err(|_| rejection)?;
+        run(self.fenced_head.get_or_init(|| fenced)).await
+    }
+
     /// Runs a query and returns all its rows. ScyllaDB may end a page before the limit.
     async fn rows(
         &self,
@@ -185,13 +221,15 @@ impl Statements for Driver {
     fn get(&self, get: Get) -> StatementFuture<Option<Versioned>> {
         let prepared = self.0.clone();
         Box::pin(async move {
-            let register = &prepared.registers[&get.register];
-            let statement = match get.mode {
-                ReadMode::Quorum => &register.get,
-                ReadMode::Serial => &register.get_serial,
-                ReadMode::WithRedo => &register.get_with_redo,
-            };
-            let row = prepared.rows(statement, vec![CqlValue::Text(get.key)]).await?.pop();
+            let rows = prepared.on_register(get.register, |register| {
+                let statement = match get.mode {
+                    ReadMode::Quorum => &register.get,
+                    ReadMode::Serial => &register.get_serial,
+                    ReadMode::WithRedo => &register.get_with_redo,
+                };
+                prepared.rows(statement, vec![CqlValue::Text(get.key.clone())]).boxed()
+            });
+            let row = rows.await?.pop();
             Ok(row.map(|mut row| Versioned {
                 version: column(&mut row, 0).and_then(|value| value.as_bigint()).unwrap_or(0).cast_unsigned(),
                 record: blob(&mut row, 1),
@@ -203,8 +241,6 @@ impl Statements for Driver {
     fn swap(&self, Swap { register, key, expected, to }: Swap) -> StatementFuture<bool> {
         let prepared = self.0.clone();
         Box::pin(async move {
-            let register = &prepared.registers[&register];
-            let statement = if expected.is_some() { &register.update } else { &register.insert };
             let mut values = vec![
                 number(to.version),
                 CqlValue::Blob(to.record),
@@ -212,18 +248,23 @@ impl Statements for Driver {
                 CqlValue::Text(key),
             ];
             values.extend(expected.map(number));
-            let result = Box::pin(prepared.session.execute_unpaged(statement, values)).await;
-            was_applied(result.map_err(classify)?)
+            let result = prepared.on_register(register, |register| {
+                let statement = if expected.is_some() { &register.update } else { &register.insert };
+                prepared.session.execute_unpaged(statement, &values).map_err(classify).boxed()
+            });
+            was_applied(result.await?)
         })
     }
 
     fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>> {
         let prepared = self.0.clone();
         Box::pin(async move {
-            let register = &prepared.registers[&register];
-            let statement = if after.is_some() { &register.list_next } else { &register.list_first };
-            let values = after.map(CqlValue::Text).into_iter().chain([count(limit)]).collect();
-            let rows = prepared.rows(statement, values).await?;
+            let rows = prepared.on_register(register, |register| {
+                let statement = if after.is_some() { &register.list_next } else { &register.list_first };
+                let values = after.clone().map(CqlValue::Text).into_iter().chain([count(limit)]).collect();
+                prepared.rows(statement, values).boxed()
+            });
+            let rows = rows.await?;
             Ok(rows.into_iter().filter_map(|mut row| column(&mut row, 0)?.into_string()).collect())
         })
     }

@@ -5,11 +5,13 @@
 
 mod active;
 mod append;
+mod backfill;
 mod bulk;
 mod claims;
 mod coalescer;
 mod gate;
 mod heads;
+mod indexes;
 mod keys;
 mod listings;
 mod locks;
@@ -26,12 +28,12 @@ use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned}
 use actors_store::message_pages::PageSize;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, Store, StoreFuture,
+    ReactionCount, ScanFuture, Store, StoreFuture,
 };
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use coalescer::Coalescer;
-use futures::TryFutureExt;
+use futures::{FutureExt, TryFutureExt};
 use gate::Gate;
 use parking_lot::Mutex;
 use proto::id::{ConversationId, UserId, WorkspaceId};
@@ -43,6 +45,7 @@ use proto::v1::{
 use rows::all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 /// Limits on the statements of one process.
@@ -61,6 +64,7 @@ pub struct CassandraStore(Arc<Shared>);
 struct Shared {
     host: Host,
     gate: Arc<Gate>,
+    is_migrated: AtomicBool,
     selects: Coalescer<Select, Arc<Vec<Row>>>,
     gets: Coalescer<Get, Option<Versioned>>,
     locks: locks::Locks,
@@ -86,6 +90,7 @@ impl CassandraStore {
             gets: Coalescer::new(host.clone(), get),
             host,
             gate,
+            is_migrated: AtomicBool::new(false),
             locks: locks::Locks::default(),
             heads: Mutex::default(),
             slots: Mutex::default(),
@@ -217,6 +222,27 @@ impl Store for CassandraStore {
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         self.named_rows(keys::global(Table::Workspace, 0u64), None, usize::MAX)
     }
+    fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
+        Box::pin(self.clone().read_workspace(id.clone()))
+    }
+    fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
+        Box::pin(self.clone().read_named(name.to_owned()))
+    }
+    fn workspace_page(
+        &self,
+        after: Option<WorkspaceId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<WorkspaceId, WorkspaceRow>> {
+        self.page(keys::global(Table::Workspace, 0u64), after, limit)
+    }
+    fn workspace_tokens(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<String>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
+        Box::pin(self.read_workspace_tokens(workspace.clone(), after, limit))
+    }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
         self.record(keys::of_token(hash), keys::text(hash))
     }
@@ -230,6 +256,9 @@ impl Store for CassandraStore {
             Box::pin(async move { store.login_snapshot(&hash).await })
         };
         Box::pin(all(hashes.into_iter().map(read).collect()))
+    }
+    fn logins(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        Box::pin(all(hashes.into_iter().map(|hash| self.clone().login(hash).boxed()).collect()))
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
         self.record(keys::of_log(Table::Item, log, kind as u64), keys::text(id))
@@ -246,6 +275,15 @@ impl Store for CassandraStore {
     fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
         let row = self.record::<DueRow>(keys::of_due(log), keys::text(&keys::log_name(log)));
         Box::pin(row.map_ok(Option::unwrap_or_default))
+    }
+    fn due_in(
+        &self,
+        slots: &BTreeSet<Slot>,
+        until_us: Micros,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
+        Box::pin(self.read_due_in(slots.clone(), until_us, after, limit))
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
         let store = self.clone();

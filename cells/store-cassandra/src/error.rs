@@ -61,6 +61,15 @@ pub enum OpenError {
         "keyspace {0} holds an unfinished copy; run the same `waggle admin store copy` again to complete it"
     )]
     UnfinishedCopy(String),
+    #[error(
+        "keyspace {0} is in use by {1} process(es) of an older release, which cannot run on the new schema. Nothing \
+         was changed; upgrade or stop them first"
+    )]
+    OlderUsers(String, usize),
+    #[error(
+        "cannot index the existing rows: {0}. Nodes of this build keep working; run `waggle admin store migrate` again"
+    )]
+    Indexing(String),
     #[error("another process is changing the schema of keyspace {0}; try again when it has finished")]
     Locked(String),
     #[error(

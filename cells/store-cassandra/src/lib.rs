@@ -26,6 +26,7 @@ use cluster::host::Host;
 pub async fn connect(host: &Host, config: &Config) -> Result<CassandraStore, OpenError> {
     let database = Database::connect(host, config).await?;
     let store = CassandraStore::new(host.clone(), database.open().await?, config.limits());
+    store.check_migrated().await.map_err(error::during("read the keyspace"))?;
     match store.unfinished_copy().await.map_err(error::during("read the keyspace"))? {
         Some(_) => Err(OpenError::UnfinishedCopy(database.keyspace)),
         None => Ok(store),

@@ -18,8 +18,10 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The schema version that this build needs.
+/// The newest schema version, to which this build migrates.
 pub const VERSION: usize = cql::MIGRATIONS.len();
+/// The oldest schema version on which this build runs.
+pub(crate) const VERSION_MIN: usize = 1;
 /// The number of replicas of a new keyspace. With fewer, the loss of one node stops the store.
 const REPLICAS: usize = 3;
 
@@ -43,7 +45,7 @@ pub struct Report {
     pub nodes: Vec<NodeReport>,
     /// The keyspace's schema version. 0 if its tables have not been created.
     pub schema_version: usize,
-    /// The schema version that this build needs.
+    /// The schema version to which this build migrates.
     pub needed_version: usize,
     /// Whether the database is ScyllaDB.
     pub is_scylla: bool,
@@ -101,6 +103,13 @@ impl Report {
             warnings.push(format!(
                 "keyspace {} uses SimpleStrategy, which ignores racks; use NetworkTopologyStrategy",
                 self.keyspace
+            ));
+        }
+        if (VERSION_MIN..self.needed_version).contains(&self.schema_version) {
+            warnings.push(format!(
+                "keyspace {} has schema version {}, on which some lookups read all workspaces, tokens or schedules; \
+                 run `waggle admin store migrate` once all nodes are upgraded",
+                self.keyspace, self.schema_version
             ));
         }
         let silent = self.nodes.iter().filter(|node| node.commit_log.is_none());

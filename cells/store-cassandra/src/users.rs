@@ -5,6 +5,9 @@ use crate::{Database, cql};
 use scylla::client::SelfIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The end of the client id of every build that writes the indexes of schema 2.
+pub(crate) const INDEXING_MARK: &str = "-indexing";
+
 fn application_name(keyspace: &str) -> String {
     format!("waggle/{keyspace}")
 }
@@ -28,6 +31,17 @@ impl Database {
 
     /// Returns [`Self::other_users`], and the addresses of the database nodes that do not list their clients.
     pub async fn listed_users(&self) -> (usize, Vec<String>) {
+        let (others, silent) = self.client_ids().await;
+        (others.len(), silent)
+    }
+
+    /// Like [`Self::listed_users`], for the processes that know only schema 1.
+    pub(crate) async fn older_users(&self) -> (usize, Vec<String>) {
+        let (others, silent) = self.client_ids().await;
+        (others.iter().filter(|id| !id.ends_with(INDEXING_MARK)).count(), silent)
+    }
+
+    async fn client_ids(&self) -> (BTreeSet<String>, Vec<String>) {
         let (drivers, options) = match self.is_scylla() {
             true => (cql::DRIVERS_SCYLLA, cql::CLIENTS_SCYLLA),
             false => (cql::DRIVERS_CASSANDRA, cql::CLIENTS_CASSANDRA),
@@ -49,6 +63,6 @@ impl Database {
                 .filter_map(|(_, id)| id);
             others.extend(ids.filter(|id| *id != self.client_id));
         }
-        (others.len(), silent)
+        (others, silent)
     }
 }

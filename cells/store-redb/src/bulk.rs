@@ -17,7 +17,8 @@ use redb::{Database, ReadTransaction, ReadableDatabase, ReadableTable, ReadableT
 use std::sync::Arc;
 
 /// The tables whose rows do not correspond to exported rows one by one.
-const UNCOUNTED_TABLES: [&str; 7] = ["body", "cell", "directory", "format", "head", "partition", "reply_of"];
+const UNCOUNTED_TABLES: [&str; 9] =
+    ["body", "cell", "directory", "due_by_slot", "format", "head", "lookup", "partition", "reply_of"];
 
 /// A store file as the source or the target of a copy. Clones share it.
 #[derive(Clone)]
@@ -109,7 +110,7 @@ impl Tables<'_> {
                 put(&mut self.directory, &key, &row)?;
                 put(&mut self.head, &key, &bucket.head)
             }),
-            (_, Row::Token(hash, row)) => put(&mut self.token, &Key::default().text(&hash), &row),
+            (_, Row::Token(hash, row)) => self.put_token(&hash, &row),
             (_, Row::Active(slot, minute, log)) => {
                 put(&mut self.active, &Key::slot(slot).u64(minute).and_log(&log), &ActiveRow {})
             }

@@ -12,9 +12,11 @@ use redb::{
 use std::io;
 
 /// Version of tables, keys and rows that this build reads and writes.
-pub const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 6;
 /// The format of a file that depends on its write-ahead log. A clean close returns it to [`FORMAT`].
-pub const WITH_WAL: u32 = 5;
+pub const WITH_WAL: u32 = 7;
+/// The same for a file that a clean close would have returned to format 4.
+const OLDER_WITH_WAL: u32 = 5;
 /// Cache size for the trial open. It is zero, so no cached pages remain for redb to close with after the overlay is
 /// disconnected.
 const TRIAL_CACHE_BYTES: usize = 0;
@@ -103,7 +105,7 @@ fn open_on(backend: impl StorageBackend, cache_bytes: usize, verify: bool) -> Re
 
 /// Returns the file's format version, after initializing an empty database or migrating an older one.
 ///
-/// Format 1 had one row per slot, format 2 had no items, and format 3 had no schedules.
+/// Format 1 had one row per slot, format 2 had no items, format 3 had no schedules, and formats 4 and 5 had no indexes.
 fn check_and_migrate(database: &Database) -> Result<u32, EngineError> {
     let snapshot = database.begin_read()?;
     let found = match snapshot.open_table(defs::format) {
@@ -111,19 +113,22 @@ fn check_and_migrate(database: &Database) -> Result<u32, EngineError> {
         Err(TableError::TableDoesNotExist(_)) if snapshot.list_tables()?.next().is_none() => None,
         Err(error) => return Err(error.into()),
     };
-    let is_first = match found {
-        Some(Ok(earlier)) if (1..FORMAT).contains(&earlier) => earlier == 1,
+    let earlier = match found {
+        Some(Ok(OLDER_WITH_WAL)) if wal::generation(database)?.is_none() => return Ok(OLDER_WITH_WAL),
+        Some(Ok(earlier)) if (1..FORMAT).contains(&earlier) => earlier,
         Some(Ok(WITH_WAL)) if wal::generation(database)?.is_some() => return Ok(FORMAT),
         Some(Ok(format)) => return Ok(format),
         Some(Err(_)) => return Err(EngineError::Damaged("the format row is not a number".into())),
-        None => false,
+        None => 0,
     };
     let mut transaction = database.begin_write()?;
     transaction.set_quick_repair(true);
-    if is_first {
+    if earlier == 1 {
         slots::migrate(&transaction)?;
     }
-    Tables::open(&transaction)?.format.insert(FORMAT_KEY, FORMAT.to_be_bytes().as_slice())?;
+    Tables::open(&transaction)?.build_indexes()?;
+    // The appends in the write-ahead log are indexed when they are replayed.
+    set(&transaction, if earlier == OLDER_WITH_WAL { WITH_WAL } else { FORMAT })?;
     transaction.commit()?;
     Ok(FORMAT)
 }

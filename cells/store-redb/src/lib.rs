@@ -16,6 +16,7 @@ mod disk;
 pub mod dump;
 mod engine;
 mod format;
+mod indexes;
 mod injected_bugs;
 mod journal;
 mod keys;

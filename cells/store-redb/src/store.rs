@@ -6,12 +6,13 @@ use crate::pending::{Needs, Pending};
 use crate::retention::RetentionStep;
 use crate::tables::{defs, get, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
-use crate::{RedbStore, pages, reads, snapshots, views};
+use crate::{RedbStore, indexes, pages, reads, snapshots, views};
+use actors_store::indexes::ChangeKey;
 use actors_store::message_pages::PageSize;
 use actors_store::page::rows_max;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, Store, StoreFuture, fence,
+    ReactionCount, ScanFuture, Store, StoreFuture, fence,
 };
 use cluster::ownership::slots::Slot;
 use futures::{FutureExt, TryFutureExt};
@@ -22,7 +23,7 @@ use proto::v1::{
     TokenRow, UserRow, WorkspaceRow,
 };
 use redb::ReadTransaction;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl RedbStore {
@@ -258,6 +259,37 @@ impl Store for RedbStore {
             Ok(pages::list_rows(snapshot, defs::workspace, &all, None, usize::MAX, id)?.rows)
         })
     }
+    fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
+        let key = Key::workspace(id);
+        self.read("workspace", move |snapshot| pages::get_row(snapshot, defs::workspace, &key))
+    }
+    fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
+        let name = name.to_owned();
+        self.read("workspaces_named", move |snapshot| indexes::workspaces_named(snapshot, &name))
+    }
+    fn workspace_page(
+        &self,
+        after: Option<WorkspaceId>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<WorkspaceId, WorkspaceRow>> {
+        self.read("workspace_page", move |snapshot| {
+            let (all, after) = (Key::default(), after.as_ref().map(WorkspaceId::as_str));
+            pages::list_rows(snapshot, defs::workspace, &all, after, rows_max(limit), |parts| {
+                parts.workspace()
+            })
+        })
+    }
+    fn workspace_tokens(
+        &self,
+        workspace: &WorkspaceId,
+        after: Option<String>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
+        let id = workspace.clone();
+        self.read("workspace_tokens", move |snapshot| {
+            indexes::workspace_tokens(snapshot, &id, after.as_deref(), limit)
+        })
+    }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
         let key = Key::default().text(hash);
         self.read("token", move |snapshot| pages::get_row(snapshot, defs::token, &key))
@@ -293,6 +325,33 @@ impl Store for RedbStore {
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
         self.read("all_due", move |snapshot| reads::all_due(snapshot, after.as_ref(), limit))
+    }
+    fn due_in(
+        &self,
+        slots: &BTreeSet<Slot>,
+        until_us: Micros,
+        after: Option<LogId>,
+        limit: usize,
+    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
+        let slots = slots.clone();
+        self.read("due_in", move |snapshot| {
+            indexes::due_in(snapshot, &slots, until_us, after.as_ref(), limit)
+        })
+    }
+    fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
+        let slots = slots.clone();
+        self.read_all("newest_changes", move |snapshot| indexes::newest_changes(snapshot, &slots).map(Some))
+    }
+    fn changed_logs(
+        &self,
+        from: &BTreeMap<Slot, u64>,
+        after: Option<(ChangeKey, LogId)>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
+        let from = from.clone();
+        self.read_all("changed_logs", move |snapshot| {
+            indexes::changed_logs(snapshot, &from, after.as_ref(), limit)
+        })
     }
     fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
         self.read_all("active", move |snapshot| reads::active(snapshot, slot, minute))

@@ -46,7 +46,7 @@ macro_rules! tables {
 }
 tables! {
     log, head, directory, body, message, thread, reply_of, reaction, member, joined, mark, user, conversation,
-    workspace, token, item, due, active, partition, cell, format,
+    workspace, token, item, due, active, partition, cell, format, lookup, due_by_slot,
 }
 
 /// Opens a table of a read transaction.

@@ -1,9 +1,10 @@
 //! View writes, which run in the same transaction as their append.
 
 use crate::engine::EngineError;
+use crate::indexes;
 use crate::keys::Key;
 use crate::tables::{BodyKey, Tables, put, put_with_body, remove_with_body};
-use actors_store::row_keys::kind_of;
+use actors_store::row_keys::{earliest, kind_of};
 use actors_store::{LogId, ViewWrite};
 use proto::id::ChannelId;
 use proto::v1::{ItemKind, MessageRow, ReactionRow, ReplyOfRow};
@@ -48,10 +49,14 @@ impl Tables<'_> {
                 Ok(())
             }
             ViewWrite::Due(row) if row.dues.is_empty() => {
+                self.due_by_slot.remove(indexes::slot_key(log).bytes())?;
                 self.due.remove(due_key(log).bytes())?;
                 Ok(())
             }
-            ViewWrite::Due(row) => put(&mut self.due, &due_key(log), row),
+            ViewWrite::Due(row) => {
+                indexes::add_due(&mut self.due_by_slot, log, earliest(row))?;
+                put(&mut self.due, &due_key(log), row)
+            }
             ViewWrite::Redact { .. } => Ok(()), // applied after all views
             of_workspace => self.view_of_workspace(log, of_workspace),
         }
@@ -67,12 +72,15 @@ impl Tables<'_> {
             (ViewWrite::Mark { channel, row }, ChannelId::User(user)) => {
                 put(&mut self.mark, &at.id(user.as_str()).id(channel.as_str()), row)
             }
-            (ViewWrite::Token { hash, row }, _) => put(&mut self.token, &Key::default().text(hash), row),
+            (ViewWrite::Token { hash, row }, _) => self.put_token(hash, row),
             (ViewWrite::User { user, row }, _) => put(&mut self.user, &at.id(user.as_str()), row),
             (ViewWrite::Conversation { channel, row }, _) => {
                 put(&mut self.conversation, &at.id(channel.as_str()), row)
             }
-            (ViewWrite::Workspace(row), _) => put(&mut self.workspace, &at, row),
+            (ViewWrite::Workspace(row), _) => {
+                indexes::add_workspace(&mut self.lookup, &log.workspace, row)?;
+                put(&mut self.workspace, &at, row)
+            }
             (view, channel) => unreachable!("append validation forbids {channel} to write {view:?}"),
         }
     }

@@ -89,6 +89,11 @@ impl Store for MeteredStore {
         self.store.due_in(slots, until_us, after, limit)
     }
 
+    fn logins(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        self.meter.count_call("arrivals");
+        self.store.logins(hashes)
+    }
+
     counted! {
         head(log: &LogId) -> Option<(u32, Head)>;
         heads(logs: Vec<LogId>) -> Vec<Option<Head>>;

@@ -141,7 +141,7 @@ fn describe(report: &Report) -> String {
         ]
     });
     format!(
-        "keyspace: {}\nreplicas: {replication}\nschema version: {} (this build needs {})\n\n{}",
+        "keyspace: {}\nreplicas: {replication}\nschema version: {} (the newest is {})\n\n{}",
         report.keyspace,
         report.schema_version,
         report.needed_version,

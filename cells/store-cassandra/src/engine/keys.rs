@@ -14,7 +14,7 @@ pub const DUE_SHARDS: u64 = 16;
 /// Number of partitions of the `access_token` table.
 pub const TOKEN_PREFIXES: u64 = 256;
 /// The scope of tables that belong to no workspace.
-const GLOBAL: &str = "all";
+pub const GLOBAL: &str = "all";
 
 /// Returns a log's name. Names sort by workspace, region, generation and channel.
 pub fn log_name(log: &LogId) -> String {

@@ -49,14 +49,19 @@ impl CassandraStore {
     ) -> Result<ListPage<LogId, Micros>, StoreError> {
         let limit = rows_max(limit);
         let reads: Vec<_> =
-            (0..keys::DUE_SHARDS).map(|shard| self.due_in(shard, after.as_ref(), limit + 1)).collect();
+            (0..keys::DUE_SHARDS).map(|shard| self.due_in_shard(shard, after.as_ref(), limit + 1)).collect();
         let mut rows = all(reads).await?.concat();
         rows.sort_by_cached_key(|(log, _)| keys::log_name(log));
         Ok(first_page(rows, limit))
     }
 
     /// Returns the first `count` schedules of one partition. A damaged one is due at once, so that its log reports it.
-    fn due_in(&self, shard: u64, after: Option<&LogId>, count: usize) -> StoreFuture<Vec<(LogId, Micros)>> {
+    fn due_in_shard(
+        &self,
+        shard: u64,
+        after: Option<&LogId>,
+        count: usize,
+    ) -> StoreFuture<Vec<(LogId, Micros)>> {
         let (store, mut select) =
             (self.clone(), keys::global(Table::Due, shard).all(count.min(PAGE_ROWS_MAX)));
         if let Some(after) = after {

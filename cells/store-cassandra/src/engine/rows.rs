@@ -43,7 +43,11 @@ pub async fn all<T>(requests: Vec<StoreFuture<T>>) -> Result<Vec<T>, StoreError>
 pub struct Writes(BTreeMap<(String, u64), Vec<Write>>);
 
 impl Writes {
+    /// Adds a write, and those of the indexes that follow from it.
     pub fn add(&mut self, partition: Partition, stamp: u64, change: Change) {
+        if let Change::Put(row) = &change {
+            self.index(&partition, stamp, row);
+        }
         let Partition { table, scope, part } = partition;
         self.0.entry((scope, part)).or_default().push(Write { table, stamp, change });
     }

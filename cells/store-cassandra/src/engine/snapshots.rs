@@ -3,7 +3,7 @@
 use super::records::LogHead;
 use super::rows::{LOG_FIRST, all};
 use super::{CassandraStore, keys};
-use crate::statement::{ReadMode, Register, Table};
+use crate::statement::{ReadMode, Register};
 use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
     Store, StoreError, StoreFuture,
@@ -11,7 +11,7 @@ use actors_store::{
 use cluster::planted;
 use futures::future::{try_join, try_join3, try_join5};
 use proto::id::{ChannelId, UserId, WorkspaceId};
-use proto::v1::{MemberRow, WorkspaceRow};
+use proto::v1::MemberRow;
 
 /// Maximum number of attempts at a snapshot of a log that keeps changing.
 const ATTEMPTS_MAX: usize = 4;
@@ -67,10 +67,8 @@ impl CassandraStore {
                 AggregateRows::Conversation { row, members }
             }
             ChannelId::Workspace(_) => {
-                let partition = keys::global(Table::Workspace, 0u64);
-                let row = self.record::<WorkspaceRow>(partition, keys::text(workspace.as_str()));
                 let (row, users, conversations) = try_join3(
-                    row,
+                    self.workspace(workspace),
                     self.users(workspace, None, max),
                     self.conversations(workspace, None, max),
                 )
@@ -111,6 +109,16 @@ impl CassandraStore {
         let rows =
             channels.into_iter().zip(memberships).filter_map(|(id, found)| Some((id, found?))).collect();
         Ok(Some(LoginSnapshot { token, user: row, own, stays: ListPage { rows, more: joined.more } }))
+    }
+
+    /// Reads only a token and its user.
+    pub(super) async fn login(self, hash: String) -> Result<Option<LoginSnapshot>, StoreError> {
+        let Some(token) = self.token(&hash).await? else { return Ok(None) };
+        let user = match (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user)) {
+            (Ok(workspace), Ok(user)) => self.user(&workspace, &user).await?,
+            _ => None,
+        };
+        Ok(Some(LoginSnapshot { token, user, own: 0, stays: ListPage { rows: Vec::new(), more: true } }))
     }
 
     async fn tail(&self, log: &LogId) -> Result<u64, StoreError> {

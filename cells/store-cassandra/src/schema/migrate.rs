@@ -1,13 +1,14 @@
 //! Applies schema changes. A lock in the keyspace lets one process at a time do so, because Cassandra does not order
 //! concurrent changes.
 
-use super::{REPLICAS, VERSION, refuse_newer};
-use crate::driver::was_applied;
+use super::{REPLICAS, VERSION, local, refuse_newer};
+use crate::driver::{Driver, was_applied};
 use crate::error::during;
-use crate::{Database, OpenError, cql};
+use crate::{CassandraStore, Database, OpenError, cql};
 use scylla::serialize::row::SerializeRow;
 use serde::Serialize;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a process waits for the lock.
@@ -18,6 +19,10 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(20);
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The number of failed statements after which a waiting process gives up. A new table is not on all nodes at once.
 const LOCK_FAILURES_MAX: u32 = 20;
+/// The version that locks out older releases and adds the indexes.
+const INDEXED_VERSION: usize = 2;
+/// How long a database node may still work on a statement that it accepted before a schema change.
+const STATEMENT_DRAIN: Duration = Duration::from_secs(10);
 
 /// The change from one schema version to the next.
 #[derive(Debug, Clone, Serialize)]
@@ -50,12 +55,16 @@ impl Database {
             return Ok(pending);
         }
         Box::pin(self.check()).await?.require_conditional_writes()?;
+        let is_upgrade = pending[0].version == INDEXED_VERSION;
+        if is_upgrade && let (older @ 1.., _) = Box::pin(self.older_users()).await {
+            return Err(OpenError::OlderUsers(self.keyspace.clone(), older));
+        }
         for statement in self.preparation().await? {
             self.change_schema(statement).await?;
         }
         let (cql, holder) = (cql::schema_cql(&self.keyspace), self.host.entropy().next_u64().cast_signed());
         self.lock(&cql.lock, holder).await?;
-        let migrated = Box::pin(self.migrate_locked(&cql, holder)).await;
+        let migrated = Box::pin(self.migrate_locked(&cql, holder, is_upgrade)).await;
         // If this fails, the lock expires.
         let _ = self.conditional(&cql.unlock, (holder,)).await;
         migrated?;
@@ -98,19 +107,50 @@ impl Database {
         Ok(())
     }
 
-    async fn migrate_locked(&self, cql: &cql::SchemaCql, holder: i64) -> Result<(), OpenError> {
+    async fn migrate_locked(
+        &self,
+        cql: &cql::SchemaCql,
+        holder: i64,
+        is_upgrade: bool,
+    ) -> Result<(), OpenError> {
         let lost = || OpenError::Locked(self.keyspace.clone());
         for Step { version, summary, statements } in self.steps_after(self.schema_version().await?)? {
             tracing::info!(keyspace = self.keyspace, version, summary, "changing the database schema");
             for statement in statements {
                 self.lock(&cql.lock, holder).await?;
-                self.change_schema(statement).await?;
+                // A column cannot be renamed twice.
+                if version != INDEXED_VERSION || !self.is_fenced().await? {
+                    self.change_schema(statement).await?;
+                }
+            }
+            if version == INDEXED_VERSION {
+                // This may outlast the lock, and another process may then complete the step.
+                Box::pin(self.build_indexes(is_upgrade)).await?;
+                if self.schema_version().await? >= version {
+                    continue;
+                }
             }
             let (version, previous) =
                 (version as i32, Some(version as i32 - 1).filter(|previous| *previous > 0));
             self.conditional(&cql.set_version, (version, previous)).await?.then_some(()).ok_or_else(lost)?;
         }
         Ok(())
+    }
+
+    async fn is_fenced(&self) -> Result<bool, OpenError> {
+        let columns = self.query::<(String,)>(local(cql::HEAD_COLUMNS), (self.keyspace.clone(),)).await;
+        Ok(columns.map_err(during("read the schema"))?.iter().any(|(name,)| name == cql::FENCED_HEAD_KEY))
+    }
+
+    async fn build_indexes(&self, is_upgrade: bool) -> Result<(), OpenError> {
+        // An older node that the first check missed may have sent an append just before it was locked out.
+        if is_upgrade && Box::pin(self.older_users()).await != (0, Vec::new()) {
+            self.host.sleep(STATEMENT_DRAIN).await;
+        }
+        let driver = Driver::prepare(self.session.clone(), &self.keyspace).await;
+        let driver = Arc::new(driver.map_err(during("prepare the statements"))?);
+        let store = CassandraStore::new(self.host.clone(), driver, self.limits());
+        store.build_indexes().await.map_err(|error| OpenError::Indexing(error.to_string()))
     }
 
     /// Takes the lock or renews it. Waits while another process holds it.

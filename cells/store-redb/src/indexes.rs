@@ -1,0 +1,213 @@
+//! The indexes of workspaces by name, of tokens by workspace and of schedules by slot, and the feed of changes.
+//!
+//! An entry is written in the transaction of its row. The entries of `lookup` only point to rows and are never removed,
+//! so readers check each row.
+
+use crate::append::newest_minute;
+use crate::engine::EngineError;
+use crate::keys::{Key, KeyReader};
+use crate::tables::{Definition, Tables, WriteTable, damaged, defs, get, open, put, read_table};
+use actors_store::indexes::{ChangeKey, is_named, name_bucket, name_buckets, page_of};
+use actors_store::page::rows_max;
+use actors_store::row_keys::{ALWAYS, earliest, home_slot};
+use actors_store::{ListPage, LogId};
+use cluster::ownership::slots::Slot;
+use proto::id::WorkspaceId;
+use proto::ts::Micros;
+use proto::v1::{ActiveRow, Due, DueRow, TokenRow, WorkspaceRow};
+use redb::{ReadTransaction, ReadableTable, TableHandle};
+use std::collections::{BTreeMap, BTreeSet};
+
+fn of_name(bucket: u64) -> Key {
+    Key::default().u8(0).u64(bucket)
+}
+
+fn of_tokens(workspace: &str) -> Key {
+    Key::default().u8(1).text(workspace)
+}
+
+/// Returns a log's key in `due_by_slot`.
+pub fn slot_key(log: &LogId) -> Key {
+    Key::slot(home_slot(log)).and_log(log)
+}
+
+/// Lists a workspace under its name and its domain.
+pub fn add_workspace(
+    lookup: &mut WriteTable,
+    id: &WorkspaceId,
+    row: &WorkspaceRow,
+) -> Result<(), EngineError> {
+    name_buckets(row).into_iter().try_for_each(|at| put(lookup, &of_name(at).id(id.as_str()), &ActiveRow {}))
+}
+
+fn add_token(lookup: &mut WriteTable, hash: &str, row: &TokenRow) -> Result<(), EngineError> {
+    put(lookup, &of_tokens(&row.workspace).text(hash), &ActiveRow {})
+}
+
+/// Stores the earliest time of a log's schedule.
+pub fn add_due(due_by_slot: &mut WriteTable, log: &LogId, at_us: Micros) -> Result<(), EngineError> {
+    put(due_by_slot, &slot_key(log), &DueRow { dues: vec![Due { at_us, ..Due::default() }] })
+}
+
+/// Returns the earliest time of a stored schedule. A damaged one is due at once, so that its log reads the row.
+fn due_time(key: &[u8], value: &[u8]) -> Micros {
+    open::<DueRow>("due", key, value).map_or(ALWAYS, |row| earliest(&row))
+}
+
+impl Tables<'_> {
+    /// Stores a token, and lists it under its workspace.
+    pub fn put_token(&mut self, hash: &str, row: &TokenRow) -> Result<(), EngineError> {
+        add_token(&mut self.lookup, hash, row)?;
+        put(&mut self.token, &Key::default().text(hash), row)
+    }
+
+    /// Indexes the rows of an older format. A damaged row does not stop the migration; reading it reports the damage.
+    pub fn build_indexes(&mut self) -> Result<(), EngineError> {
+        for row in self.workspace.iter()? {
+            let (key, value) = row?;
+            let row = open::<WorkspaceRow>("workspace", key.value(), value.value());
+            if let (Some(id), Ok(row)) = (KeyReader::of(key.value()).workspace(), row) {
+                add_workspace(&mut self.lookup, &id, &row)?;
+            }
+        }
+        for row in self.token.iter()? {
+            let (key, value) = row?;
+            let row = open::<TokenRow>("token", key.value(), value.value());
+            if let (Some(hash), Ok(row)) = (KeyReader::of(key.value()).text(), row) {
+                add_token(&mut self.lookup, &hash, &row)?;
+            }
+        }
+        for row in self.due.iter()? {
+            let (key, value) = row?;
+            if let Some(log) = KeyReader::of(key.value()).log() {
+                add_due(&mut self.due_by_slot, &log, due_time(key.value(), value.value()))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Collects what `select` makes of a table's rows after the key `after`, up to one row more than `limit`. Each of the
+/// ascending ranges is a first key and the prefix at whose end the range stops.
+fn collect<T>(
+    (snapshot, table): (&ReadTransaction, Definition),
+    ranges: impl IntoIterator<Item = (Key, Key)>,
+    (after, limit): (Option<Key>, usize),
+    select: impl Fn(&[u8], &[u8]) -> Result<Option<T>, EngineError>,
+) -> Result<Vec<T>, EngineError> {
+    let (rows, mut found) = (read_table(snapshot, table)?, Vec::new());
+    let mut lowest = after.unwrap_or_default().u8(0);
+    for (first, prefix) in ranges {
+        let (from, end) = (first.max(lowest.clone()), prefix.end());
+        if from.bytes() >= end.as_slice() {
+            continue;
+        }
+        let mut rest = ReadableTable::range::<&[u8]>(&rows, from.bytes()..)?;
+        // The row after a range shows how many of the following ranges are empty.
+        lowest = loop {
+            let Some((key, value)) = rest.next().transpose()? else { return Ok(found) };
+            if key.value() >= end.as_slice() {
+                break Key::default().raw(key.value());
+            }
+            found.extend(select(key.value(), value.value())?);
+            if found.len() > limit {
+                return Ok(found);
+            }
+        };
+    }
+    Ok(found)
+}
+
+fn unparsed(table: Definition, key: &[u8]) -> EngineError {
+    damaged(table.name(), key, "its key does not parse")
+}
+
+/// Returns the workspaces with a name or domain.
+pub fn workspaces_named(
+    snapshot: &ReadTransaction,
+    name: &str,
+) -> Result<Vec<(WorkspaceId, WorkspaceRow)>, EngineError> {
+    let (at, rows) = (of_name(name_bucket(name)), read_table(snapshot, defs::workspace)?);
+    collect((snapshot, defs::lookup), [(at.clone(), at.clone())], (None, usize::MAX), |key, value| {
+        open::<ActiveRow>("lookup", key, value)?;
+        let id = KeyReader::after(&at, key).and_then(|mut parts| parts.workspace());
+        let id = id.ok_or_else(|| unparsed(defs::lookup, key))?;
+        let row: Option<WorkspaceRow> = get(&rows, "workspace", &Key::workspace(&id))?;
+        Ok(row.filter(|row| is_named(row, name)).map(|row| (id, row)))
+    })
+}
+
+/// Returns a page of a workspace's tokens.
+pub fn workspace_tokens(
+    snapshot: &ReadTransaction,
+    workspace: &WorkspaceId,
+    after: Option<&str>,
+    limit: usize,
+) -> Result<ListPage<String, TokenRow>, EngineError> {
+    let (at, rows) = (of_tokens(workspace.as_str()), read_table(snapshot, defs::token)?);
+    let page = (after.map(|hash| at.clone().text(hash)), rows_max(limit));
+    let found = collect((snapshot, defs::lookup), [(at.clone(), at.clone())], page, |key, value| {
+        open::<ActiveRow>("lookup", key, value)?;
+        let hash = KeyReader::after(&at, key).and_then(|mut parts| parts.text());
+        let hash = hash.ok_or_else(|| unparsed(defs::lookup, key))?;
+        let row: Option<TokenRow> = get(&rows, "token", &Key::default().text(&hash))?;
+        Ok(row.filter(|row| row.workspace == workspace.as_str()).map(|row| (hash, row)))
+    });
+    Ok(page_of(found?, limit))
+}
+
+/// Returns a page of the logs of these slots that are due by a time.
+pub fn due_in(
+    snapshot: &ReadTransaction,
+    slots: &BTreeSet<Slot>,
+    until_us: Micros,
+    after: Option<&LogId>,
+    limit: usize,
+) -> Result<ListPage<LogId, Micros>, EngineError> {
+    let ranges = slots.iter().map(|slot| (Key::slot(*slot), Key::slot(*slot)));
+    let page = (after.map(slot_key), rows_max(limit));
+    let found = collect((snapshot, defs::due_by_slot), ranges, page, |key, value| {
+        let (mut parts, at_us) = (KeyReader::of(key), due_time(key, value));
+        if at_us > until_us {
+            return Ok(None);
+        }
+        let log = parts.u16().and_then(|_| parts.log()).ok_or_else(|| unparsed(defs::due_by_slot, key))?;
+        Ok(Some((log, at_us)))
+    });
+    Ok(page_of(found?, limit))
+}
+
+/// Returns the newest minute of each of these slots that has one.
+pub fn newest_changes(
+    snapshot: &ReadTransaction,
+    slots: &BTreeSet<Slot>,
+) -> Result<BTreeMap<Slot, u64>, EngineError> {
+    let (rows, mut newest, mut from) = (read_table(snapshot, defs::active)?, BTreeMap::new(), Key::default());
+    // Skip to the next slot that has rows, because in a small installation most have none.
+    while let Some(row) = ReadableTable::range::<&[u8]>(&rows, from.bytes()..)?.next() {
+        let key = row?.0;
+        let used = KeyReader::of(key.value()).u16().and_then(Slot::new);
+        let used = used.ok_or_else(|| unparsed(defs::active, key.value()))?;
+        let Some(&slot) = slots.range(used..).next() else { break };
+        newest.extend(newest_minute(&rows, slot)?.map(|minute| (slot, minute)));
+        from = Key::default().raw(&Key::slot(slot).end());
+    }
+    Ok(newest)
+}
+
+/// Returns a page of the `active` rows from a minute of each slot.
+pub fn changed_logs(
+    snapshot: &ReadTransaction,
+    from: &BTreeMap<Slot, u64>,
+    after: Option<&(ChangeKey, LogId)>,
+    limit: usize,
+) -> Result<ListPage<ChangeKey, LogId>, EngineError> {
+    let ranges = from.iter().map(|(slot, minute)| (Key::slot(*slot).u64(*minute), Key::slot(*slot)));
+    let after = after.map(|((slot, minute), log)| Key::slot(*slot).u64(*minute).and_log(log));
+    let parse = |mut parts: KeyReader| Some(((Slot::new(parts.u16()?)?, parts.u64()?), parts.log()?));
+    let found = collect((snapshot, defs::active), ranges, (after, rows_max(limit)), |key, value| {
+        open::<ActiveRow>("active", key, value)?;
+        parse(KeyReader::of(key)).map(Some).ok_or_else(|| unparsed(defs::active, key))
+    });
+    Ok(page_of(found?, limit))
+}
