@@ -16,6 +16,7 @@ mod gauges;
 mod gray;
 mod hot_spots;
 mod inspect;
+mod overrides;
 pub mod readiness;
 mod regions;
 mod search;
@@ -214,6 +215,7 @@ impl Node {
             replaced,
         };
         host.spawn_critical("replaced", node.clone().stop_when_replaced(replaced_sender));
+        overrides::automatic::spawn(&node);
         Ok(node)
     }
 

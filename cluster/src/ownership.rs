@@ -1,5 +1,6 @@
 //! Slot ownership: the ring, claims, the slot table, routing and the fencing rules.
 
+pub mod balancing;
 pub mod claimant;
 pub mod claims;
 pub mod cluster_view;

@@ -156,6 +156,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),
     },
     Scenario {
+        name: "placement",
+        about: "an operator and the hot-spot detector move channels under load; their target crashes and is drained",
+        run: |world, settings| Box::pin(failover::placement::run(world, settings)),
+    },
+    Scenario {
         name: "in-flight",
         about: "slow appends are not announced early, and a post whose response is lost has an unknown outcome",
         run: |world, settings| Box::pin(failover::in_flight::run(world, settings)),

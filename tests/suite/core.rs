@@ -3,6 +3,7 @@
 mod activation;
 mod ahead_of_tail;
 mod audit_log;
+mod balancing;
 mod batcher;
 mod damaged_consumer;
 mod deactivated_timers;

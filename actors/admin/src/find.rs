@@ -11,7 +11,7 @@ use actors_store::LogId;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 
 /// Finds a workspace by id, name or domain.
-pub(super) async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
+pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
     if let Ok(id) = WorkspaceId::parse(name)
         && workspaces::row(context, &id).await?.is_some()
     {

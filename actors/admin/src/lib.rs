@@ -40,7 +40,7 @@ pub use archive::{
     convert_archive_message,
 };
 pub use bootstrap::{Bootstrap, bootstrap};
-pub use find::log;
+pub use find::{log, workspace};
 
 use actors_context::Context;
 use actors_model::login::refusal;

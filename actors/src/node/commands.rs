@@ -1,6 +1,7 @@
 //! The operator commands that concern the whole node or its cluster. Those on one workspace are in `actors_admin`.
 
 use super::Node;
+pub use super::overrides::commands::{AutoMove, Move, Overrides, Release, Spread};
 use actors_admin::audit::console;
 use actors_admin::command::{Command, Definition, Description, Effect, Right, define};
 use actors_admin::{AdminError, arguments};
@@ -26,7 +27,7 @@ const COMMANDS: &[Definition<Node>] = &[
 ];
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
-    COMMANDS.iter().chain(super::search::COMMANDS)
+    COMMANDS.iter().chain(super::search::COMMANDS).chain(super::overrides::commands::COMMANDS)
 }
 
 /// Returns the descriptions of all operator commands.
@@ -51,7 +52,7 @@ impl Node {
     }
 
     /// Returns a result about the cluster: one field, beside this node's name and its view of the cells and regions.
-    fn answer(&self, key: &str, value: Value) -> Value {
+    pub(super) fn answer(&self, key: &str, value: Value) -> Value {
         let overview = self.overview();
         json!({
             "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str(), "cells": overview.cells(),
@@ -369,7 +370,8 @@ mod tests {
         };
         assert_eq!(
             verbs(is_hidden),
-            "channel.delete cluster.drain cluster.rebalance cluster.undrain user.erase workspace.delete"
+            "channel.delete cluster.drain cluster.move cluster.rebalance cluster.release cluster.spread \
+             cluster.undrain user.erase workspace.delete"
         );
     }
 

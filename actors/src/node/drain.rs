@@ -31,7 +31,7 @@ impl Node {
         review_placement(&self.gateway, &self.endpoint);
     }
 
-    fn view(&self) -> Result<&CellViewHandle, AdminError> {
+    pub(super) fn view(&self) -> Result<&CellViewHandle, AdminError> {
         let standalone = || AdminError::Usage("cannot move work: this node is standalone".to_owned());
         self.cluster.as_ref().map(|access| &access.view).ok_or_else(standalone)
     }
@@ -53,7 +53,7 @@ impl Node {
         if let Some(target) = &target {
             self.describe_region_order(target, &preview, &mut answer).await;
         }
-        let cluster = if is_dry_run { preview } else { self.store_order(view, order).await? };
+        let cluster = if is_dry_run { preview } else { self.member_view()?.order(order).await.map_err(order_failed)? };
         answer["dry_run"] = is_dry_run.into();
         answer["version"] = (!is_dry_run).then(|| cluster.layout().version()).into();
         answer["percent"] = target.as_ref().map(|target| percent(&cluster, target)).into();
@@ -80,25 +80,20 @@ impl Node {
         )))
     }
 
-    async fn store_order(&self, view: &CellViewHandle, order: Order) -> Result<Arc<ClusterView>, AdminError> {
+    /// Returns the handle for storing orders, if this node may write the layout.
+    pub(super) fn member_view(&self) -> Result<&CellViewHandle, AdminError> {
+        let view = self.view()?;
         if !view.now().members.contains(&self.me.id) {
             return Err(AdminError::Usage(format!(
                 "{} cannot store the order, because it lacks the role channels; nothing was changed. Use another node",
                 self.me.id
             )));
         }
-        view.order(order).await.map_err(|error| match error {
-            OrderError::Refused(refused) => rejected(refused),
-            OrderError::Store(error) => {
-                tracing::warn!(%error, "the outcome of storing an operator's order is unknown");
-                AdminError::Refused(Refusal::Unknown)
-            }
-            other => AdminError::Refused(Refusal::Unavailable(other.to_string())),
-        })
+        Ok(view)
     }
 
     /// Counts the slots that are not with their owner on the ring, by pair of nodes.
-    fn planned_moves(&self, cluster: &ClusterView, only_drained: bool) -> Value {
+    pub(super) fn planned_moves(&self, cluster: &ClusterView, only_drained: bool) -> Value {
         let table = self.context.router.table().now().clone();
         let mut counts = BTreeMap::<(Option<NodeId>, NodeId), usize>::new();
         for planned in cluster.planned_moves(&table) {
@@ -147,6 +142,17 @@ impl Node {
 
 fn percent(cluster: &ClusterView, target: &DrainTarget) -> u8 {
     cluster.layout().drain(target).map_or(0, |drain| drain.percent)
+}
+
+pub(super) fn order_failed(error: OrderError) -> AdminError {
+match error {
+            OrderError::Refused(refused) => rejected(refused),
+            OrderError::Store(error) => {
+                tracing::warn!(%error, "the outcome of storing an operator's order is unknown");
+                AdminError::Refused(Refusal::Unknown)
+            }
+            other => AdminError::Refused(Refusal::Unavailable(other.to_string())),
+        }
 }
 
 fn rejected(refused: OrderRefused) -> AdminError {

@@ -13,7 +13,7 @@ use cluster::ownership::cluster_view::ClusterView;
 use cluster::ownership::layout::{DrainOrigin, DrainTarget, FULL, Layout, Order, OrderError};
 use futures::future::join_all;
 use proto::v1::{FactsAnswer, FactsCall};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -131,20 +131,25 @@ pub(super) async fn store_order(
     }
 }
 
-/// Adds an automatic order to the audit log.
+/// Adds an automatic drain or undrain to the audit log.
 async fn record_order(context: &Context, name: &str, order: &Order, outcome: Outcome) {
     let args = match order {
         Order::Drain { target, by, .. } => json!({ "target": target.to_string(), "reason": by }),
         Order::Undrain { target, .. } => json!({ "target": target.to_string() }),
         Order::Rebalance => json!({}),
     };
-    let (caller, node) = (Caller::system("automatic drain"), context.router.me().as_str());
-    let action = audit::Action::new(caller, node, &format!("cluster.{name}"), &args);
+    audit_order(context, "automatic drain", name, &args, outcome).await;
+}
+
+/// Adds an order that the mechanism `by` has given to the audit log.
+pub(super) async fn audit_order(context: &Context, by: &'static str, name: &str, args: &Value, outcome: Outcome) {
+    let (caller, node) = (Caller::system(by), context.router.me().as_str());
+    let action = audit::Action::new(caller, node, &format!("cluster.{name}"), args);
     if let Err(error) =
         AuditLog::new(context.host.clone(), context.store.clone()).record(action, outcome).await
     {
         metrics::counter!("waggle_audit_failures_total").increment(1);
-        tracing::warn!(?order, %error, "cannot write an automatic order to the audit log");
+        tracing::warn!(order = name, %args, %error, "cannot write an automatic order to the audit log");
     }
 }
 

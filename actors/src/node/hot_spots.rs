@@ -13,6 +13,8 @@ pub(super) use meter::Meter;
 use super::Node;
 use bytes::Bytes;
 use cluster::node::NodeId;
+use cluster::ownership::balancing::NodeRates;
+use cluster::ownership::slots::Slot;
 use cluster::transport::link::Priority;
 use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{Rpc, Service};
@@ -22,6 +24,7 @@ use meter::NodeLoad;
 use proto::id::{ConversationId, WorkspaceId};
 use report::{Names, Report};
 use serde_json::Value;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -58,15 +61,36 @@ impl Node {
 
     /// Returns the load of each node that responds.
     async fn collect_loads(&self) -> Vec<(String, NodeLoad)> {
-        let own = (self.me.id.to_string(), self.meter.load());
-        let Some(rpc) = self.cluster.as_ref().map(|access| &access.rpc) else { return vec![own] };
+        let mut nodes = vec![self.me.id.clone()];
+        if let Some(rpc) = self.cluster.as_ref().map(|access| &access.rpc) {
+            nodes.extend(rpc.peers().into_keys().filter(|node| rpc.roles(node).has_any(CALLERS)));
+        }
+        self.loads_of(nodes).await.into_iter().map(|(node, load)| (node.to_string(), load)).collect()
+    }
+
+    async fn loads_of(&self, nodes: Vec<NodeId>) -> Vec<(NodeId, NodeLoad)> {
         let query = async |node: NodeId| {
+            if node == self.me.id {
+                return Some((node, self.meter.load()));
+            }
+            let rpc = &self.cluster.as_ref()?.rpc;
             let call = rpc.call(&node, Priority::Urgent, LOAD_SERVICE, Bytes::new(), RESPONSE_TIMEOUT);
             let load = serde_json::from_slice(&call.await.ok()?).ok()?;
-            Some((node.to_string(), load))
+            Some((node, load))
         };
-        let peers: Vec<_> = rpc.peers().into_keys().filter(|node| rpc.roles(node).has_any(CALLERS)).collect();
-        join_all(peers.into_iter().map(query)).await.into_iter().flatten().chain([own]).collect()
+        join_all(nodes.into_iter().map(query)).await.into_iter().flatten().collect()
+    }
+
+    /// Returns the events per second of those nodes that report them, and of each one's busiest slots, highest first.
+    pub(super) async fn slot_rates(&self, nodes: Vec<NodeId>) -> (NodeRates, BTreeMap<NodeId, Vec<(Slot, f64)>>) {
+        let (mut totals, mut slots) = (NodeRates::new(), BTreeMap::new());
+        for (node, load) in self.loads_of(nodes).await {
+            let Some(rates) = load.slots else { continue };
+            let parse = |(key, per_s): (String, f64)| Some((Slot::new(key.parse().ok()?)?, per_s));
+            totals.insert(node.clone(), rates.total);
+            slots.insert(node, rates.busiest.into_iter().filter_map(parse).collect());
+        }
+        (totals, slots)
     }
 
     /// Reads the names of the workspaces and of the listed channels.

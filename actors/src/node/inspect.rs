@@ -128,6 +128,7 @@ impl NodeStats {
             handed,
             layout_version,
             connections_moving,
+            knows_overrides: true,
             next_regions: self
                 .gateway
                 .iter()

@@ -19,7 +19,8 @@ use clap::{Args, Subcommand};
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
 
-/// Inspect cluster membership, slot ownership and health, drain regions, cells or nodes, and plan capacity.
+/// Inspect cluster membership, slot ownership and health, drain regions, cells or nodes, move channels, and plan
+/// capacity.
 #[derive(Debug, Args)]
 pub(super) struct Cluster {
     #[command(flatten)]
@@ -51,6 +52,8 @@ enum ClusterQuery {
     Trace(commands::Trace),
     Forget(commands::Forget),
     Health(commands::Health),
+    Overrides(commands::Overrides),
+    AutoMove(commands::AutoMove),
 }
 
 impl Cluster {
@@ -77,6 +80,8 @@ impl ClusterQuery {
             Self::Trace(command) => Request::of(command),
             Self::Forget(command) => Request::of(command),
             Self::Health(command) => Request::of(command),
+            Self::Overrides(command) => Request::of(command),
+            Self::AutoMove(command) => Request::of(command),
         };
         let result = match request_or_exit_code(node, &request, exit::UNKNOWN) {
             Ok(result) => result,
@@ -96,6 +101,7 @@ impl ClusterQuery {
             Self::Forget(_) => lines(&list(&result["members"])),
             Self::Health(_) if issues.is_empty() => "the cluster is healthy".to_owned(),
             Self::Health(_) => lines(&issues),
+            Self::Overrides(_) | Self::AutoMove(_) => overrides(&result),
         };
         let text = if is_json { text } else { text + &hot_spots::warnings(&result["hot_spots"]) };
         println!("{}", super::terminal::escape_lines(&text));
@@ -149,6 +155,16 @@ fn state(node: &Value) -> String {
 fn ring(nodes: &[Value]) -> String {
     let row = |node: &Value| ["node", "owns", "ring", "astray"].map(|key| cell(&node[key])).to_vec();
     node_table(&["NODE", "OWNS", "RING", "MISPLACED"], nodes, row)
+}
+
+fn overrides(result: &Value) -> String {
+    let row = |row: &Value| ["slot", "node", "origin", "state", "owner"].map(|key| cell(&row[key])).to_vec();
+    let rows: Vec<_> = list(&result["overrides"]).iter().map(row).collect();
+    let listed = match rows.is_empty() {
+        true => "there are no overrides".to_owned(),
+        false => table(&["SLOT", "NODE", "ORIGIN", "STATE", "OWNER"], rows),
+    };
+    format!("{listed}\nautomatic moves are {}", if result["auto_move"] == true { "on" } else { "off" })
 }
 
 fn placement(result: &Value) -> String {

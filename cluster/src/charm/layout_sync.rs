@@ -84,12 +84,28 @@ impl LayoutSync {
         Err(OrderError::Contended)
     }
 
+    /// Stores the version that `change` derives from the stored layout. `change` gives up by returning `None`.
+    pub(super) async fn amend(&self, change: impl Fn(&Layout) -> Option<Layout>) -> Result<(), OrderError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let stored = self.read().await?;
+            let Some(next) = change(&stored) else { break };
+            if self.replace(next).await? {
+                return Ok(());
+            }
+        }
+        Err(OrderError::Contended)
+    }
+
     async fn read(&self) -> Result<Layout, ClaimsError> {
         let (row, known) = (self.claims.layout().await?, self.known.now());
-        if row.version == known.version() {
+        if known.is_copy_of(&row) {
             return Ok(Layout::clone(&known));
         }
         let stored = Layout::from_row(&row);
+        if stored.version() == known.version() {
+            // A node of an earlier release has dropped the overrides from one of the two. The store's copy counts.
+            self.known.0.compare_and_swap(&known, Arc::new(stored.clone()));
+        }
         self.known.learn(stored.clone());
         Ok(stored)
     }

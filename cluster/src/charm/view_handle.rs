@@ -4,7 +4,7 @@ use super::layout_sync::LayoutSync;
 use super::moves::MoveHistory;
 use crate::ownership::claimant::CellView;
 use crate::ownership::cluster_view::ClusterView;
-use crate::ownership::layout::{Order, OrderError, OrderRefused};
+use crate::ownership::layout::{Layout, Order, OrderError, OrderRefused};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -68,6 +68,13 @@ impl CellViewHandle {
     pub async fn order(&self, order: Order) -> Result<Arc<ClusterView>, OrderError> {
         let layout = self.layout.as_ref().ok_or(OrderError::Standalone)?;
         layout.order(&order, &self.cluster()).await?;
+        Ok(self.cluster())
+    }
+
+    /// Like [`Self::order`], for the next version that `change` derives from the stored layout. If it returns `None`,
+    /// the result is [`OrderError::Contended`].
+    pub async fn amend(&self, change: impl Fn(&Layout) -> Option<Layout>) -> Result<Arc<ClusterView>, OrderError> {
+        self.layout.as_ref().ok_or(OrderError::Standalone)?.amend(change).await?;
         Ok(self.cluster())
     }
 

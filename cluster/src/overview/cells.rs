@@ -144,6 +144,14 @@ impl ClusterOverview {
             .map(|(target, drain)| format!("{}, so it may not own this slot", describe(target, drain)))
             .collect();
         summary.why.extend(drains);
+        if let Some(target) = self.cluster.layout().overrides().get(&slot) {
+            let by = if target.is_automatic { "an automatic move" } else { "an operator" };
+            let state = match summary.ring.as_ref() == Some(&target.node) {
+                true => "",
+                false => "; this is suspended, because that node accepts no slots or is not in the home cell",
+            };
+            summary.why.push(format!("{by} has assigned it to {}{state}", target.node));
+        }
         SlotInCell { slot: summary, cell, home: home.cloned() }
     }
 

@@ -92,7 +92,7 @@ impl ClusterView {
     pub fn layout(&self) -> &Arc<Layout> {
         &self.layout
     }
-    /// Returns the desired placement, which follows cells and drains.
+    /// Returns the desired placement, which follows cells, drains and overrides.
     pub fn ring(&self) -> &Ring {
         &self.ring
     }
@@ -196,6 +196,7 @@ impl ClusterView {
     /// Returns whether both views lead to the same slot owners.
     pub fn has_same_placement(&self, other: &Self) -> bool {
         (self.layout.version() == other.layout.version() || crate::planted!(PlanIgnoresDrain))
+            && (Arc::ptr_eq(&self.layout, &other.layout) || self.layout.overrides() == other.layout.overrides())
             && self.cells == other.cells
             && self.nodes.has_same_placement(&other.nodes)
     }
@@ -311,7 +312,7 @@ impl RingInputs<'_> {
             candidates.retain(is_undrained);
         }
         if !self.has_several_cells || crate::planted!(RingIgnoresCells) {
-            return Ring::new(candidates.into_iter().cloned());
+            return Ring::new(candidates.into_iter().cloned()).with_overrides(self.layout, self.cells);
         }
         let mut capacities = BTreeMap::<CellId, CellCapacity>::new();
         for (node, cell) in self.cells.iter().filter(|(node, _)| self.members.contains(*node)) {
@@ -319,7 +320,7 @@ impl RingInputs<'_> {
             capacity.members += 1;
             capacity.takers.extend(candidates.contains(&node).then(|| node.clone()));
         }
-        Ring::of_cells(&capacities, self.layout)
+        Ring::of_cells(&capacities, self.layout).with_overrides(self.layout, self.cells)
     }
 }
 

@@ -1,14 +1,16 @@
-//! The stored layout of a cluster: each member's cell, and the drains that are in force.
+//! The stored layout of a cluster: each member's cell, the drains that are in force, and the overrides of the ring.
 //!
 //! The layout is one row with a version. Every change is a pure function of the previous layout, such as
 //! [`Layout::with_order`], and is written by compare-and-set. A store engine needs no knowledge of its contents.
 
 mod order;
+mod overrides;
 
 use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::ring::cells::home_cell;
-use crate::ownership::slots::BLOCKS;
+use crate::ownership::slots::{BLOCKS, Slot};
 pub use order::{Order, OrderContext, OrderError, OrderRefused};
+pub use overrides::Override;
 use proto::ts::Micros;
 use proto::v1::{LayoutDrain, LayoutMember, LayoutRow};
 use serde::Serialize;
@@ -77,6 +79,8 @@ pub struct Layout {
     /// The number of orders so far that asked owners to rebalance at once.
     rebalances: u64,
     exempt: BTreeSet<CellId>,
+    overrides: BTreeMap<Slot, Override>,
+    auto_move: bool,
     /// The blocks that each drained cell must not own. Derived from `cells` and `drains`.
     drained_blocks: BTreeMap<CellId, BTreeSet<u16>>,
 }
@@ -93,6 +97,8 @@ impl Layout {
             drains: row.drains.iter().filter_map(parse_drain).collect(),
             rebalances: row.rebalances,
             exempt: row.exempt.iter().filter_map(|cell| CellId::parse(cell).ok()).collect(),
+            overrides: overrides::from_rows(&row.overrides),
+            auto_move: row.auto_move,
             drained_blocks: BTreeMap::new(),
         };
         layout.with_drained_blocks()
@@ -119,6 +125,8 @@ impl Layout {
             drains: self.drains.iter().map(drain).collect(),
             rebalances: self.rebalances,
             exempt: self.exempt.iter().map(CellId::to_string).collect(),
+            overrides: overrides::to_rows(&self.overrides),
+            auto_move: self.auto_move,
         }
     }
 

@@ -15,11 +15,12 @@
 
 pub mod cells;
 
-use crate::node::NodeId;
+use crate::node::{CellId, NodeId};
+use crate::ownership::layout::Layout;
 use crate::ownership::slots::{BLOCKS, Slot};
 use hashring::HashRing;
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     hash::{Hash, Hasher},
 };
 
@@ -69,6 +70,8 @@ pub struct Ring {
     nodes: Vec<NodeId>,
     /// The node index of each lane, block by block. Empty on an empty ring.
     lanes: Vec<usize>,
+    /// The node index of each slot that has an active override.
+    overrides: BTreeMap<Slot, usize>,
 }
 
 impl Ring {
@@ -77,7 +80,19 @@ impl Ring {
         let nodes: Vec<NodeId> = nodes.into_iter().collect::<BTreeSet<_>>().into_iter().collect();
         let circle = SortedEntries::new(&nodes);
         let lanes = (0..BLOCKS).flat_map(|block| circle.lanes(block)).collect();
-        Self { nodes, lanes }
+        Self { nodes, lanes, overrides: BTreeMap::new() }
+    }
+    /// Applies each override whose node is on this ring and in the slot's home cell. The others are suspended, so an
+    /// override never prevents a failover or a drain.
+    pub(super) fn with_overrides(mut self, layout: &Layout, cells: &BTreeMap<NodeId, CellId>) -> Self {
+        for (slot, target) in layout.overrides() {
+            if let Ok(index) = self.nodes.binary_search(&target.node)
+                && self.owner(*slot).is_some_and(|owner| cells.get(owner) == cells.get(&target.node))
+            {
+                self.overrides.insert(*slot, index);
+            }
+        }
+        self
     }
     /// Returns the nodes, sorted by name.
     pub fn nodes(&self) -> &[NodeId] {
@@ -86,7 +101,7 @@ impl Ring {
     /// Returns the node that should own the slot, or `None` on an empty ring.
     pub fn owner(&self, slot: Slot) -> Option<&NodeId> {
         let lane = slot.block() * LANES + slot.number() % LANES;
-        self.lanes.get(usize::from(lane)).map(|node| &self.nodes[*node])
+        self.overrides.get(&slot).or(self.lanes.get(usize::from(lane))).map(|node| &self.nodes[*node])
     }
     /// Returns the node that should own each slot, in slot order. Empty on an empty ring.
     pub fn placement(&self) -> Vec<&NodeId> {

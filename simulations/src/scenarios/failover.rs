@@ -36,6 +36,7 @@ mod nemesis;
 pub mod notifications;
 mod owners;
 mod partitions;
+pub(super) mod placement;
 mod presence;
 mod region_episodes;
 mod region_users;

@@ -4,6 +4,7 @@
 //! native client nor a caller of the Web API sees an error.
 
 mod from_release;
+mod overrides;
 
 use super::large_channel::LargeChannel;
 use super::load::{LANES, Load, SENDERS};

@@ -124,6 +124,13 @@ fn gateway_without_the_channels_role_is_drained_within_the_limits() {
 }
 
 #[test]
+fn channels_move_by_order_and_automatically_without_a_lost_post() {
+    let lines = printed(start(&simulator_path(), "placement", "", "1..2", &[])).concat();
+    assert!(lines.contains("\"placement.spread_nodes\":6") && lines.contains("placement.moved_automatically"), "{lines}");
+    assert!(!lines.contains("\"ok\":false"), "{lines}");
+}
+
+#[test]
 fn posts_in_flight_are_neither_announced_nor_refused_as_not_applied() {
     let lines = printed(start(&simulator_path(), "in-flight", "", "1..1", &[]));
     assert!(lines[0].contains("\"ok\":true") && lines[0].contains("\"messages\":31"), "{lines:?}");

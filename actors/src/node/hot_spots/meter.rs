@@ -2,8 +2,10 @@
 
 use super::counter::{Counter, KeySample};
 use super::metered_store::MeteredStore;
+use actors_channel::router::Router;
 use actors_store::{LogId, Store, StoreError};
 use cluster::host::Host;
+use cluster::ownership::slots::Slot;
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, WorkspaceId};
 use serde::{Deserialize, Serialize};
@@ -12,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const PERIOD: Duration = Duration::from_secs(10);
-/// Maximum number of channels, of workspaces and of operations that a node reports.
+/// Maximum number of channels, of workspaces, of slots and of operations that a node reports.
 const REPORTED_MAX: usize = 64;
 
 /// A node's events or calls per second, by key.
@@ -34,6 +36,8 @@ pub(super) struct NodeLoad {
     pub(super) channels: Rates,
     /// Events by workspace, in all kinds of log.
     pub(super) workspaces: Rates,
+    /// Events by slot number. A node of an earlier release does not report them.
+    pub(super) slots: Option<Rates>,
     pub(super) store_calls: Rates,
 }
 
@@ -41,6 +45,7 @@ pub(super) struct NodeLoad {
 struct Period {
     channels: Counter<(WorkspaceId, ConversationId)>,
     workspaces: Counter<WorkspaceId>,
+    slots: Counter<Slot>,
     store_calls: Counter<&'static str>,
 }
 
@@ -82,6 +87,7 @@ impl Window {
         NodeLoad {
             channels: rates(both.map(|period| &period.channels), seconds, channel),
             workspaces: rates(both.map(|period| &period.workspaces), seconds, ToString::to_string),
+            slots: Some(rates(both.map(|period| &period.slots), seconds, ToString::to_string)),
             store_calls: rates(both.map(|period| &period.store_calls), seconds, ToString::to_string),
         }
     }
@@ -139,6 +145,7 @@ impl Meter {
             return;
         }
         let current = &mut window.current;
+        current.slots.add(&Router::slot(log), events);
         current.workspaces.add(&log.workspace, events);
         if let Some(channel) = log.channel.conversation() {
             current.channels.add(&(log.workspace.clone(), channel.clone()), events);

@@ -12,11 +12,10 @@ const HOT_FACTOR: f64 = 2.0;
 /// A hot spot has at least this many events per second, so a nearly idle cluster has none.
 const HOT_RATE_MIN: f64 = 10.0;
 
-const CHANNEL_ADVICE: &str = "One node orders all of a channel's events. If its posts are slow, find the sender \
-                              and slow it down or revoke its token, or split the traffic over several channels";
-const WORKSPACE_ADVICE: &str = "Check in `waggle cluster top` whether a few channels cause it. Otherwise give its \
-                                nodes more capacity, or export it and import it into a workspace created with \
-                                --spread";
+const CHANNEL_ADVICE: &str = "One node orders all of a channel's events. If its posts are slow, give it a less busy \
+                              node with `waggle cluster move`, slow its sender down, or use several channels";
+const WORKSPACE_ADVICE: &str = "Check in `waggle cluster top` whether a few channels cause it. Otherwise give it \
+                                more nodes with `waggle cluster spread`";
 
 /// The names for the keys of a report. A key without a name is shown as its id.
 #[derive(Default)]

@@ -1,11 +1,11 @@
-//! `waggle cluster drain`, `undrain` and `rebalance`: store an order, then wait until the work has moved.
+//! `waggle cluster drain`, `move` and the other commands that store an order, then wait until the work has moved.
 
 use super::list;
 use super::progress::{Outcome, Wait};
 use crate::cli::request::request_or_exit_code;
 use crate::cli::table::{cell, table};
 use crate::cli::{exit, output};
-use actors::node::commands::{Drain, Rebalance, Undrain};
+use actors::node::commands::{Drain, Move, Rebalance, Release, Spread, Undrain};
 use cells_operator::Request;
 use clap::{Args, Subcommand, value_parser};
 use serde_json::Value;
@@ -32,6 +32,24 @@ pub(super) enum MoveCommand {
         #[command(flatten)]
         options: MoveOptions,
     },
+    Move {
+        #[command(flatten)]
+        command: Move,
+        #[command(flatten)]
+        options: MoveOptions,
+    },
+    Spread {
+        #[command(flatten)]
+        command: Spread,
+        #[command(flatten)]
+        options: MoveOptions,
+    },
+    Release {
+        #[command(flatten)]
+        command: Release,
+        #[command(flatten)]
+        options: MoveOptions,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -49,6 +67,9 @@ impl MoveCommand {
             }
             Self::Undrain { command, options } => (Request::of(command), options, None),
             Self::Rebalance { command, options } => (Request::of(command), options, None),
+            Self::Move { command, options } => (Request::of(command), options, None),
+            Self::Spread { command, options } => (Request::of(command), options, None),
+            Self::Release { command, options } => (Request::of(command), options, None),
         };
         let mut answer = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
             Ok(answer) => answer,
@@ -94,6 +115,9 @@ impl MoveCommand {
             Self::Drain { .. } => format!("{target} is drained"),
             Self::Undrain { .. } => format!("{target} is no longer drained"),
             Self::Rebalance { .. } => "the ring is balanced".to_owned(),
+            Self::Move { command, .. } => format!("the override for {} is stored", command.channel),
+            Self::Spread { command, .. } => format!("{} is spread", command.workspace),
+            Self::Release { .. } => "the overrides are released".to_owned(),
         };
         let mut text = match (self, order["is_region"] == true) {
             (Self::Undrain { .. }, true) => {

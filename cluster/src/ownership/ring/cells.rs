@@ -57,6 +57,6 @@ impl Ring {
             let (circle, indexes) = &circles[home];
             lanes.extend(circle.lanes(block).into_iter().map(|taker| indexes[taker]));
         }
-        Self { nodes, lanes }
+        Self { nodes, lanes, overrides: BTreeMap::new() }
     }
 }

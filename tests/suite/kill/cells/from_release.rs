@@ -55,7 +55,12 @@ async fn released_cell_is_upgraded_node_by_node_and_gains_two_cells() -> Result<
     cells.start_nodes(&["store".to_owned()]).await?;
     Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
     traffic.served().await?;
-    for member in cells.members() {
+    for (index, member) in cells.members().into_iter().enumerate() {
+        if index > 0 {
+            let upgraded = cells.members().remove(0).operator;
+            let refusal = text(&waggle(&["cluster", "--node", &upgraded, "move", "calls"], &[]).await?.stderr);
+            ensure!(refusal.contains(&format!("upgrade {}", member.name)), "{refusal}");
+        }
         let upgrade = async {
             cells.stop_node(&member.name).await?;
             cells.start_nodes(std::slice::from_ref(&member.name)).await?;

@@ -45,7 +45,7 @@ async fn a_busy_channel_is_named_by_every_node_and_a_quiet_cluster_has_no_hot_sp
             };
             assert_eq!(code, Some(0), "a hot spot is not a fault: {health}");
             assert!(
-                health.contains("hot spot: workspace acme (T") && health.contains("--spread"),
+                health.contains("hot spot: workspace acme (T") && health.contains("cluster spread"),
                 "{health}"
             );
             assert!(!health.contains(&quiet) && !health.contains("workspace other"), "{health}");

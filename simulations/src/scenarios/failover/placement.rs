@@ -1,0 +1,174 @@
+//! Channels move while clients write and subscribe: by an operator's overrides, through the crash and the drain of
+//! their target, and by the hot-spot detector. Odd seeds have one cell, and even seeds three.
+//!
+//! No post is lost, doubled or refused, every subscriber receives every event, and no block leaves its cell.
+
+use super::cell_traffic::Cluster;
+use super::fixture::{FailoverCluster, user, workspace};
+use super::gray_cells::AppendFaults;
+use super::{POLL_INTERVAL, SharedHistory, USERS, check_logs, post, subscriber, write};
+use crate::invariants::cell_placement::{self, Owners};
+use crate::scenarios::Settings;
+use crate::world::machine::{Crash, Hardware};
+use crate::world::{World, report::Violation};
+use actors_channel::config::Config;
+use actors_channel::router::Router;
+use actors_conversations::create_conversation::{self, NewConversation};
+use actors_store::LogId;
+use cluster::node::NodeId;
+use cluster::ownership::claimant::read_rows;
+use cluster::ownership::slots::Slot;
+use futures::future::join_all;
+use proto::id::ConversationId;
+use proto::v1::ConversationKind;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+const PROPERTY: &str = "placement";
+/// Time within which an order or a failover has moved its slots. It is shorter than the rebalancer's usual wait.
+const MOVED_WITHIN: Duration = Duration::from_secs(4);
+/// Time within which a restarted node has its slots back.
+const RETURNED_WITHIN: Duration = Duration::from_secs(20);
+/// Time within which the detector acts on a hot node.
+const DETECTED_WITHIN: Duration = Duration::from_secs(50);
+/// The posts per second in each hot channel. One such channel alone makes its node hot.
+const HOT_POSTS: u64 = 120;
+
+/// Runs the scenario.
+pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
+    let shape = if world.seed() % 2 == 1 { (6, 1) } else { (9, 3) };
+    let fixture = Arc::new(FailoverCluster::in_cells(&world, shape, Config::default(), AppendFaults::new(&world)));
+    let (clients, history) = (world.boot(world.machine("people", Hardware::default())), SharedHistory::default());
+    for number in 0..fixture.node_count() {
+        let fixture = fixture.clone();
+        clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    let logs = fixture.populate(USERS).await;
+    for person in 0..USERS {
+        let (fixture, history, logs) = (fixture.clone(), history.clone(), logs.clone());
+        history.lock().writing += 1;
+        let (writes_in, notes, rng) = (fixture.clone(), history.clone(), world.entropy(&format!("writer/{person}")));
+        clients.spawn("writes", async move { write(&writes_in, &notes, &logs, person, rng).await });
+        clients.spawn("listens", async move { subscriber::run(&fixture, &history, person).await });
+    }
+    world.sleep(MOVED_WITHIN).await;
+    let cluster = Cluster { fixture, world: world.clone(), clients, rng: world.entropy("placement"), logs };
+    let first = order(&cluster, "rebalance", json!({})).await?;
+    if world.seed() % 4 < 2 {
+        Box::pin(move_through_faults(&cluster, &first)).await?;
+        Box::pin(spread(&cluster)).await?;
+    } else {
+        Box::pin(move_automatically(&cluster, &first)).await?;
+    }
+    cell_placement::same_nodes(&first, &order(&cluster, "release", json!({ "all": true })).await?)?;
+    history.lock().over = true;
+    world.sleep(MOVED_WITHIN).await;
+    let refused = world.counted("company.refused_in_calm");
+    Violation::unless(refused == 0, PROPERTY, || format!("{refused} posts were refused at healthy nodes"))?;
+    check_logs(&cluster.fixture, &history, &cluster.logs).await
+}
+
+/// Waits, and then reads the owners from the store.
+async fn owners_after(cluster: &Cluster, wait: Duration) -> Result<Owners, Violation> {
+    cluster.world.sleep(wait).await;
+    let owners = read_rows(&*cluster.fixture.store).await.expect("the in-memory store cannot fail");
+    cell_placement::blocks_are_whole(&owners).map(|()| owners)
+}
+
+/// Runs a command at a random member, and returns the resulting owners.
+async fn order(cluster: &Cluster, verb: &str, args: Value) -> Result<Owners, Violation> {
+    let node = cluster.node(cluster.rng.below(cluster.fixture.nodes as u64) as usize);
+    let answer = node.operate(&format!("cluster.{verb}"), &args).await;
+    answer.map_err(|error| Violation::new(PROPERTY, format!("{verb} {args} failed: {error}")))?;
+    owners_after(cluster, MOVED_WITHIN).await
+}
+
+/// Returns the slots whose claim has changed, even if they are back at the same node.
+fn moved(before: &Owners, after: &Owners) -> Vec<Slot> {
+    Slot::all().filter(|slot| before.get(slot) != after.get(slot)).collect()
+}
+
+async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Violation> {
+    let (fixture, slot) = (&cluster.fixture, Router::slot(&cluster.logs[0]));
+    let placed = order(cluster, "move", json!({ "channel": "c0" })).await?;
+    let slots = moved(first, &placed);
+    Violation::unless(slots == [slot], PROPERTY, || format!("the move of {slot} moved {slots:?}"))?;
+    let target = &placed[&slot].node;
+    let number = (0..fixture.nodes).find(|number| fixture.name(*number) == target.id).expect("a member");
+    let has_left = |owners: Owners, cause: &str| {
+        Violation::unless(owners[&slot].node.id != target.id, PROPERTY, || format!("{slot} stayed at a {cause} node"))
+    };
+
+    fixture.set_affected([number]);
+    cluster.world.crash(fixture.machine(number), Crash::Power);
+    has_left(owners_after(cluster, MOVED_WITHIN).await?, "dead")?;
+    fixture.boot_at_once([number]);
+    cell_placement::same_nodes(&placed, &owners_after(cluster, RETURNED_WITHIN).await?)?;
+    fixture.set_affected([]);
+
+    let has_cells = cluster.view(0).has_several_cells();
+    let drained = json!({ "target": if has_cells { target.cell.as_str() } else { target.id.as_str() } });
+    has_left(order(cluster, "drain", drained.clone()).await?, "drained")?;
+    // The second node is a gateway that owns no slots.
+    for to in [target.id.clone(), fixture.name(fixture.nodes)] {
+        let answer = cluster.node(0).operate("cluster.move", &json!({ "channel": "c1", "to": to })).await;
+        Violation::unless(answer.is_err(), PROPERTY, || format!("the move to {to} was accepted"))?;
+    }
+    cell_placement::same_nodes(&placed, &order(cluster, "undrain", drained).await?)
+}
+
+async fn spread(cluster: &Cluster) -> Result<(), Violation> {
+    let (block, mut shares) = (Router::slot(&cluster.logs[0]).block(), BTreeMap::<NodeId, usize>::new());
+    for (slot, owner) in order(cluster, "spread", json!({ "workspace": "town" })).await? {
+        if owner.node.cell == cluster.home() {
+            *shares.entry(owner.node.id.clone()).or_default() += usize::from(slot.block() == block);
+        }
+    }
+    cluster.world.count("placement.spread_nodes", shares.len() as u64);
+    let is_even = shares.values().all(|one| shares.values().all(|other| one.abs_diff(*other) <= 1));
+    Violation::unless(is_even, PROPERTY, || format!("the spread workspace's shares are {shares:?}"))
+}
+
+/// Creates a channel in this slot of the workspace's block.
+async fn channel_in(cluster: &Cluster, slot: Slot) -> LogId {
+    let mut ids = (0..u32::MAX).map(|number| ConversationId::parse(&format!("C{number:010}")).expect("a valid ID"));
+    let channel = ids.find(|id| Router::slot(&LogId::new(workspace(), id.clone())) == slot).expect("an ID");
+    let (name, kind) = (format!("hot{slot}"), ConversationKind::Public);
+    let plan = NewConversation { channel: channel.clone(), name, kind, members: [user(0)].into() };
+    create_conversation::open(&cluster.node(0).context, &workspace(), None, plan).await.expect("no fault is active");
+    LogId::new(workspace(), channel)
+}
+
+/// Two hot channels share a node, to which an operator has assigned the first. The second must move, and only once.
+async fn move_automatically(cluster: &Cluster, first: &Owners) -> Result<(), Violation> {
+    let kept = Router::slot(&cluster.logs[0]);
+    let home = &first[&kept].node.id;
+    let is_beside = |slot: &Slot| *slot != kept && slot.block() == kept.block() && first[slot].node.id == *home;
+    let other = Slot::all().find(is_beside).expect("a lane has four slots");
+    let logs = [Box::pin(channel_in(cluster, kept)).await, Box::pin(channel_in(cluster, other)).await];
+    order(cluster, "move", json!({ "channel": "c0", "to": home })).await?;
+    order(cluster, "auto_move", json!({ "on": true })).await?;
+
+    let (world, mut posts) = (&cluster.world, 0);
+    let tails = [cluster.fixture.read_log(&logs[0]).await.len(), cluster.fixture.read_log(&logs[1]).await.len()];
+    for second in 0..2 * DETECTED_WITHIN.as_secs() {
+        let mut sends = Vec::new();
+        for number in 0..2 * HOT_POSTS {
+            let (log, text) = (&logs[number as usize % 2], format!("hot-{second}-{number}"));
+            sends.push(Box::pin(async move { post(&cluster.fixture, log, 0, &text, &cluster.rng).await }));
+        }
+        futures::join!(join_all(sends), world.sleep(Duration::from_secs(1)));
+        posts += HOT_POSTS as usize;
+    }
+    for (log, tail) in logs.iter().zip(tails) {
+        let stored = cluster.fixture.read_log(log).await.len() - tail;
+        Violation::unless(stored == posts, PROPERTY, || format!("{log:?} has {stored} of {posts} posts"))?;
+    }
+    let owners = owners_after(cluster, POLL_INTERVAL).await?;
+    let moves = [kept, other].map(|slot| owners[&slot].epoch - first[&slot].epoch);
+    world.count("placement.moved_automatically", moved(first, &owners).len() as u64);
+    Violation::unless(moves == [0, 1], PROPERTY, || format!("the hot slots moved {moves:?} times"))?;
+    order(cluster, "auto_move", json!({ "on": false })).await.map(drop)
+}
