@@ -53,7 +53,11 @@ impl Node {
         if let Some(target) = &target {
             self.describe_region_order(target, &preview, &mut answer).await;
         }
-        let cluster = if is_dry_run { preview } else { self.member_view()?.order(order).await.map_err(order_failed)? };
+        let cluster = if is_dry_run {
+            preview
+        } else {
+            self.member_view()?.order(order).await.map_err(order_failed)?
+        };
         answer["dry_run"] = is_dry_run.into();
         answer["version"] = (!is_dry_run).then(|| cluster.layout().version()).into();
         answer["percent"] = target.as_ref().map(|target| percent(&cluster, target)).into();
@@ -145,14 +149,14 @@ fn percent(cluster: &ClusterView, target: &DrainTarget) -> u8 {
 }
 
 pub(super) fn order_failed(error: OrderError) -> AdminError {
-match error {
-            OrderError::Refused(refused) => rejected(refused),
-            OrderError::Store(error) => {
-                tracing::warn!(%error, "the outcome of storing an operator's order is unknown");
-                AdminError::Refused(Refusal::Unknown)
-            }
-            other => AdminError::Refused(Refusal::Unavailable(other.to_string())),
+    match error {
+        OrderError::Refused(refused) => rejected(refused),
+        OrderError::Store(error) => {
+            tracing::warn!(%error, "the outcome of storing an operator's order is unknown");
+            AdminError::Refused(Refusal::Unknown)
         }
+        other => AdminError::Refused(Refusal::Unavailable(other.to_string())),
+    }
 }
 
 fn rejected(refused: OrderRefused) -> AdminError {

@@ -142,7 +142,13 @@ async fn record_order(context: &Context, name: &str, order: &Order, outcome: Out
 }
 
 /// Adds an order that the mechanism `by` has given to the audit log.
-pub(super) async fn audit_order(context: &Context, by: &'static str, name: &str, args: &Value, outcome: Outcome) {
+pub(super) async fn audit_order(
+    context: &Context,
+    by: &'static str,
+    name: &str,
+    args: &Value,
+    outcome: Outcome,
+) {
     let (caller, node) = (Caller::system(by), context.router.me().as_str());
     let action = audit::Action::new(caller, node, &format!("cluster.{name}"), args);
     if let Err(error) =

@@ -82,7 +82,10 @@ impl Node {
     }
 
     /// Returns the events per second of those nodes that report them, and of each one's busiest slots, highest first.
-    pub(super) async fn slot_rates(&self, nodes: Vec<NodeId>) -> (NodeRates, BTreeMap<NodeId, Vec<(Slot, f64)>>) {
+    pub(super) async fn slot_rates(
+        &self,
+        nodes: Vec<NodeId>,
+    ) -> (NodeRates, BTreeMap<NodeId, Vec<(Slot, f64)>>) {
         let (mut totals, mut slots) = (NodeRates::new(), BTreeMap::new());
         for (node, load) in self.loads_of(nodes).await {
             let Some(rates) = load.slots else { continue };

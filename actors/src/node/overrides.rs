@@ -93,7 +93,9 @@ impl Node {
             return Ok(());
         }
         let names = stats.keys().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
-        Err(refused(format!("cannot store overrides while nodes run an earlier release: upgrade {names} first")))
+        Err(refused(format!(
+            "cannot store overrides while nodes run an earlier release: upgrade {names} first"
+        )))
     }
 
     /// Stores an operator's changes, or only checks them in a dry run. Returns the moves that follow from them.

@@ -182,6 +182,76 @@ tests:
               summary: More than 20 % of the edge cache's look-ups in africa miss.
               runbook_url: docs/operating/alerts.md#waggleedgecachemisses
 
+  - name: The hit rate is 85 %, and then 91 %.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="a:1", result="hit"}', values: 0+85x40 3491+91x59 }
+      - { series: 'waggle_edge_cache_lookups_total{instance="a:1", result="miss"}', values: 0+15x40 609+9x59 }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WaggleEdgeCacheHitRateLow, exp_alerts: [] }
+      - { eval_time: 20m, alertname: WaggleEdgeCacheHitRateLow, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: WaggleEdgeCacheHitRateLow
+        exp_alerts:
+          - exp_labels: { severity: warning, region: eu }
+            exp_annotations:
+              summary: The edge cache's hit rate in eu is below 90 %.
+              runbook_url: docs/operating/alerts.md#waggleedgecachehitratelow
+
+  - name: Search has a lower limit than other consumers.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_consumer_lag_seconds{consumer="search"}', values: 30x20 31x20 }
+      - { series: 'waggle_consumer_lag_seconds{consumer="notifications"}', values: 50x40 }
+    alert_rule_test:
+      - { eval_time: 6m, alertname: WaggleSearchLag, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: WaggleSearchLag
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: The search index is more than 30 s behind.
+              runbook_url: docs/operating/alerts.md#wagglesearchlag
+
+  - name: A journal reaches 70 % and empties.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_write_behind_fill_ratio{instance="a:1"}', values: 0.69x10 0.7x10 0x10 }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: WaggleWriteBehindFilling, exp_alerts: [] }
+      - { eval_time: 7m, alertname: WaggleWriteBehindFilling, exp_alerts: [] }
+      - eval_time: 3m
+        alertname: WaggleWriteBehindFilling
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: The write-behind journal of a is at least 70 % full.
+              runbook_url: docs/operating/alerts.md#wagglewritebehindfilling
+
+  - name: Images wait at two gateways, and then at one.
+    interval: 15s
+    input_series:
+      - { series: 'waggle_thumbnail_queue_depth{instance="a"}', values: 500x41 998x20 }
+      - { series: 'waggle_thumbnail_queue_depth{instance="b"}', values: 499x20 500x20 0x20 }
+    alert_rule_test:
+      - { eval_time: 6m, alertname: WaggleThumbnailBacklog, exp_alerts: [] }
+      - eval_time: 9m
+        alertname: WaggleThumbnailBacklog
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: 1,000 images wait for thumbnails, or 900 at one gateway.
+              runbook_url: docs/operating/alerts.md#wagglethumbnailbacklog
+      - eval_time: 14m
+        alertname: WaggleThumbnailBacklog
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: 1,000 images wait for thumbnails, or 900 at one gateway.
+              runbook_url: docs/operating/alerts.md#wagglethumbnailbacklog
+
   - name: A consumer is behind by time or by logs.
     interval: 15s
     input_series:

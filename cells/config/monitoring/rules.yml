@@ -141,6 +141,40 @@ groups:
           summary: "More than 20 % of the edge cache's look-ups in {{ $labels.region }} miss."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleedgecachemisses"
 
+      - alert: WaggleEdgeCacheHitRateLow
+        expr: waggle:edge_cache_hit:ratio5m < 0.9 and sum by (region) (waggle:edge_cache_lookups:rate5m) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The edge cache's hit rate in {{ $labels.region }} is below 90 %."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleedgecachehitratelow"
+
+      - alert: WaggleSearchLag
+        expr: max(waggle_consumer_lag_seconds{consumer="search"}) > 30
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The search index is more than 30 s behind."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglesearchlag"
+
+      - alert: WaggleWriteBehindFilling
+        expr: |
+          (waggle_write_behind_fill_ratio >= 0.7)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        labels: { severity: page }
+        annotations:
+          summary: "The write-behind journal of {{ $labels.node }} is at least 70 % full."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglewritebehindfilling"
+
+      # A gateway runs at most 1,000 file jobs and leaves the rest in the store, so its own queue may never reach 1,000.
+      - alert: WaggleThumbnailBacklog
+        expr: sum(waggle_thumbnail_queue_depth) >= 1000 or max(waggle_thumbnail_queue_depth) >= 900
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "1,000 images wait for thumbnails, or 900 at one gateway."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglethumbnailbacklog"
+
       - alert: WaggleConsumerLag
         expr: |
           max by (consumer) (waggle_consumer_lag_seconds) > 60

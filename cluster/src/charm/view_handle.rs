@@ -73,7 +73,10 @@ impl CellViewHandle {
 
     /// Like [`Self::order`], for the next version that `change` derives from the stored layout. If it returns `None`,
     /// the result is [`OrderError::Contended`].
-    pub async fn amend(&self, change: impl Fn(&Layout) -> Option<Layout>) -> Result<Arc<ClusterView>, OrderError> {
+    pub async fn amend(
+        &self,
+        change: impl Fn(&Layout) -> Option<Layout>,
+    ) -> Result<Arc<ClusterView>, OrderError> {
         self.layout.as_ref().ok_or(OrderError::Standalone)?.amend(change).await?;
         Ok(self.cluster())
     }

@@ -196,7 +196,8 @@ impl ClusterView {
     /// Returns whether both views lead to the same slot owners.
     pub fn has_same_placement(&self, other: &Self) -> bool {
         (self.layout.version() == other.layout.version() || crate::planted!(PlanIgnoresDrain))
-            && (Arc::ptr_eq(&self.layout, &other.layout) || self.layout.overrides() == other.layout.overrides())
+            && (Arc::ptr_eq(&self.layout, &other.layout)
+                || self.layout.overrides() == other.layout.overrides())
             && self.cells == other.cells
             && self.nodes.has_same_placement(&other.nodes)
     }

@@ -76,8 +76,10 @@ impl AutomaticMoves {
     async fn store(&self, version: u64, hot: &NodeId, moves: BTreeMap<Slot, NodeId>) -> Result<(), JobError> {
         self.node.check_overrides_known().await?;
         let slots = moves.keys().map(Slot::to_string).collect::<Vec<_>>().join(" ");
-        let changes: Changes = moves.into_iter().map(|(slot, to)| (slot, Some(Override::automatic(to)))).collect();
-        let stored = self.view.amend(|now| (now.version() == version).then(|| now.with_overrides(&changes))).await;
+        let changes: Changes =
+            moves.into_iter().map(|(slot, to)| (slot, Some(Override::automatic(to)))).collect();
+        let stored =
+            self.view.amend(|now| (now.version() == version).then(|| now.with_overrides(&changes))).await;
         let outcome = match &stored {
             Ok(_) => {
                 metrics::counter!("waggle_automatic_orders_total", "order" => "move").increment(1);

@@ -104,7 +104,9 @@ impl Command for Release {
                 let (_, log) = actors_admin::log(context, workspace, channel).await?;
                 vec![Router::slot(&log)]
             }
-            (None, Some(workspace), None, false) => slots_of(&actors_admin::workspace(context, workspace).await?),
+            (None, Some(workspace), None, false) => {
+                slots_of(&actors_admin::workspace(context, workspace).await?)
+            }
             (None, None, Some(number), false) => {
                 let unknown = || refused(format!("there is no slot {number}: the last is {}", SLOTS - 1));
                 vec![u16::try_from(number).ok().and_then(Slot::new).ok_or_else(unknown)?]

@@ -40,7 +40,8 @@ impl Layout {
     }
     /// Returns whether this is the row's version, including the fields that earlier releases do not pass on.
     pub(crate) fn is_copy_of(&self, row: &LayoutRow) -> bool {
-        (self.version, self.auto_move, self.overrides.is_empty()) == (row.version, row.auto_move, row.overrides.is_empty())
+        (self.version, self.auto_move, self.overrides.is_empty())
+            == (row.version, row.auto_move, row.overrides.is_empty())
     }
 
     /// Returns the next version, in which these slots have these overrides, or none. Owners hand over at once.

@@ -39,8 +39,10 @@ const HOT_POSTS: u64 = 120;
 /// Runs the scenario.
 pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let shape = if world.seed() % 2 == 1 { (6, 1) } else { (9, 3) };
-    let fixture = Arc::new(FailoverCluster::in_cells(&world, shape, Config::default(), AppendFaults::new(&world)));
-    let (clients, history) = (world.boot(world.machine("people", Hardware::default())), SharedHistory::default());
+    let fixture =
+        Arc::new(FailoverCluster::in_cells(&world, shape, Config::default(), AppendFaults::new(&world)));
+    let (clients, history) =
+        (world.boot(world.machine("people", Hardware::default())), SharedHistory::default());
     for number in 0..fixture.node_count() {
         let fixture = fixture.clone();
         clients.spawn("boots", async move { fixture.keep_up(number).await });
@@ -49,7 +51,8 @@ pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
     for person in 0..USERS {
         let (fixture, history, logs) = (fixture.clone(), history.clone(), logs.clone());
         history.lock().writing += 1;
-        let (writes_in, notes, rng) = (fixture.clone(), history.clone(), world.entropy(&format!("writer/{person}")));
+        let (writes_in, notes, rng) =
+            (fixture.clone(), history.clone(), world.entropy(&format!("writer/{person}")));
         clients.spawn("writes", async move { write(&writes_in, &notes, &logs, person, rng).await });
         clients.spawn("listens", async move { subscriber::run(&fixture, &history, person).await });
     }
@@ -98,7 +101,9 @@ async fn move_through_faults(cluster: &Cluster, first: &Owners) -> Result<(), Vi
     let target = &placed[&slot].node;
     let number = (0..fixture.nodes).find(|number| fixture.name(*number) == target.id).expect("a member");
     let has_left = |owners: Owners, cause: &str| {
-        Violation::unless(owners[&slot].node.id != target.id, PROPERTY, || format!("{slot} stayed at a {cause} node"))
+        Violation::unless(owners[&slot].node.id != target.id, PROPERTY, || {
+            format!("{slot} stayed at a {cause} node")
+        })
     };
 
     fixture.set_affected([number]);
@@ -133,11 +138,14 @@ async fn spread(cluster: &Cluster) -> Result<(), Violation> {
 
 /// Creates a channel in this slot of the workspace's block.
 async fn channel_in(cluster: &Cluster, slot: Slot) -> LogId {
-    let mut ids = (0..u32::MAX).map(|number| ConversationId::parse(&format!("C{number:010}")).expect("a valid ID"));
+    let mut ids =
+        (0..u32::MAX).map(|number| ConversationId::parse(&format!("C{number:010}")).expect("a valid ID"));
     let channel = ids.find(|id| Router::slot(&LogId::new(workspace(), id.clone())) == slot).expect("an ID");
     let (name, kind) = (format!("hot{slot}"), ConversationKind::Public);
     let plan = NewConversation { channel: channel.clone(), name, kind, members: [user(0)].into() };
-    create_conversation::open(&cluster.node(0).context, &workspace(), None, plan).await.expect("no fault is active");
+    create_conversation::open(&cluster.node(0).context, &workspace(), None, plan)
+        .await
+        .expect("no fault is active");
     LogId::new(workspace(), channel)
 }
 
@@ -145,14 +153,16 @@ async fn channel_in(cluster: &Cluster, slot: Slot) -> LogId {
 async fn move_automatically(cluster: &Cluster, first: &Owners) -> Result<(), Violation> {
     let kept = Router::slot(&cluster.logs[0]);
     let home = &first[&kept].node.id;
-    let is_beside = |slot: &Slot| *slot != kept && slot.block() == kept.block() && first[slot].node.id == *home;
+    let is_beside =
+        |slot: &Slot| *slot != kept && slot.block() == kept.block() && first[slot].node.id == *home;
     let other = Slot::all().find(is_beside).expect("a lane has four slots");
     let logs = [Box::pin(channel_in(cluster, kept)).await, Box::pin(channel_in(cluster, other)).await];
     order(cluster, "move", json!({ "channel": "c0", "to": home })).await?;
     order(cluster, "auto_move", json!({ "on": true })).await?;
 
     let (world, mut posts) = (&cluster.world, 0);
-    let tails = [cluster.fixture.read_log(&logs[0]).await.len(), cluster.fixture.read_log(&logs[1]).await.len()];
+    let tails =
+        [cluster.fixture.read_log(&logs[0]).await.len(), cluster.fixture.read_log(&logs[1]).await.len()];
     for second in 0..2 * DETECTED_WITHIN.as_secs() {
         let mut sends = Vec::new();
         for number in 0..2 * HOT_POSTS {

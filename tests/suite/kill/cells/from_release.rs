@@ -58,7 +58,8 @@ async fn released_cell_is_upgraded_node_by_node_and_gains_two_cells() -> Result<
     for (index, member) in cells.members().into_iter().enumerate() {
         if index > 0 {
             let upgraded = cells.members().remove(0).operator;
-            let refusal = text(&waggle(&["cluster", "--node", &upgraded, "move", "calls"], &[]).await?.stderr);
+            let refusal =
+                text(&waggle(&["cluster", "--node", &upgraded, "move", "calls"], &[]).await?.stderr);
             ensure!(refusal.contains(&format!("upgrade {}", member.name)), "{refusal}");
         }
         let upgrade = async {

@@ -47,7 +47,8 @@ async fn moving_a_channel_and_spreading_a_workspace_is_invisible_to_clients() ->
     let listed = until(&cells, &["overrides"], |answer| answer["overrides"] != json!([])).await?;
     let target = listed["overrides"][0]["node"].as_str().context("a node")?;
     let is_explained = |answer: &Value| {
-        answer["placement"]["owner"] == target && answer["placement"]["why"].to_string().contains("an operator")
+        answer["placement"]["owner"] == target
+            && answer["placement"]["why"].to_string().contains("an operator")
     };
     until(&cells, &["why", "calls"], is_explained).await?;
 
@@ -62,8 +63,11 @@ async fn moving_a_channel_and_spreading_a_workspace_is_invisible_to_clients() ->
     traffic.during("restart of the target", Box::pin(restart)).await?;
     let spreading = async {
         cells.json(&["spread", WORKSPACE]).await?;
-        let has_arrived = |rows: &Vec<Value>| rows.len() > 1 && rows.iter().all(|row| row["owner"] == row["node"]);
-        until(&cells, &["overrides"], |answer| answer["overrides"].as_array().is_some_and(has_arrived)).await.map(drop)
+        let has_arrived =
+            |rows: &Vec<Value>| rows.len() > 1 && rows.iter().all(|row| row["owner"] == row["node"]);
+        until(&cells, &["overrides"], |answer| answer["overrides"].as_array().is_some_and(has_arrived))
+            .await
+            .map(drop)
     };
     traffic.during("spread", Box::pin(spreading)).await?;
     let releasing = async {
