@@ -19,6 +19,7 @@ pub mod subscribers;
 mod dispatcher;
 mod file_names;
 mod injected_bugs;
+mod lookups;
 mod outbox;
 mod parking;
 mod reload;
@@ -87,7 +88,7 @@ pub enum ChannelMessage {
     Sure(Box<UnconfirmedReply>, Result<u64, StoreError>),
     /// The follow-up of this event to this log has completed. `None` if its task failed.
     Followed(LogId, Option<u64>),
-    /// A timer to check whether the actor is idle.
+    /// Makes the actor check whether a lookup has ended, and whether it is idle.
     Idle,
 }
 
@@ -131,6 +132,7 @@ pub struct ChannelState {
     pub(crate) ahead: Vec<(ReplayRequest, Replay)>,
     pub(crate) tails: Vec<(oneshot::Sender<Result<u64, StoreError>>, Permit)>,
     pub(crate) parking: Parking,
+    pub(crate) lookups: lookups::Lookups,
     pub(crate) outbox: FollowUpOutbox,
     /// Number of messages received from the slot. If the slot's count is equal, no message is in transit.
     pub(crate) received: u64,
@@ -169,6 +171,7 @@ impl Actor for Channel {
             ahead: Vec::new(),
             tails: Vec::new(),
             parking: Parking::default(),
+            lookups: lookups::Lookups::default(),
             outbox: FollowUpOutbox::default(),
             received: 0,
             loads: 0,
@@ -214,7 +217,10 @@ impl Actor for Channel {
             ChannelMessage::Landed(outcome) => state.on_append_outcome(outcome),
             ChannelMessage::Sure(unsure, tail) => state.on_tail_confirmed(*unsure, tail),
             ChannelMessage::Followed(log, seq) => state.on_follow_up_done(&log, seq),
-            ChannelMessage::Idle => state.check_idle(),
+            ChannelMessage::Idle => {
+state.finish_lookup();
+state.check_idle();
+}
         }
         Ok(())
     }
@@ -243,7 +249,7 @@ impl ChannelState {
             }
             host.fault(FaultPoint::BeforeLoad);
             let begun = host.monotonic();
-            let loaded = load::load(store, id, slot, epoch, limits).await;
+            let loaded = load::load_lists(store, id, slot, epoch, limits, load::Lists::FirstPage).await;
             let took = host.monotonic().saturating_sub(begun);
             metrics::histogram!("waggle_channel_load_seconds").record(took.as_secs_f64());
             metrics::histogram!("waggle_channel_load_duration_seconds").record(took);
@@ -269,7 +275,7 @@ impl ChannelState {
         let quiet = self.args.pilot.host.monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
         let idle =
             self.hot.as_ref().is_some_and(|hot| hot.log.is_idle() && !hot.aggregate.must_stay_active());
-        if quiet && idle && self.parking.is_empty() && self.outbox.is_empty() {
+        if quiet && idle && self.parking.is_empty() && self.lookups.waiting.is_empty() && self.outbox.is_empty() {
             let tail = self.hot.as_ref().map_or(0, |hot| hot.log.durable());
             let actor = self.myself.get_id();
             // The slot stops this actor unless a message is in transit to it.

@@ -8,6 +8,7 @@ mod deletion;
 pub mod files;
 mod import;
 mod message_cache;
+mod partial;
 mod review;
 pub mod stream;
 mod unfurl;
@@ -49,7 +50,7 @@ pub struct ConversationLimits {
     pub rows_max: usize,
 }
 
-/// The state of a conversation. All members are in memory, but only recent or recently accessed messages are.
+/// The state of a conversation. Only recent or recently accessed messages are in memory.
 #[derive(Debug)]
 pub struct Conversation {
     limits: ConversationLimits,
@@ -58,6 +59,8 @@ pub struct Conversation {
     /// Whether the conversation's row was looked up in the store and not found.
     row_is_absent: bool,
     members: BTreeSet<UserId>,
+    /// Present while `members` is incomplete.
+    partial: Option<partial::PartialMembers>,
     rows: MessageCache,
     items: ItemTable,
     channel: proto::id::ConversationId,
@@ -77,7 +80,7 @@ impl Conversation {
     ) -> Self {
         let (rows, items) =
             (MessageCache::new(limits.rows_max), ItemTable::new(item_table::CONVERSATION_KINDS));
-        Self { limits, created, row, row_is_absent: false, members, rows, items, channel, last_us: 0 }
+        Self { limits, created, row, row_is_absent: false, members, partial: None, rows, items, channel, last_us: 0 }
     }
     /// Sets the time of the log's last event.
     pub fn with_last_us(self, last_us: Micros) -> Self {
@@ -90,7 +93,7 @@ impl Conversation {
     }
     /// Returns the number of members.
     pub fn size(&self) -> usize {
-        self.members.len()
+        self.members.len() + self.partial.as_ref().map_or(0, |partial| partial.others)
     }
     /// Returns a message if it is cached.
     pub fn message(&self, us: Micros) -> Option<Arc<MessageRow>> {

@@ -20,6 +20,7 @@ pub mod message_text;
 pub mod names;
 pub mod nesting;
 pub mod operation_codec;
+pub mod partial;
 pub mod row_cache;
 pub mod schedule;
 pub mod scopes;

@@ -5,6 +5,7 @@
 
 mod change_user;
 mod deletion;
+mod partial;
 pub mod profile;
 
 use crate::aggregate::{Decision, EventDraft, EventEffects, LoadedRow};
@@ -12,6 +13,7 @@ use crate::command::{Command, Operation};
 use crate::item_table;
 use crate::item_table::ItemTable;
 use crate::names;
+use crate::partial::WantedRows;
 use actors_store::ViewWrite;
 use proto::id::{ConversationId, UserId};
 use proto::v1::event::Body;
@@ -31,6 +33,8 @@ pub struct WorkspaceLog {
     emails: BTreeMap<String, UserId>,
     names: BTreeMap<String, ConversationId>,
     items: ItemTable,
+    /// The rows that were read singly. Present while `users` and `conversations` are incomplete.
+    looked_up: Option<WantedRows>,
 }
 
 impl Default for WorkspaceLog {
@@ -55,6 +59,7 @@ impl WorkspaceLog {
             emails: BTreeMap::new(),
             names: BTreeMap::new(),
             items: ItemTable::new(item_table::WORKSPACE_KINDS),
+            looked_up: None,
         };
         users.into_iter().for_each(|(user, row)| log.index_user(user, row));
         for (channel, row) in conversations {

@@ -2,10 +2,12 @@
 
 use super::dedup::DedupWindow;
 use super::log::LogWriter;
+use super::lookups;
 use super::outbox::FollowUp;
 use actors_model::aggregate::{Aggregate, LoadedRow, MissingRow};
 use actors_model::conversation::{Conversation, ConversationLimits};
 use actors_model::follow_ups;
+use actors_model::partial::WantedRows;
 use actors_model::user_log::UserLog;
 use actors_model::workspace_log::WorkspaceLog;
 use actors_store::{
@@ -45,18 +47,54 @@ pub async fn load(
     epoch: u64,
     limits: ConversationLimits,
 ) -> Result<LoadedChannel, StoreError> {
+    load_lists(store, id, slot, epoch, limits, Lists::Whole).await
+}
+
+/// How much of a conversation's members, or of a workspace's users and conversations, is loaded.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Lists {
+    Whole,
+    /// The caller reads other rows when a command needs them.
+    FirstPage,
+}
+
+/// Returns whether the rows are incomplete, and their aggregate can work with that.
+fn may_stay_partial(about: &AggregateRows) -> bool {
+    match about {
+        // The number of members then comes from the conversation's row.
+        AggregateRows::Conversation { row, members } => {
+            members.more && row.as_ref().is_some_and(|row| row.members as usize > members.rows.len())
+        }
+        AggregateRows::Workspace { users, conversations, .. } => users.more || conversations.more,
+        AggregateRows::User { .. } => false,
+    }
+}
+
+/// Like [`load`], with this much of the lists.
+pub(super) async fn load_lists(
+    store: Arc<dyn Store>,
+    id: LogId,
+    slot: Slot,
+    epoch: u64,
+    limits: ConversationLimits,
+    lists: Lists,
+) -> Result<LoadedChannel, StoreError> {
     for _ in 0..LOAD_ATTEMPTS_MAX {
         let ActivationSnapshot { head, older_keys, keys, directory, unfollowed, mut about } =
             store.waking(&id).await?;
         let begun = head.as_ref().map(|(_, head)| head);
         let tail = begun.map_or(0, |head| head.tail);
-        let is_single_read =
+        let is_partial = lists == Lists::FirstPage && may_stay_partial(&about);
+        let is_single_read = !is_partial &&
             read_remaining_rows(&*store, &id, &mut about).await? && ends_at(&unfollowed, tail);
         let window = match &head {
             None => DedupWindow::default(),
             Some((bucket, _)) => DedupWindow::load(*bucket, older_keys, keys, directory),
         };
         let mut aggregate = build_aggregate(&id, begun, about, limits);
+        if is_partial {
+aggregate.set_partial();
+}
         let log = LogWriter::new(id.clone(), slot, epoch, begun, window);
         let follow = follow_ups(&*store, &id, &mut aggregate, unfollowed, tail).await?;
         if is_single_read || store.head(&id).await? == head {
@@ -169,6 +207,12 @@ async fn follow_ups(
 ) -> Result<Vec<FollowUp>, StoreError> {
     let mut follow: Vec<FollowUp> = Vec::new();
     loop {
+        let mut wanted = WantedRows::default();
+        page.events.iter().for_each(|event| wanted.extend(aggregate.wanted_by_follow_ups(event)));
+        if !wanted.is_empty() {
+            let found = Box::pin(lookups::read(store, id, &wanted)).await?;
+            aggregate.add_rows(wanted, found);
+        }
         for event in &page.events {
             if let Some(Body::Settled(settled)) = &event.body {
                 follow.retain(|(seq, ..)| *seq != settled.seq);

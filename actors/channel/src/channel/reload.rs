@@ -29,6 +29,7 @@ impl ChannelState {
             self.waiting.extend(staged.idle.into_iter().map(|(command, reply, _)| (command, reply)));
         }
         self.waiting.extend(self.parking.take_all());
+        self.waiting.extend(std::mem::take(&mut self.lookups).waiting);
         self.readers.extend(self.ahead.drain(..).map(|(reader, _)| reader));
         self.outbox.clear();
         self.load();

@@ -52,6 +52,10 @@ impl ChannelState {
         if self.outbox.len() > PENDING_FOLLOW_UPS_MAX {
             return reply.answer(Err(command.refused(Refusal::Busy { retry_after_ms: 1000 })));
         }
+        if self.must_wait_for_lookup(&command) {
+            self.lookups.waiting.push((command, reply));
+            return self.start_lookup();
+        }
         match parking_key_for(&command.verb) {
             Some(us) if self.parking.has_queue(us) => self.parking.push(us, command, reply),
             _ => {

@@ -278,7 +278,7 @@ impl Conversation {
     }
 
     fn row_write(&mut self) -> ViewWrite {
-        let members = u32::try_from(self.members.len()).unwrap_or(u32::MAX);
+        let members = u32::try_from(self.size()).unwrap_or(u32::MAX);
         let row = self.row.get_or_insert_default();
         row.members = members;
         ViewWrite::Conversation { channel: self.channel.clone(), row: row.clone() }
