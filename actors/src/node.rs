@@ -324,6 +324,8 @@ fn new_context(
     let Appender { host, store, routes, .. } = appender;
     let rpc = handles.map(|handles| handles.board.clone());
     actors_deletion::install(&router);
+    actors_context::identity_cache::IdentityCache::install(&router, rpc.as_ref());
+    actors_channel::history::HistoryCache::install(&router, store, rpc.as_ref());
     let is_url_for_all = handles.is_none_or(|handles| handles.shares_url);
     Context {
         feeds: AppsHandle::new(AppDispatchers::new(rpc.clone())),

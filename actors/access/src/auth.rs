@@ -3,6 +3,7 @@
 use crate::session_key;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
+use actors_context::identity_cache::IdentityCache;
 use actors_context::resume_cache::{ResumePosition, ResumeState};
 use actors_model::access;
 use actors_model::login::{Login, app_id, refusal};
@@ -73,14 +74,23 @@ pub fn hash(token: &str) -> String {
 const SOCKET_SCOPE: &str = "rtm:stream";
 
 /// Authenticates a token. Refusals: `not_authed` (no token), `invalid_auth` (unknown token), `token_revoked`,
-/// `token_expired`, `account_inactive`.
+/// `token_expired`, `account_inactive`. A valid token may come from the [`IdentityCache`].
 pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusal> {
     let hash = hash_of(context, token)?;
+    let (cache, read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
+    if let Some((row, user)) = cache.as_ref().and_then(|cache| cache.find(&hash)) {
+        return identity(hash, row, Some(user))
+            .inspect(|me| Dormancy::of(context).record_use(&me.login.workspace));
+    }
     let row = context.store.token(&hash).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
     let (workspace, user) = bearer(&row)?;
     Dormancy::of(context).record_use(&workspace);
     let found = context.store.user(&workspace, &user).await.map_err(refusal)?;
-    identity(hash, row, found)
+    let me = identity(hash.clone(), row.clone(), found)?;
+    if let Some(cache) = cache {
+        cache.offer(hash, Context::user(&workspace, &user), (row, me.user.clone()), read_at);
+    }
+    Ok(me)
 }
 
 /// Checks a token's format and returns the hash under which its row is stored.

@@ -1,6 +1,8 @@
 //! `conversations.history` and `conversations.replies`: pages of messages.
 //!
-//! A page of history takes two store reads (messages and reactions), regardless of the number of edits and reactions.
+//! The newest page of history comes from the conversation's owner, and any other takes one store read. Reactions take
+//! one more if the page has any.
+//!
 //! Access is checked separately. A page of large messages has fewer than were requested, and a cursor.
 
 use crate::page::MessageCursor;
@@ -79,7 +81,7 @@ pub async fn history(call: &Call) -> ApiResult {
     let range = bounds.range(!bounds.from_oldest, limit);
     let (mut rows, next_us) = match bounds.is_empty() {
         true => (Vec::new(), None),
-        false => message_pages::read(&*call.context.store, &log, 0, range).await?,
+        false => Box::pin(call.context.router.read_history(&*call.context.store, &log, range)).await?,
     };
     let next = next_us.map(if bounds.from_oldest { MessageCursor::Newer } else { MessageCursor::Older });
     if bounds.from_oldest {
@@ -92,7 +94,7 @@ pub async fn history(call: &Call) -> ApiResult {
         messages,
         json!({
             "has_more": next.is_some(),
-            // Counting pins would add a third store read. Clients can use `pins.list`.
+            // Counting pins would add another store read. Clients can use `pins.list`.
             "pin_count": 0,
             "channel_actions_count": 0,
         }),
@@ -190,7 +192,7 @@ impl<'a> Renderer<'a> {
         rows: &[MessageRow],
         form: StoredJson,
     ) -> Result<Self, Failure> {
-        let times = || rows.iter().map(|row| row.us);
+        let times = || rows.iter().filter(|row| !row.emoji.is_empty()).map(|row| row.us);
         let reactions = match times().min().zip(times().max()) {
             Some((first, last)) => {
                 call.context.store.reactions(&call.log(&conversation.id), first, last).await?

@@ -218,9 +218,9 @@ impl Actor for Channel {
             ChannelMessage::Sure(unsure, tail) => state.on_tail_confirmed(*unsure, tail),
             ChannelMessage::Followed(log, seq) => state.on_follow_up_done(&log, seq),
             ChannelMessage::Idle => {
-state.finish_lookup();
-state.check_idle();
-}
+                state.finish_lookup();
+                state.check_idle();
+            }
         }
         Ok(())
     }
@@ -275,7 +275,12 @@ impl ChannelState {
         let quiet = self.args.pilot.host.monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
         let idle =
             self.hot.as_ref().is_some_and(|hot| hot.log.is_idle() && !hot.aggregate.must_stay_active());
-        if quiet && idle && self.parking.is_empty() && self.lookups.waiting.is_empty() && self.outbox.is_empty() {
+        if quiet
+            && idle
+            && self.parking.is_empty()
+            && self.lookups.waiting.is_empty()
+            && self.outbox.is_empty()
+        {
             let tail = self.hot.as_ref().map_or(0, |hot| hot.log.durable());
             let actor = self.myself.get_id();
             // The slot stops this actor unless a message is in transit to it.

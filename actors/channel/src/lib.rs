@@ -11,6 +11,7 @@ pub mod config;
 pub mod consumer;
 pub mod extensions;
 pub mod fairness;
+pub mod history;
 pub mod mailbox_limiter;
 pub mod overload;
 pub mod ownership;

@@ -9,6 +9,7 @@ mod compat;
 pub mod dormancy;
 mod file_store;
 pub mod http_client;
+pub mod identity_cache;
 pub mod placement;
 pub mod rate_limits;
 pub mod resume_cache;
@@ -18,6 +19,7 @@ pub mod workspaces;
 pub use file_store::SharedFileStore;
 
 use crate::http_client::SharedHttpClient;
+use crate::identity_cache::IdentityCache;
 use crate::placement::Placement;
 use crate::rate_limits::RateLimiter;
 use crate::resume_cache::ResumeCache;
@@ -84,15 +86,32 @@ pub struct Context {
 
 impl Context {
     /// Executes a command and waits until the result is durable. Lost attempts are retried under the same key.
+    ///
+    /// Changes to users and tokens must take this path, which invalidates the [`IdentityCache`].
     pub async fn execute(&self, log: LogId, mut command: Command) -> Result<CommandResult, Refusal> {
         if let Some(once) = self.once.as_ref().filter(|_| command.key.is_empty()) {
             command.key = once.key(&log, &command.verb);
         }
-        let done = self.router.execute(log, command).await?;
+        let done = match identity_cache::changed_user(&log, &command.verb).map(Box::new) {
+            Some(user) => Box::pin(self.change_identity(&user, log, command)).await?,
+            None => self.router.execute(log, command).await?,
+        };
         if done.seq != 0 {
             crate::changes::record();
         }
         Ok(done)
+    }
+    async fn change_identity(
+        &self,
+        user: &LogId,
+        log: LogId,
+        command: Command,
+    ) -> Result<CommandResult, Refusal> {
+        let result = self.router.execute(log, command).await;
+        if let (Ok(_) | Err(Refusal::Unknown), Some(cache)) = (&result, IdentityCache::of(&self.router)) {
+            cache.invalidate(user).await;
+        }
+        result
     }
     /// Generates an id with this prefix letter (`'C'`, `'U'`, `'B'` …).
     pub fn mint(&self, letter: char) -> String {

@@ -80,7 +80,18 @@ impl Conversation {
     ) -> Self {
         let (rows, items) =
             (MessageCache::new(limits.rows_max), ItemTable::new(item_table::CONVERSATION_KINDS));
-        Self { limits, created, row, row_is_absent: false, members, partial: None, rows, items, channel, last_us: 0 }
+        Self {
+            limits,
+            created,
+            row,
+            row_is_absent: false,
+            members,
+            partial: None,
+            rows,
+            items,
+            channel,
+            last_us: 0,
+        }
     }
     /// Sets the time of the log's last event.
     pub fn with_last_us(self, last_us: Micros) -> Self {

@@ -31,8 +31,13 @@ impl PageSize {
 
     /// Counts a row.
     pub fn add(&mut self, row: &MessageRow) {
+        self.add_encoded(row.encoded_len());
+    }
+
+    /// Counts a row whose encoding has this size.
+    pub fn add_encoded(&mut self, bytes: usize) {
         self.rows += 1;
-        self.bytes += row.encoded_len();
+        self.bytes += bytes;
     }
 
     /// Returns whether the page takes no further row.
@@ -56,10 +61,19 @@ pub async fn read(
     parent_us: Micros,
     range: MessageRange,
 ) -> Result<(Vec<MessageRow>, Option<Micros>), StoreError> {
-    let limit = range.limit.min(READ_ROWS_MAX - 1) + 1;
-    let mut rows = store.message_page(log, parent_us, MessageRange { limit, ..range }).await?;
-    let next = if rows.len() == limit || is_full(&rows) { rows.pop() } else { None };
-    Ok((rows, next.map(|row| row.us)))
+    let range = with_next(range);
+    Ok(split_next(store.message_page(log, parent_us, range).await?, range))
+}
+
+/// Extends a page's range by the message that follows it.
+pub fn with_next(range: MessageRange) -> MessageRange {
+    MessageRange { limit: range.limit.min(READ_ROWS_MAX - 1) + 1, ..range }
+}
+
+/// Splits the rows of a range from [`with_next`] into the page and the time of the following message.
+pub fn split_next(mut rows: Vec<MessageRow>, range: MessageRange) -> (Vec<MessageRow>, Option<Micros>) {
+    let next = if rows.len() == range.limit || is_full(&rows) { rows.pop() } else { None };
+    (rows, next.map(|row| row.us))
 }
 
 /// Returns what `keep` takes from each of the range's first [`READ_ROWS_MAX`] messages. Holds one page at a time.

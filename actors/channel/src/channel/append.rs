@@ -86,8 +86,11 @@ impl ChannelState {
                 drop(turn);
                 stalled(error);
             };
-            match AssertUnwindSafe(appender.append_shared(append, stalled)).catch_unwind().await {
+            match AssertUnwindSafe(appender.append_shared(append.clone(), stalled)).catch_unwind().await {
                 Ok(outcome) => {
+                    if outcome == AppendOutcome::Applied {
+                        router.history().record(&append);
+                    }
                     if !guard.send(ChannelMessage::Landed(outcome)) {
                         router.watch_orphaned_append(log, tail);
                     }

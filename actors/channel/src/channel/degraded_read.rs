@@ -70,9 +70,11 @@ impl ChannelState {
     /// Serves a member's read from memory.
     pub(super) fn degraded_read(&self, recall: DegradedRead) {
         let DegradedRead { user, after, limit, reply, place: _place } = recall;
-        let aggregate = self.hot.as_ref().map(|hot| &hot.aggregate).or(self.fallback.as_ref().map(|past| &past.subject));
+        let aggregate =
+            self.hot.as_ref().map(|hot| &hot.aggregate).or(self.fallback.as_ref().map(|past| &past.subject));
         if matches!(aggregate, Some(Aggregate::Conversation(conversation)) if !conversation.knows(&user)) {
-            let unknown = Refusal::OutOfReach("the channel's owner does not have this membership in memory".into());
+            let unknown =
+                Refusal::OutOfReach("the channel's owner does not have this membership in memory".into());
             let _ = reply.send(Ok(Err(unknown)));
             return;
         }

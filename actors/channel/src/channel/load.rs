@@ -85,16 +85,16 @@ pub(super) async fn load_lists(
         let begun = head.as_ref().map(|(_, head)| head);
         let tail = begun.map_or(0, |head| head.tail);
         let is_partial = lists == Lists::FirstPage && may_stay_partial(&about);
-        let is_single_read = !is_partial &&
-            read_remaining_rows(&*store, &id, &mut about).await? && ends_at(&unfollowed, tail);
+        let is_single_read =
+            !is_partial && read_remaining_rows(&*store, &id, &mut about).await? && ends_at(&unfollowed, tail);
         let window = match &head {
             None => DedupWindow::default(),
             Some((bucket, _)) => DedupWindow::load(*bucket, older_keys, keys, directory),
         };
         let mut aggregate = build_aggregate(&id, begun, about, limits);
         if is_partial {
-aggregate.set_partial();
-}
+            aggregate.set_partial();
+        }
         let log = LogWriter::new(id.clone(), slot, epoch, begun, window);
         let follow = follow_ups(&*store, &id, &mut aggregate, unfollowed, tail).await?;
         if is_single_read || store.head(&id).await? == head {

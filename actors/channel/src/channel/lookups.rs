@@ -54,7 +54,8 @@ impl ChannelState {
         self.lookups.result = Some(receiver);
         self.args.pilot.host.spawn("channel lookup", async move {
             let found = AssertUnwindSafe(read(&*store, &id, &wanted)).catch_unwind().await;
-            let found = found.unwrap_or_else(|_| Err(StoreError::Unavailable("the task that reads rows failed".into())));
+            let found = found
+                .unwrap_or_else(|_| Err(StoreError::Unavailable("the task that reads rows failed".into())));
             // A reload drops the receiver, because the rows may be older than the new state.
             if sender.send(found.map(|found| (wanted, found))).is_ok() {
                 let _ = myself.cast(ChannelMessage::Idle);
@@ -85,7 +86,11 @@ impl ChannelState {
 }
 
 /// Reads the wanted rows of a conversation's or a workspace's log.
-pub(super) async fn read(store: &dyn Store, id: &LogId, wanted: &WantedRows) -> Result<FoundRows, StoreError> {
+pub(super) async fn read(
+    store: &dyn Store,
+    id: &LogId,
+    wanted: &WantedRows,
+) -> Result<FoundRows, StoreError> {
     let (mut found, workspace) = (FoundRows::default(), &id.workspace);
     if id.channel.conversation().is_some() {
         let members = match wanted.all {
@@ -98,7 +103,8 @@ pub(super) async fn read(store: &dyn Store, id: &LogId, wanted: &WantedRows) -> 
         found.conversations = all_pages(|after| store.conversations(workspace, after, READ_ROWS_MAX)).await?;
     } else {
         found.users = existing(&wanted.users, |user| store.user(workspace, user)).await?;
-        found.conversations = existing(&wanted.conversations, |channel| store.conversation(workspace, channel)).await?;
+        found.conversations =
+            existing(&wanted.conversations, |channel| store.conversation(workspace, channel)).await?;
     }
     Ok(found)
 }

@@ -19,7 +19,8 @@ pub(super) struct PartialMembers {
 
 impl Conversation {
     pub(crate) fn set_partial(&mut self) {
-        let others = self.row.as_ref().map_or(0, |row| row.members as usize).saturating_sub(self.members.len());
+        let others =
+            self.row.as_ref().map_or(0, |row| row.members as usize).saturating_sub(self.members.len());
         self.partial = Some(PartialMembers { known: self.members.clone(), others });
     }
 
@@ -54,7 +55,11 @@ impl Conversation {
     fn unknown_among(&self, users: impl FnOnce() -> BTreeSet<UserId>) -> WantedRows {
         let Some(partial) = &self.partial else { return WantedRows::default() };
         let users = &users() - &partial.known;
-        WantedRows { all: !users.is_empty() && partial.known.len() >= LOOKUPS_MAX, users, ..WantedRows::default() }
+        WantedRows {
+            all: !users.is_empty() && partial.known.len() >= LOOKUPS_MAX,
+            users,
+            ..WantedRows::default()
+        }
     }
 
     pub(crate) fn add_rows(&mut self, wanted: WantedRows, found: FoundRows) {

@@ -29,9 +29,10 @@ impl WorkspaceLog {
     /// A conversation's row may still have the name that such an event has replaced.
     pub(crate) fn wanted_by_follow_ups(&self, body: &Body) -> WantedRows {
         match body {
-            Body::ConversationRenamed(ConversationRenamed { channel, .. }) | Body::Erased(Erased { channel, .. }) => {
-                ConversationId::parse(channel).map(|channel| self.unknown_among(&channel, &[])).unwrap_or_default()
-            }
+            Body::ConversationRenamed(ConversationRenamed { channel, .. })
+            | Body::Erased(Erased { channel, .. }) => ConversationId::parse(channel)
+                .map(|channel| self.unknown_among(&channel, &[]))
+                .unwrap_or_default(),
             _ => WantedRows::default(),
         }
     }
@@ -44,7 +45,8 @@ impl WorkspaceLog {
         if !self.conversations.contains_key(channel) && !looked_up.conversations.contains(channel) {
             wanted.conversations.insert(channel.clone());
         }
-        wanted.all = !wanted.is_empty() && looked_up.users.len() + looked_up.conversations.len() >= LOOKUPS_MAX;
+        wanted.all =
+            !wanted.is_empty() && looked_up.users.len() + looked_up.conversations.len() >= LOOKUPS_MAX;
         wanted
     }
 

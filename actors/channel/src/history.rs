@@ -1,0 +1,266 @@
+//! Serves a conversation's newest messages from the memory of its owner.
+//!
+//! Owns: a window of messages for each conversation of this node that was read recently.
+//! Promises: a page reflects every append that completed before the read began. The reader names the log's stored
+//! tail, so this holds even if the node is no longer the owner.
+//! May lose: everything; the reader then uses the store.
+//! Never does: check access, or activate a channel.
+
+mod window;
+
+use crate::channel::load;
+use crate::router::Router;
+use actors_store::peer_codec::decode_log;
+use actors_store::{Append, LogId, MessageRange, READ_ROWS_MAX, Store, StoreError, message_pages};
+use bytes::Bytes;
+use cluster::host::Host;
+use cluster::node::NodeId;
+use cluster::transport::link::Priority;
+use cluster::transport::link::roles::{Role, Roles};
+use cluster::transport::rpc::{Rpc, Service};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use prost::Message;
+use proto::ts::Micros;
+use proto::v1::{HistoryCall, HistoryPage, MessageRow};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use window::Window;
+
+/// The RPC service number.
+const HISTORY_SERVICE: u32 = 151;
+/// A reader waits this long for the owner, and then uses the store.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
+/// Maximum size of all windows of a node, in bytes. A window that would exceed it is dropped.
+const BYTES_MAX: usize = 128 * 1024 * 1024;
+/// A window is dropped by the second sweep after its creation, however often it is read.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+struct Windows {
+    by_log: BTreeMap<LogId, Window>,
+    bytes: usize,
+    /// The id of the newest window, now and at the last sweep.
+    newest: u64,
+    newest_at_sweep: u64,
+    is_sweeping: bool,
+}
+
+impl Windows {
+    fn take(&mut self, log: &LogId) -> Option<Window> {
+        self.by_log.remove(log).inspect(|window| self.bytes -= window.bytes())
+    }
+
+    fn put(&mut self, log: &LogId, window: Window) {
+        if self.bytes + window.bytes() <= BYTES_MAX {
+            self.bytes += window.bytes();
+            self.by_log.insert(log.clone(), window);
+        }
+    }
+
+    fn empty_window(&mut self, epoch: u64, tail: u64) -> Window {
+        self.newest += 1;
+        Window::new(self.newest, epoch, tail)
+    }
+
+    /// Drops the expired windows, and returns whether any remain.
+    fn sweep(&mut self) -> bool {
+        let expired = std::mem::replace(&mut self.newest_at_sweep, self.newest);
+        self.by_log.retain(|_, window| window.id > expired);
+        self.bytes = self.by_log.values().map(Window::bytes).sum();
+        metrics::gauge!("waggle_history_cache_bytes").set(self.bytes as f64);
+        self.is_sweeping = !self.by_log.is_empty();
+        self.is_sweeping
+    }
+}
+
+/// A node's cache of recent messages. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct HistoryCache {
+    windows: Arc<Mutex<Windows>>,
+    rpc: Option<Rpc>,
+}
+
+impl HistoryCache {
+    /// Gives a node its cache. A standalone node has no `rpc`.
+    pub fn install(router: &Router, store: &Arc<dyn Store>, rpc: Option<&Rpc>) {
+        router.extensions().insert(Self { windows: Arc::default(), rpc: rpc.cloned() });
+        if let Some(rpc) = rpc {
+            let service = Arc::new(HistoryService { router: router.clone(), store: store.clone() });
+            rpc.register(HISTORY_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), service);
+        }
+    }
+
+    /// Updates the log's window, if it has one, with a durable append.
+    pub(crate) fn record(&self, append: &Append) {
+        let mut windows = self.windows.lock();
+        let Some(mut window) = windows.take(&append.log) else { return };
+        if !window.apply(append) {
+            window = windows.empty_window(append.epoch, append.tail + append.events.len() as u64);
+        }
+        windows.put(&append.log, window);
+    }
+
+    /// Returns the encoded rows of a page, or else the id of the window that a store read may fill.
+    fn look_up(&self, host: &Host, query: &Query, epoch: u64) -> Result<Vec<Bytes>, u64> {
+        let mut windows = self.windows.lock();
+        let current = windows.take(&query.log).filter(|window| window.is_current(epoch, query.tail));
+        let window = current.unwrap_or_else(|| windows.empty_window(epoch, query.tail));
+        let page = window.page(query.range).ok_or(window.id);
+        windows.put(&query.log, window);
+        if !std::mem::replace(&mut windows.is_sweeping, true) {
+            host.spawn("history expiry", self.clone().sweep_until_empty(host.clone()));
+        }
+        page
+    }
+
+    fn fill(&self, query: &Query, id: u64, rows: &[MessageRow]) {
+        let mut windows = self.windows.lock();
+        let Some(mut window) = windows.take(&query.log) else { return };
+        if window.id == id {
+            window.fill(query.range, rows);
+        }
+        windows.put(&query.log, window);
+    }
+
+    async fn sweep_until_empty(self, host: Host) {
+        loop {
+            host.sleep(SWEEP_INTERVAL).await;
+            if !self.windows.lock().sweep() {
+                return;
+            }
+        }
+    }
+
+    /// Outside the home region, reading the tail first would add a long round trip.
+    fn is_far_from_owners(&self) -> bool {
+        self.rpc.as_ref().is_some_and(|rpc| rpc.regions().map().settings().location().is_remote)
+    }
+}
+
+/// A request for a range without an upper bound, as of `tail` or later.
+struct Query {
+    log: LogId,
+    tail: u64,
+    range: MessageRange,
+}
+
+impl Query {
+    fn encode(&self) -> Bytes {
+        let MessageRange { from_us, newest_first, limit, .. } = self.range;
+        let log = Some((&self.log).into());
+        HistoryCall { log, tail: self.tail, from_us, newest_first, limit: limit as u32 }
+            .encode_to_vec()
+            .into()
+    }
+
+    fn decode(body: Bytes) -> Option<Self> {
+        let HistoryCall { log, tail, from_us, newest_first, limit } = HistoryCall::decode(body).ok()?;
+        let limit = (limit as usize).clamp(1, READ_ROWS_MAX);
+        let range = MessageRange { from_us, to_us: Micros::MAX, newest_first, limit };
+        Some(Self { log: decode_log(log).ok()?, tail, range })
+    }
+}
+
+impl Router {
+    /// Returns this node's cache of recent messages.
+    pub(crate) fn history(&self) -> HistoryCache {
+        self.extensions().get().unwrap_or_default()
+    }
+
+    /// Like [`message_pages::read`] for a timeline, but asks the owner for a range that has no upper bound.
+    pub async fn read_history(
+        &self,
+        store: &dyn Store,
+        log: &LogId,
+        range: MessageRange,
+    ) -> Result<(Vec<MessageRow>, Option<Micros>), StoreError> {
+        if range.to_us == Micros::MAX && !self.history().is_far_from_owners() {
+            let range = message_pages::with_next(range);
+            let rows = match load::tail(store, log).await {
+                Ok(tail) => self.page_of_owner(store, &Query { log: log.clone(), tail, range }).await?,
+                // The messages may still be readable.
+                Err(StoreError::Damaged(_)) => None,
+                Err(error) => return Err(error),
+            };
+            if let Some(rows) = rows {
+                return Ok(message_pages::split_next(rows, range));
+            }
+        }
+        count_page("store");
+        message_pages::read(store, log, 0, range).await
+    }
+
+    /// Returns `None` if the owner is unknown, unreachable or slow, or is of a release without the cache.
+    async fn page_of_owner(
+        &self,
+        store: &dyn Store,
+        query: &Query,
+    ) -> Result<Option<Vec<MessageRow>>, StoreError> {
+        let slot = Self::slot(&query.log);
+        let owner = self.table().now().owner(slot).map(|owner| owner.node.id.clone());
+        let Some((rpc, owner)) = self.history().rpc.zip(owner).filter(|_| !self.is_local(slot)) else {
+            return self.local_page(store, query).await;
+        };
+        let answer =
+            rpc.call(&owner, Priority::Normal, HISTORY_SERVICE, query.encode(), RESPONSE_TIMEOUT).await;
+        let page = answer.ok().and_then(|answer| HistoryPage::decode(answer).ok());
+        Ok(page.filter(|page| page.served).map(|page| page.rows))
+    }
+
+    /// Returns `None` unless this node owns the log.
+    async fn local_page(
+        &self,
+        store: &dyn Store,
+        query: &Query,
+    ) -> Result<Option<Vec<MessageRow>>, StoreError> {
+        let (slot, cache) = (Self::slot(&query.log), self.history());
+        let epoch = self.table().now().owner(slot).map(|owner| owner.epoch);
+        let Some(epoch) = epoch.filter(|_| self.is_local(slot)) else { return Ok(None) };
+        match cache.look_up(self.host(), query, epoch) {
+            Ok(rows) => {
+                count_page("cache");
+                let decode = |row: Bytes| MessageRow::decode(row).expect("the cache encoded this row");
+                Ok(Some(rows.into_iter().map(decode).collect()))
+            }
+            Err(id) => {
+                count_page("fill");
+                let rows = store.message_page(&query.log, 0, query.range).await?;
+                cache.fill(query, id, &rows);
+                Ok(Some(rows))
+            }
+        }
+    }
+}
+
+fn count_page(source: &'static str) {
+    metrics::counter!("waggle_history_pages_total", "source" => source).increment(1);
+}
+
+struct HistoryService {
+    router: Router,
+    store: Arc<dyn Store>,
+}
+
+impl Service for HistoryService {
+    fn call(&self, _: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let (router, store) = (self.router.clone(), self.store.clone());
+        async move {
+            // After an error the caller reads the store itself, and reports its own result.
+            let rows = match Query::decode(body) {
+                Some(query) => router.local_page(&*store, &query).await.ok().flatten(),
+                None => None,
+            };
+            Bytes::from(
+                HistoryPage { served: rows.is_some(), rows: rows.unwrap_or_default() }.encode_to_vec(),
+            )
+        }
+        .boxed()
+    }
+
+    fn notice(&self, from: &NodeId, _: Bytes) {
+        tracing::debug!(peer = %from, "the history service ignored a one-way message");
+    }
+}
