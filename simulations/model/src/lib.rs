@@ -16,6 +16,7 @@
 //! | `properties` | Invariants, and states that must be reachable so that they do not hold vacuously |
 //! | `config`, `variants`, `cases` | Sizes and switches; deliberately broken rules; the list of runs |
 //! | `report` | Running a case, and its verdict |
+//! | `journal` | A separate model: one conditional write for a batch of channels |
 //!
 //! # What the runs cover
 //!
@@ -70,6 +71,7 @@ pub mod claims;
 mod compat;
 pub mod config;
 pub mod consumers;
+pub mod journal;
 pub mod owner;
 pub mod ownership;
 pub mod properties;

@@ -6,12 +6,23 @@ use std::process::ExitCode;
 /// Checks every configuration of the model.
 pub fn run(steps: bool) -> ExitCode {
     let mut all_expected = true;
+    for report in simulations_model::journal::check_all() {
+        println!("{report}");
+        all_expected &= report.is_as_expected;
+        if steps || !report.is_as_expected {
+            print_steps(&report.steps);
+        }
+    }
     for report in simulations_model::check_all(&overrides::real_time) {
         println!("{report}");
         all_expected &= report.is_as_expected();
         if steps || !report.is_as_expected() {
-            report.steps().iter().zip(1..).for_each(|(step, number)| println!("  {number:>2}. {step}"));
+            print_steps(report.steps());
         }
     }
     if all_expected { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+}
+
+fn print_steps(steps: &[String]) {
+    steps.iter().zip(1..).for_each(|(step, number)| println!("  {number:>2}. {step}"));
 }
