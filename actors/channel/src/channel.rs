@@ -18,6 +18,7 @@ pub mod subscribers;
 
 mod dispatcher;
 mod file_names;
+mod held_marks;
 mod injected_bugs;
 mod lookups;
 mod outbox;
@@ -88,7 +89,7 @@ pub enum ChannelMessage {
     Sure(Box<UnconfirmedReply>, Result<u64, StoreError>),
     /// The follow-up of this event to this log has completed. `None` if its task failed.
     Followed(LogId, Option<u64>),
-    /// Makes the actor check whether a lookup has ended, and whether it is idle.
+    /// Makes the actor check whether a lookup has ended, whether held read marks are due, and whether it is idle.
     Idle,
 }
 
@@ -116,6 +117,7 @@ pub struct ChannelArgs {
 pub(crate) struct HotState {
     pub(crate) log: LogWriter,
     pub(crate) aggregate: Aggregate,
+    marks: Option<Box<held_marks::MarkRun>>,
 }
 
 /// The state of a channel actor.
@@ -271,6 +273,7 @@ impl ChannelState {
     }
 
     fn check_idle(&mut self) {
+        self.flush_due_marks();
         let idle_ms = u128::from(self.args.config.channel_idle_ms);
         let quiet = self.args.pilot.host.monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
         let idle =
@@ -295,7 +298,7 @@ impl ChannelState {
                 self.loads = 1;
                 let tail = channel.log.durable();
                 self.outbox.extend(channel.follow);
-                self.hot = Some(HotState { log: channel.log, aggregate: channel.subject });
+                self.hot = Some(HotState { log: channel.log, aggregate: channel.subject, marks: None });
                 self.fallback = None;
                 self.args.pilot.host.fault(FaultPoint::Loaded);
                 self.args.audience.announce_tail(&self.args.id, tail);

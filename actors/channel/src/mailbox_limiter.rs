@@ -140,4 +140,7 @@ impl Reply for PendingReply {
     fn is_abandoned(&self) -> bool {
         self.replies.iter().all(|reply| reply.is_abandoned())
     }
+    fn expect_delay(&mut self) {
+        self.replies.iter_mut().for_each(|reply| reply.expect_delay());
+    }
 }

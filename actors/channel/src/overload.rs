@@ -18,11 +18,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The refusal of a command that is shed.
 pub const OVERLOADED: Refusal = Refusal::Busy { retry_after_ms: 1000 };
 /// With fewer unanswered commands, slow answers are due to the store and not to load. This many are always admitted.
 pub const BACKLOG_MIN: usize = 256;
+/// Maximum number of commands that a node delays on purpose. Each may take one of a peer's concurrent calls.
+const HELD_MAX: usize = cluster::transport::rpc::CONCURRENT_CALLS_MAX / 4;
 /// Interval at which the level is adjusted.
 const INTERVAL: Duration = Duration::from_millis(200);
 /// A workspace's sends are refused for this long after its fan-out was late.
@@ -91,6 +94,7 @@ struct Shared {
     is_adjusting: AtomicBool,
     measured: Measurements,
     peak: HighWaterMark,
+    held: Arc<Semaphore>,
 }
 
 /// One node's overload state. Cheap to clone.
@@ -106,7 +110,13 @@ impl Overload {
         }
         let (level, is_adjusting, measured) = Default::default();
         let (limit, peak) = (Duration::from_millis(delay_ms), HighWaterMark::of("backlog"));
-        Self(Arc::new(Shared { host, limit, level, is_adjusting, measured, peak }))
+        let held = Arc::new(Semaphore::new(HELD_MAX));
+        Self(Arc::new(Shared { host, limit, level, is_adjusting, measured, peak, held }))
+    }
+
+    /// Returns a permit to delay a command on purpose, unless too many are delayed.
+    pub(crate) fn try_hold(&self) -> Option<OwnedSemaphorePermit> {
+        self.0.held.clone().try_acquire_owned().ok()
     }
 
     /// Returns the level: 0, or the number of the last kind of work that is shed.
@@ -156,7 +166,7 @@ impl Overload {
         if backlog.0.fetch_add(1, Relaxed) == 0 {
             self.0.measured.workspaces.fetch_add(1, Relaxed);
         }
-        Box::new(TrackedReply { reply, entry: BacklogEntry { overload: self.clone(), backlog, since: now } })
+        Box::new(TrackedReply { reply, entry: Some(BacklogEntry { overload: self.clone(), backlog, since: now }) })
     }
 
     fn record_answer(&self, delay: Duration) {
@@ -236,13 +246,13 @@ impl Drop for BacklogEntry {
 
 struct TrackedReply {
     reply: ReplyTo,
-    entry: BacklogEntry,
+    entry: Option<BacklogEntry>,
 }
 
 impl Reply for TrackedReply {
     fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>) {
         let Self { reply, entry } = *self;
-        if result.is_ok() {
+        if let (Ok(_), Some(entry)) = (&result, &entry) {
             entry.overload.record_answer(entry.overload.0.host.monotonic().saturating_sub(entry.since));
         }
         drop(entry);
@@ -250,5 +260,8 @@ impl Reply for TrackedReply {
     }
     fn is_abandoned(&self) -> bool {
         self.reply.is_abandoned()
+    }
+    fn expect_delay(&mut self) {
+        self.entry = None;
     }
 }

@@ -447,6 +447,8 @@ pub trait Reply: Send {
     fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>);
     /// Returns whether the caller has stopped waiting.
     fn is_abandoned(&self) -> bool;
+    /// Announces that the channel delays the result on purpose, so that the wait is not taken for overload.
+    fn expect_delay(&mut self) {}
 }
 
 impl Reply for tokio::sync::oneshot::Sender<Result<CommandResult, Refusal>> {

@@ -207,6 +207,32 @@ async fn a_read_mark_reaches_every_device_of_its_user_and_nobody_else() -> Resul
 }
 
 #[tokio::test]
+async fn each_mark_of_a_rapid_run_is_validated_and_gets_its_own_event() -> Result<()> {
+    let mut pair = ClientPair::start().await?;
+    let mut marks = Vec::new();
+    for _ in 0..10 {
+        let post = pair.bob_client.post(&pair.channel, "read me", &pair.keys.make()).await?;
+        marks.push((post.us, pair.keys.make()));
+    }
+    marks[7].0 = 1;
+    let (ada, own_log) = (&pair.ada_client, format!("user:{}", pair.ada.id));
+    let mark = |number: usize| Box::pin(ada.mark(&pair.channel, marks[number].0, &marks[number].1));
+    // The owner holds marks from the fourth on.
+    let mut acks = vec![mark(0).await, mark(1).await, mark(2).await];
+    acks.extend(step("the marks", futures::future::join_all((3..10).map(mark))).await?);
+    assert!(format!("{:?}", acks[7]).contains("message_not_found"), "{:?}", acks[7]);
+    for (number, ack) in acks.into_iter().enumerate().filter(|(number, _)| *number != 7) {
+        let seq = ack?.seq;
+        step("the event", ada.applied(&own_log, seq)).await??;
+        let body = ada.events(&own_log).into_iter().find(|event| event.seq == seq).and_then(|event| event.body);
+        assert!(matches!(body, Some(Body::Marked(marked)) if marked.target_us == marks[number].0));
+        let again = mark(number).await?;
+        assert_eq!((again.seq, again.retried), (seq, true));
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn member_receives_events_only_between_join_and_leave() -> Result<()> {
     let mut pair = ClientPair::start().await?;
     let carol = pair.fixture.person("carol").await?;

@@ -55,7 +55,7 @@ impl ChannelState {
     /// Discards the in-memory state and returns its log. If `reason` is an unreachable store, retains the state as a
     /// fallback for reads.
     pub(super) fn unload(&mut self, reason: Option<&StoreError>) -> Option<LogWriter> {
-        let HotState { log, aggregate } = self.hot.take()?;
+        let HotState { log, aggregate, .. } = self.hot.take()?;
         if !cluster::planted!(RecentKeptOnReload) {
             let recent =
                 std::mem::replace(&mut self.recent, RecentEvents::new(self.args.config.channel_recent_max));
@@ -79,7 +79,7 @@ impl ChannelState {
             return;
         }
         let recalled = match (&self.hot, &self.fallback) {
-            (Some(HotState { log, aggregate }), _) => {
+            (Some(HotState { log, aggregate, .. }), _) => {
                 let since = visible_after(&user, aggregate, log.unwritten(), &self.recent);
                 since.map(|since| replay(&self.recent, log.durable(), after.max(since), limit))
             }

@@ -145,6 +145,7 @@ impl ChannelState {
         reply: PendingReply,
         answer: Result<CommandResult, Refusal>,
     ) {
+        self.release_marks();
         let Some(hot) = &mut self.hot else { return };
         if let Some(staged) = hot.log.newest_pending() {
             return staged.idle.push((command, reply, answer));
@@ -200,6 +201,7 @@ impl ChannelState {
             }
         }
         injected_bugs::before_commit(&self.args, staged);
+        self.hold_or_release_marks();
     }
 
     /// Reads a row in the background, either now or once the events that it depends on are durable.
@@ -276,11 +278,11 @@ impl ChannelState {
         }
     }
 
-    /// Starts appending the next batch, unless one is in flight.
-    fn flush_batch(&mut self) {
+    /// Starts appending the next batch, unless one is in flight or it would have only held read marks.
+    pub(super) fn flush_batch(&mut self) {
         let Some(hot) = &mut self.hot else { return };
         let mut batch = [0; 16];
-        if hot.log.is_idle() {
+        if hot.log.is_idle() || hot.marks.as_ref().is_some_and(|run| run.holds_all_after(hot.log.durable())) {
             return;
         }
         self.args.pilot.host.entropy().fill(&mut batch);

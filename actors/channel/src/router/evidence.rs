@@ -2,11 +2,12 @@
 //!
 //! Attempts are counted instead of commands, because retries hide most failures from clients. An attempt that meets a
 //! moving slot, a missing link, a full queue or a rate limit says nothing about how the cell serves, and is left out.
+//! So are read marks, which an owner may hold on purpose.
 
 use super::Router;
 use crate::peer_client::{PeerCallError, Peers};
 use crate::peer_protocol::PeerAnswer;
-use actors_model::command::CommandResult;
+use actors_model::command::{Command, CommandResult, Operation};
 use actors_store::LogId;
 use cluster::gray::evidence::Evidence;
 use cluster::node::CellId;
@@ -27,7 +28,10 @@ impl Router {
 pub(super) struct AttemptTimer(Option<(CellId, Duration)>);
 
 impl AttemptTimer {
-    pub(super) fn start(router: &Router, slot: Slot) -> Self {
+    pub(super) fn start(router: &Router, slot: Slot, command: &Command) -> Self {
+        if matches!(*command.verb, Operation::Mark { .. }) {
+            return Self(None);
+        }
         let peers = router.0.peers.as_ref().filter(|peers| peers.evidence().is_active());
         let cell = peers.and_then(|_| Some(router.table().now().owner(slot)?.node.cell.clone()));
         Self(cell.map(|cell| (cell, router.host().monotonic())))

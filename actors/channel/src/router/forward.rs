@@ -100,9 +100,9 @@ impl Router {
             router: self.clone(),
             peers: peers.clone(),
             log: log.clone(),
+            timer: AttemptTimer::start(self, Self::slot(log), &command),
             command,
             reply,
-            timer: AttemptTimer::start(self, Self::slot(log)),
         })
     }
 
@@ -196,7 +196,7 @@ impl Router {
 
     /// Makes one attempt at the channel's current owner.
     fn attempt(&self, peers: &Peers, log: &LogId, command: &Command) -> BoxFuture<'static, AttemptOutcome> {
-        let timer = AttemptTimer::start(self, Self::slot(log));
+        let timer = AttemptTimer::start(self, Self::slot(log), command);
         match self.0.appender.routes.route(Self::slot(log)) {
             Route::Unowned => async { AttemptOutcome::NotApplied }.boxed(),
             Route::Local { .. } => {
