@@ -23,8 +23,10 @@ mod redo;
 mod retention;
 mod rows;
 mod snapshots;
+mod watermarks;
 
 use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned};
+use actors_store::indexes::ChangeKey;
 use actors_store::message_pages::PageSize;
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
@@ -68,6 +70,7 @@ struct Shared {
     selects: Coalescer<Select, Arc<Vec<Row>>>,
     gets: Coalescer<Get, Option<Versioned>>,
     locks: locks::Locks,
+    watermarks: watermarks::Watermarks,
     heads: Mutex<heads::SettledHeads>,
     slots: Mutex<BTreeMap<Slot, active::SlotActivity>>,
 }
@@ -92,6 +95,7 @@ impl CassandraStore {
             gate,
             is_migrated: AtomicBool::new(false),
             locks: locks::Locks::default(),
+            watermarks: watermarks::Watermarks::default(),
             heads: Mutex::default(),
             slots: Mutex::default(),
         }))
@@ -300,6 +304,19 @@ impl Store for CassandraStore {
     ) -> StoreFuture<ListPage<LogId, Head>> {
         let (store, slots) = (self.clone(), slots.clone());
         Box::pin(async move { store.read_last_active(slots, after, limit).await })
+    }
+    fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
+        let (store, slots) = (self.clone(), slots.clone());
+        Box::pin(async move { store.newest_minutes(&slots).await.map(Some) })
+    }
+    fn changed_logs(
+        &self,
+        from: &BTreeMap<Slot, u64>,
+        after: Option<(ChangeKey, LogId)>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
+        let (store, from) = (self.clone(), from.clone());
+        Box::pin(async move { store.read_changed_logs(from, after, limit).await })
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
         on_log!(self.drop_log_rows(log, before_us, keep))

@@ -1,11 +1,12 @@
 //! Runs the Cassandra engine on a real server. The tests share one keyspace, and each sees only its own rows.
 
 mod engine;
+mod writes;
 
 use super::differential;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
-    Batch, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
+    Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
 };
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
@@ -55,6 +56,8 @@ struct Observed {
     sent: Vec<&'static str>,
     /// The number of selects that the database has answered.
     answered: usize,
+    /// The number of watermarks that it has stored.
+    watermarks: usize,
 }
 
 /// One engine's connection to the rows of one test. It records statements and injects faults.
@@ -64,6 +67,8 @@ struct Connection {
     observed: Arc<Mutex<Observed>>,
     /// A test that holds this for writing delays the results of selects.
     results: Arc<RwLock<()>>,
+    /// The same for the writes of watermarks.
+    watermarks: Arc<RwLock<()>>,
 }
 
 impl Connection {
@@ -118,8 +123,22 @@ impl Statements for Connection {
         })
     }
     fn write(&self, mut batch: Batch) -> StatementFuture<()> {
+        // The first two kinds are written in the background.
+        let kind = match &batch.writes[0].change {
+            _ if batch.scope == "watermark" => "watermark",
+            Change::Put(row) if row.key == b"applied\0" => "marker",
+            _ => "write",
+        };
         batch.scope.insert_str(0, &self.prefix);
-        self.send("write", SERVER.statements.write(batch))
+        let (written, connection) = (self.send(kind, SERVER.statements.write(batch)), self.clone());
+        Box::pin(async move {
+            written.await?;
+            if kind == "watermark" {
+                connection.observed().watermarks += 1;
+                drop(connection.watermarks.read().await);
+            }
+            Ok(())
+        })
     }
     fn get(&self, mut get: Get) -> StatementFuture<Option<Versioned>> {
         get.key.insert_str(0, &self.prefix);

@@ -1,108 +1,165 @@
 //! Records which logs of a slot were appended to in each minute.
 //!
 //! A new owner settles those logs, which completes any append that the previous owner left unfinished. A log must
-//! therefore be listed under a recent minute before its head changes.
+//! therefore be listed under a recent minute before its head changes. Log consumers read the same rows as a feed.
+//!
+//! A slot's partition takes the first rows of each minute. The others *overflow* into a partition of the slot and the
+//! hour, and a row without a log's name in the slot's partition points there.
 
 use super::records::Progress;
-use super::rows::{Writes, all, first_page};
+use super::rows::{FAN_OUT_MAX, Writes, all, first_page};
 use super::{CassandraStore, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Row, Select, Table};
 use actors_store::fence::{self, ACTIVE_MINUTES_MAX, LAST_ACTIVE_MINUTES};
+use actors_store::indexes::ChangeKey;
+use actors_store::page::rows_max;
 use actors_store::{ACTIVE_ROWS_MAX, Append, ListPage, LogId, StoreError, StoreFuture};
 use cluster::ownership::claims::{self, SLOTS_PER_PARTITION};
 use cluster::ownership::slots::Slot;
 use proto::v1::{ActiveRow, Head};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// A slot's expired rows are deleted as one range, at most once in this number of minutes.
+/// A slot's expired rows are deleted at most once in this number of minutes.
 const PRUNE_MINUTES: u64 = 24 * 60;
 /// The size of the first page of a slot's rows.
 const FIRST_PAGE_ROWS: usize = 64;
+/// The number of rows per minute and claim that a slot's own partition takes. A quiet slot is thus read in one query.
+const OWN_ROWS_MAX: usize = 8;
+const HOUR_MINUTES: u64 = 60;
 
-/// What this process has recorded for a slot under one claim.
+/// What this process has recorded for a slot's newest minute under one claim.
 #[derive(Default)]
 pub struct SlotActivity {
     epoch: u64,
-    /// The slot's newest minute.
     minute: u64,
-    /// The logs that are listed under that minute, and those under the minute before it.
-    current: BTreeSet<LogId>,
-    previous: BTreeSet<LogId>,
+    /// The number of rows that were sent, and the logs whose rows are confirmed.
+    sent: usize,
+    listed: BTreeSet<LogId>,
+    /// Whether the pointer to the hour's partition is confirmed.
+    has_pointer: bool,
 }
 
-/// The rows that an append adds.
-pub struct Activity {
-    pub writes: Writes,
-    /// Whether the log is not listed under a recent minute, so that the rows must precede the swap.
-    pub is_urgent: bool,
-    minutes: Vec<u64>,
+/// The first and the last minute with a pointer, by hour.
+#[derive(Default)]
+struct Overflows(BTreeMap<u64, (u64, u64)>);
+
+impl Overflows {
+    fn add(&mut self, minute: u64) {
+        let (first, last) = self.0.entry(minute / HOUR_MINUTES).or_insert((minute, minute));
+        (*first, *last) = (minute.min(*first), minute.max(*last));
+    }
+
+    fn selects(self, slot: Slot) -> Vec<Select> {
+        let select = |(hour, (first, last))| of_hour(slot, hour).between(first, last, FIRST_PAGE_ROWS);
+        self.0.into_iter().map(select).collect()
+    }
 }
 
 fn of_slot(slot: Slot) -> Partition {
     keys::global(Table::Active, slot.number())
 }
 
+fn of_hour(slot: Slot, hour: u64) -> Partition {
+    Partition { scope: format!("hour/{hour}"), ..of_slot(slot) }
+}
+
+/// Returns the partition that lists a slot's hourly partitions, so that they can be deleted.
+fn hours_of(slot: Slot) -> Partition {
+    Partition { scope: "hours".to_owned(), ..of_slot(slot) }
+}
+
 fn of_partition(partition: u16) -> Partition {
     keys::global(Table::ActiveSlot, partition)
 }
 
+fn key_of(minute: u64, log: &LogId) -> Vec<u8> {
+    keys::number_and_text(minute, &keys::log_name(log))
+}
+
+/// Returns a row's minute, and its log unless it is a pointer.
+fn parse(partition: &Partition, row: &Row) -> Result<(u64, Option<LogId>), StoreError> {
+    partition.open::<ActiveRow>(row)?;
+    let parsed = keys::parse_number_and_text(&row.key).and_then(|(minute, name)| match name {
+        "" => Some((minute, None)),
+        name => Some((minute, Some(keys::parse_log(name)?))),
+    });
+    parsed.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))
+}
+
+impl SlotActivity {
+    /// Adds the writes that list a log under the newest minute. Returns whether its row overflows.
+    fn list(&mut self, slot: Slot, log: &LogId, may_overflow: bool, writes: &mut Writes) -> bool {
+        let (minute, hour) = (self.minute, self.minute / HOUR_MINUTES);
+        self.sent += 1;
+        let overflows = may_overflow && self.sent > OWN_ROWS_MAX;
+        let partition = if overflows { of_hour(slot, hour) } else { of_slot(slot) };
+        writes.put(partition, key_of(minute, log), minute, &ActiveRow {});
+        if overflows && !self.has_pointer {
+            writes.put(of_slot(slot), keys::number_and_text(minute, ""), minute, &ActiveRow {});
+            writes.put(hours_of(slot), keys::number(hour), minute, &Progress { position: hour, bucket: 0 });
+        }
+        if self.listed.is_empty() {
+            let (key, newest) = (keys::number(slot.number().into()), Progress { position: minute, bucket: 0 });
+            writes.put(of_partition(claims::partition(slot)), key, minute, &newest);
+        }
+        overflows
+    }
+}
+
 impl CassandraStore {
-    /// Returns the rows that an append must add. Reads the slot's newest minute once per claim.
-    pub(super) async fn activity(&self, append: &Append) -> Result<Activity, StoreError> {
+    /// Lists an append's log under its minutes, unless that is done. Reads the slot's newest minute once per claim.
+    pub(super) async fn list_as_active(&self, append: &Append) -> Result<(), StoreError> {
         let (slot, log, epoch) = (append.slot, &append.log, append.epoch);
-        let (summary, slot_key) = (of_partition(claims::partition(slot)), keys::number(slot.number().into()));
         let is_known = self.0.slots.lock().get(&slot).is_some_and(|known| known.epoch == epoch);
-        let stored = match is_known {
-            true => None,
-            false => self.record::<Progress>(summary.clone(), slot_key.clone()).await?,
-        };
-        let mut slots = self.0.slots.lock();
-        let known = slots.entry(slot).or_default();
-        let minute = known.minute.max(stored.map_or(0, |stored| stored.position));
-        if known.epoch != epoch || known.minute != minute {
-            *known = SlotActivity { epoch, minute, ..SlotActivity::default() };
+        let mut stored = None::<Progress>;
+        if !is_known {
+            stored = self.record(of_partition(claims::partition(slot)), keys::number(slot.number().into())).await?;
         }
-        let mut minutes: Vec<u64> =
-            fence::minutes(append).into_iter().map(|at| at.max(known.minute)).collect();
-        minutes.dedup();
-        minutes.retain(|minute| *minute > known.minute || !known.current.contains(log));
-        let mut writes = Writes::default();
-        for &minute in &minutes {
-            writes.put(
-                of_slot(slot),
-                keys::number_and_text(minute, &keys::log_name(log)),
-                minute,
-                &ActiveRow {},
-            );
-        }
-        if let Some(&newest) =
-            minutes.last().filter(|newest| **newest > known.minute || known.current.is_empty())
-        {
-            writes.put(summary, slot_key, newest, &Progress { position: newest, bucket: 0 });
-            if known.minute > 0 && newest / PRUNE_MINUTES != known.minute / PRUNE_MINUTES {
-                let oldest = newest.saturating_sub(ACTIVE_MINUTES_MAX);
-                let expired = Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(oldest) };
-                writes.add(of_slot(slot), oldest, expired);
+        let (mut writes, mut last) = (Writes::default(), None);
+        let previous = {
+            let mut slots = self.0.slots.lock();
+            let known = slots.entry(slot).or_default();
+            let previous = known.minute.max(stored.map_or(0, |stored| stored.position));
+            let minutes: BTreeSet<u64> = fence::minutes(append).into_iter().map(|at| at.max(previous)).collect();
+            for minute in minutes {
+                if (known.epoch, known.minute) != (epoch, minute) {
+                    *known = SlotActivity { epoch, minute, ..SlotActivity::default() };
+                }
+                if !known.listed.contains(log) {
+                    // Nodes of schema version 1 read only the slot's own partition.
+                    last = Some((minute, known.list(slot, log, self.is_migrated(), &mut writes)));
+                }
             }
+            previous
+        };
+        let Some((minute, overflows)) = last else { return Ok(()) };
+        self.write(writes).await?;
+        if let Some(known) = self.0.slots.lock().get_mut(&slot).filter(|known| known.minute == minute) {
+            known.listed.insert(log.clone());
+            known.has_pointer |= overflows;
         }
-        let is_urgent = !known.current.contains(log) && !known.previous.contains(log);
-        Ok(Activity { writes, is_urgent, minutes })
+        // The slot's number spreads the deletions over the day.
+        let period = |minute: u64| (minute + u64::from(slot.number())) / PRUNE_MINUTES;
+        if previous > 0 && period(minute) != period(previous) {
+            Box::pin(self.prune_active(slot, minute.saturating_sub(ACTIVE_MINUTES_MAX))).await?;
+        }
+        Ok(())
     }
 
-    /// Remembers that an append's rows were written.
-    pub(super) fn note_active(&self, append: &Append, activity: &Activity) {
-        let mut slots = self.0.slots.lock();
-        let Some(known) = slots.get_mut(&append.slot).filter(|known| known.epoch == append.epoch) else {
-            return;
-        };
-        for &minute in &activity.minutes {
-            if minute > known.minute {
-                (known.minute, known.previous) = (minute, std::mem::take(&mut known.current));
-            }
-            if minute == known.minute {
-                known.current.insert(append.log.clone());
-            }
+    /// Deletes a slot's rows before a minute. The next call completes one that failed.
+    async fn prune_active(&self, slot: Slot, oldest: u64) -> Result<(), StoreError> {
+        let delete_before = |number| Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(number) };
+        let oldest_hour = oldest / HOUR_MINUTES;
+        let expired = Select { before: keys::number(oldest_hour), ..hours_of(slot).all(FIRST_PAGE_ROWS) };
+        let (mut rows, mut index) = (Writes::default(), Writes::default());
+        let hours = self.records::<Progress>(expired, usize::MAX).await?;
+        rows.add(of_slot(slot), oldest, delete_before(oldest));
+        hours.iter().for_each(|hour| rows.add(of_hour(slot, hour.position), oldest, Change::DeletePartition));
+        if !hours.is_empty() {
+            index.add(hours_of(slot), oldest, delete_before(oldest_hour));
         }
+        self.write(rows).await?;
+        self.write(index).await
     }
 
     /// Returns the logs under a slot's newest `count` minutes from `first` to `last`.
@@ -115,36 +172,108 @@ impl CassandraStore {
     ) -> StoreFuture<Vec<LogId>> {
         let store = self.clone();
         Box::pin(async move {
-            let (mut minutes, mut logs) = (BTreeSet::new(), BTreeSet::new());
+            let (mut minutes, mut logs, mut overflows) = (BTreeSet::new(), BTreeSet::new(), Overflows::default());
             let visit = |partition: &Partition, row: &Row| {
-                partition.open::<ActiveRow>(row)?;
-                let parsed = keys::parse_number_and_text(&row.key);
-                let parsed = parsed.and_then(|(minute, name)| Some((minute, keys::parse_log(name)?)));
-                let (minute, log) =
-                    parsed.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
+                let (minute, log) = parse(partition, row)?;
                 minutes.insert(minute);
-                logs.extend((minutes.len() <= count).then_some(log));
-                Ok(minutes.len() <= count)
+                match log {
+                    _ if minutes.len() > count => return Ok(false),
+                    Some(log) => _ = logs.insert(log),
+                    None => overflows.add(minute),
+                }
+                Ok(true)
             };
             let select = of_slot(slot).between(first, last, FIRST_PAGE_ROWS);
             store.scan(Select { descending: true, ..select }, visit).await?;
+            for select in overflows.selects(slot) {
+                let visit = |partition: &Partition, row: &Row| {
+                    logs.extend(parse(partition, row)?.1);
+                    Ok(true)
+                };
+                store.scan(select, visit).await?;
+            }
             Ok(logs.into_iter().collect())
         })
     }
 
-    /// Returns the slots of a partition that have ever been appended to.
-    fn used_slots(&self, partition: u16) -> StoreFuture<Vec<Slot>> {
+    /// Returns a slot's first `count` rows from the minute `first` whose keys are at least `from`.
+    fn changes_of(&self, slot: Slot, first: u64, from: Vec<u8>, count: usize) -> StoreFuture<Vec<(ChangeKey, LogId)>> {
+        let store = self.clone();
+        Box::pin(async move {
+            let (mut rows, mut overflows) = (BTreeMap::new(), Overflows::default());
+            // A pointer is the first row of its minute, so the scan starts there.
+            let visit = |partition: &Partition, row: &Row| {
+                match parse(partition, row)? {
+                    (minute, None) => overflows.add(minute),
+                    _ if row.key < from => {}
+                    (minute, Some(log)) => _ = rows.insert(row.key.clone(), ((slot, minute), log)),
+                }
+                Ok(rows.len() < count)
+            };
+            store.scan(of_slot(slot).between(first, u64::MAX, FIRST_PAGE_ROWS), visit).await?;
+            let mut overflowed = 0;
+            for mut select in overflows.selects(slot) {
+                select.from = select.from.max(from.clone());
+                let visit = |partition: &Partition, row: &Row| {
+                    let (minute, log) = parse(partition, row)?;
+                    rows.extend(log.map(|log| (row.key.clone(), ((slot, minute), log))));
+                    overflowed += 1;
+                    Ok(overflowed < count)
+                };
+                store.scan(select, visit).await?;
+                if overflowed >= count {
+                    break;
+                }
+            }
+            Ok(rows.into_values().take(count).collect())
+        })
+    }
+
+    pub(super) async fn read_changed_logs(
+        &self,
+        mut from: BTreeMap<Slot, u64>,
+        after: Option<(ChangeKey, LogId)>,
+        limit: usize,
+    ) -> Result<ListPage<ChangeKey, LogId>, StoreError> {
+        from.retain(|slot, _| after.as_ref().is_none_or(|((last, _), _)| slot >= last));
+        let (limit, mut rows, mut slots) = (rows_max(limit), Vec::new(), from.into_iter());
+        // A busy slot fills the page. Quiet ones are read more and more at a time.
+        let mut width = 1;
+        while rows.len() <= limit && slots.len() > 0 {
+            let wanted = limit + 1 - rows.len();
+            let read = |(slot, first): (Slot, u64)| match &after {
+                Some(((last, minute), log)) if *last == slot => {
+                    self.changes_of(slot, first.max(*minute), keys::after(&key_of(*minute, log)), wanted)
+                }
+                _ => self.changes_of(slot, first, Vec::new(), wanted),
+            };
+            let reads: Vec<_> = slots.by_ref().take(width).map(read).collect();
+            rows.extend(all(reads).await?.into_iter().flatten());
+            width = FAN_OUT_MAX.min(width * 2);
+        }
+        Ok(first_page(rows, limit))
+    }
+
+    /// Returns the slots of a partition that have ever been appended to, each with its newest minute.
+    pub(super) fn used_slots(&self, partition: u16) -> StoreFuture<Vec<(Slot, u64)>> {
         let store = self.clone();
         Box::pin(async move {
             let mut slots = Vec::new();
             let visit = |partition: &Partition, row: &Row| {
-                partition.open::<Progress>(row)?;
-                slots.extend(row.key.last_chunk().and_then(|number| Slot::new(u16::from_be_bytes(*number))));
+                let newest = partition.open::<Progress>(row)?.position;
+                let slot = row.key.last_chunk().and_then(|number| Slot::new(u16::from_be_bytes(*number)));
+                slots.extend(slot.map(|slot| (slot, newest)));
                 Ok(true)
             };
             store.scan(of_partition(partition).all(usize::from(SLOTS_PER_PARTITION) + 1), visit).await?;
             Ok(slots)
         })
+    }
+
+    pub(super) async fn newest_minutes(&self, slots: &BTreeSet<Slot>) -> Result<BTreeMap<Slot, u64>, StoreError> {
+        let partitions: BTreeSet<u16> = slots.iter().map(|slot| claims::partition(*slot)).collect();
+        let reads: Vec<_> = partitions.into_iter().map(|partition| self.used_slots(partition)).collect();
+        Ok(all(reads).await?.into_iter().flatten().filter(|(slot, _)| slots.contains(slot)).collect())
     }
 
     pub(super) async fn read_last_active(
@@ -153,12 +282,9 @@ impl CassandraStore {
         after: Option<LogId>,
         limit: usize,
     ) -> Result<ListPage<LogId, Head>, StoreError> {
-        let partitions: BTreeSet<u16> = slots.iter().map(|slot| claims::partition(*slot)).collect();
-        let reads: Vec<_> = partitions.into_iter().map(|partition| self.used_slots(partition)).collect();
-        let mut used = all(reads).await?.concat();
-        used.retain(|slot| slots.contains(slot));
+        let used = self.newest_minutes(&slots).await?;
         let reads: Vec<_> =
-            used.into_iter().map(|slot| self.active_logs(slot, 0, u64::MAX, LAST_ACTIVE_MINUTES)).collect();
+            used.into_keys().map(|slot| self.active_logs(slot, 0, u64::MAX, LAST_ACTIVE_MINUTES)).collect();
         let mut logs: BTreeSet<LogId> = all(reads).await?.into_iter().flatten().collect();
         logs.retain(|log| Some(log) > after.as_ref());
         // A log is listed before its first append, so it may have no head. Such a log takes no room in the page.

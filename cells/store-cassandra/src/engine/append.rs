@@ -29,9 +29,8 @@ impl CassandraStore {
                 return Ok(outcome);
             }
         }
-        let head = next_head(&append, previous.as_ref());
+        let mut head = next_head(&append, previous.as_ref());
         let redo = redo::compile(&append, previous.as_ref());
-        let record = seal_at(name.as_bytes(), &head);
         let sealed = seal_at(&keys::redo_location(&name, head.head.tail), &redo);
         // A committed append whose writes the database rejects would block its log for ever.
         if sealed.len() > REDO_BYTES_MAX
@@ -42,29 +41,37 @@ impl CassandraStore {
                 sealed.len()
             )));
         }
-        let mut activity = self.activity(&append).await?;
-        if activity.is_urgent {
-            self.write(std::mem::take(&mut activity.writes)).await?;
-        }
+        Box::pin(self.list_as_active(&append)).await?;
+        let opens_bucket = previous.as_ref().is_none_or(|previous| previous.bucket != head.bucket);
+        let numbered = self.number_head(&mut head);
+        let record = seal_at(name.as_bytes(), &head);
         let to = Versioned { version: head.head.tail, record, redo: sealed };
         let expected = previous.map(|previous| previous.head.tail);
         let swap = Swap { register: Register::Head, key: name.clone(), expected, to };
         self.0.host.fault(FaultPoint::StoreCommit);
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
-            Err(Failure::NotSent(error)) => return Err(error),
+            Err(Failure::NotSent(error)) => {
+                self.complete(&numbered);
+                return Err(error);
+            }
             Err(failure) if planted!(SwapTimeoutIsRefused) => return Err(failure.into()),
             Err(Failure::Sent(error)) => return Err(StoreError::Unknown(error.to_string())),
         };
         if !is_applied {
-            return self.after_refused_swap(&append).await.map_err(unknown);
+            let outcome = self.after_refused_swap(&append).await.map_err(unknown)?;
+            self.complete(&numbered);
+            return Ok(outcome);
         }
         self.0.host.fault(FaultPoint::StoreCommitted);
-        planted!(MarkerBeforeWrites).then(|| self.mark_settled(log, &head));
-        let writes: Writes = std::mem::take(&mut activity.writes);
-        self.apply(log, head.head.tail, redo, writes).await.map_err(unknown)?;
-        self.note_active(&append, &activity);
-        self.mark_settled(log, &head);
+        planted!(MarkerBeforeWrites).then(|| self.complete(&numbered));
+        self.apply(log, head.head.tail, redo, Writes::default()).await.map_err(unknown)?;
+        self.0.heads.lock().insert(log, &head);
+        self.complete(&numbered);
+        // The marker tells a log whose head is lost from one that is empty.
+        if opens_bucket {
+            self.mark_settled(log, &head);
+        }
         Ok(Appended::Applied)
     }
 
@@ -100,7 +107,7 @@ fn fits(append: &Append, head: Option<&LogHead>) -> bool {
 fn next_head(append: &Append, previous: Option<&LogHead>) -> LogHead {
     let continued = previous.filter(|previous| previous.bucket == append.bucket);
     let first_us = continued.map_or_else(|| fence::first_us(append), |previous| previous.first_us);
-    LogHead { head: fence::next_head(append), bucket: append.bucket, first_us }
+    LogHead { head: fence::next_head(append), bucket: append.bucket, first_us, ..LogHead::default() }
 }
 
 /// Converts an error that occurred after the swap was sent.

@@ -124,7 +124,7 @@ impl CassandraStore {
             }
         }
         let head =
-            LogHead { head: last.head.clone(), bucket: buckets.len() as u32 - 1, first_us: last.first_us };
+            LogHead { head: last.head.clone(), bucket: buckets.len() as u32 - 1, first_us: last.first_us, ..LogHead::default() };
         // An earlier attempt may have written the head. The comparison after the copy detects any other.
         self.swap_in(Register::Head, &keys::log_name(log), (None, head.head.tail), &head).await?;
         self.write(Writes::progress(log, APPLIED, Progress { position: head.head.tail, bucket: head.bucket }))

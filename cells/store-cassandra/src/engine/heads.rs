@@ -6,11 +6,12 @@
 use super::records::{LogHead, Progress, Redo};
 use super::rows::{APPLIED, Writes};
 use super::{CassandraStore, keys};
-use crate::statement::{Get, ReadMode, Register, Versioned};
+use crate::statement::{Get, ReadMode, Register, Table, Versioned};
+use actors_store::row_keys::bucket_of;
 use actors_store::{LogId, StoreError, StoreFuture};
 use cluster::planted;
-use futures::future::try_join;
 use proto::record::{RecordError, open_at};
+use proto::v1::LogRow;
 use std::collections::BTreeMap;
 
 /// The cache holds up to twice this number of heads.
@@ -32,7 +33,7 @@ impl SettledHeads {
         self.get(log).is_some_and(|settled| settled.head.tail >= head.head.tail)
     }
 
-    fn insert(&mut self, log: &LogId, head: &LogHead) {
+    pub fn insert(&mut self, log: &LogId, head: &LogHead) {
         if self.covers(log, head) {
             return;
         }
@@ -58,7 +59,7 @@ impl CassandraStore {
     pub(super) fn settle(&self, log: &LogId, mode: ReadMode) -> StoreFuture<Option<LogHead>> {
         let (store, log) = (self.clone(), log.clone());
         Box::pin(async move {
-            let Some(head) = store.read_head(&log, mode).await? else { return Ok(None) };
+            let Some(head) = Box::pin(store.read_head(&log, mode)).await? else { return Ok(None) };
             if !store.0.heads.lock().covers(&log, &head) && !planted!(RepairSkipped) {
                 // If this process is appending or repairing, its result makes the repair unnecessary.
                 let _turn = store.0.locks.turn(Register::Head, &keys::log_name(&log)).await;
@@ -70,33 +71,49 @@ impl CassandraStore {
 
     /// Returns a log's settled head after a serial read, to a caller that has the log's turn.
     pub(super) async fn settle_in_turn(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
-        let Some(head) = self.read_head(log, ReadMode::Serial).await? else { return Ok(None) };
+        let Some(head) = Box::pin(self.read_head(log, ReadMode::Serial)).await? else { return Ok(None) };
         self.repair(log, &head).await?;
         Ok(Some(head))
     }
 
-    /// Reads a head. Caches it if the log's marker shows that it is settled.
+    /// Reads a head. Caches it if a watermark or the log's marker shows that it is settled.
     async fn read_head(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
         let name = keys::log_name(log);
-        let (mut stored, applied) =
-            try_join(self.get(Register::Head, &name, mode), self.progress(log, APPLIED)).await?;
-        let is_behind =
-            |stored: &Option<Versioned>| stored.as_ref().map_or(0, |at| at.version) < applied.position;
-        // The two reads are concurrent, so the marker may belong to a later append.
-        if is_behind(&stored) {
-            stored = self.get(Register::Head, &name, mode).await?;
+        let cached = self.0.heads.lock().get(log).map_or(0, |head| head.head.tail);
+        let head = self.stored_head(&name, mode).await?;
+        let tail = head.as_ref().map_or(0, |head| head.head.tail);
+        let applied = match &head {
+            Some(_) if cached == tail => tail,
+            Some(head) if self.is_below_watermark(head).await? => tail,
+            _ => self.progress(log, APPLIED).await?.position,
+        };
+        let mut events = applied;
+        // A writer that continued from an outdated head would overwrite events.
+        if mode == ReadMode::Serial && head.is_some() {
+            let next = self.record::<LogRow>(keys::of_log(Table::Log, log, bucket_of(tail + 1)), keys::number(tail + 1));
+            events = events.max(tail + u64::from(next.await?.is_some()));
         }
-        if is_behind(&stored) {
-            let why = format!("it is missing or outdated, because the log has {} events", applied.position);
-            return Err(Register::Head.damaged(&name, why));
+        if events <= tail {
+            if let Some(head) = head.as_ref().filter(|_| applied == tail) {
+                self.0.heads.lock().insert(log, head);
+            }
+            return Ok(head);
         }
-        let Some(stored) = stored else { return Ok(None) };
-        let head: LogHead = Register::Head.open(&name, &stored.record)?;
+        // The marker or the row may belong to an append that followed the read of the head.
+        let newer = self.stored_head(&name, mode).await?.filter(|head| head.head.tail >= events);
+        let why = format!("it is missing or outdated, because the log has at least {events} events");
+        let newer = newer.ok_or_else(|| Register::Head.damaged(&name, why))?;
+        if newer.head.tail == applied {
+            self.0.heads.lock().insert(log, &newer);
+        }
+        Ok(Some(newer))
+    }
+
+    async fn stored_head(&self, name: &str, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
+        let Some(stored) = self.get(Register::Head, name, mode).await? else { return Ok(None) };
+        let head: LogHead = Register::Head.open(name, &stored.record)?;
         if head.head.tail != stored.version {
-            return Err(Register::Head.damaged(&name, "its version is not its tail"));
-        }
-        if applied.position == stored.version {
-            self.0.heads.lock().insert(log, &head);
+            return Err(Register::Head.damaged(name, "its version is not its tail"));
         }
         Ok(Some(head))
     }

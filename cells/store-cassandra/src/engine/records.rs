@@ -16,6 +16,25 @@ pub struct LogHead {
     /// The time of that bucket's first event, which is its key in the directory.
     #[prost(uint64, tag = "3")]
     pub first_us: u64,
+    /// The series of the last append, or 0 if a copy or an earlier release wrote the head.
+    #[prost(fixed64, tag = "4")]
+    pub series: u64,
+    /// The append's number in that series.
+    #[prost(uint64, tag = "5")]
+    pub number: u64,
+}
+
+/// A row of `progress`: the appends of a series up to `last` are complete, except for those listed.
+#[derive(Clone, PartialEq, Message)]
+pub struct Watermark {
+    #[prost(uint64, tag = "1")]
+    pub last: u64,
+    #[prost(uint64, repeated, tag = "2")]
+    pub incomplete: Vec<u64>,
+}
+
+impl Record for Watermark {
+    const KIND: u8 = 110;
 }
 
 /// A row of `directory`. It never changes, so the end of a bucket is recorded in the row of the next one.

@@ -20,10 +20,10 @@ const LATEST: u64 = 1 << 50;
 
 impl Connection {
     /// Returns the number of statements of a kind since the last call of `reset`.
-    fn count(&self, kind: &str) -> usize {
+    pub(super) fn count(&self, kind: &str) -> usize {
         self.observed().sent.iter().filter(|sent| **sent == kind).count()
     }
-    fn reset(&self) {
+    pub(super) fn reset(&self) {
         let mut observed = self.observed();
         observed.sent.clear();
         observed.answered = 0;
@@ -228,7 +228,7 @@ fn retention_empties_whole_partitions_and_the_redo_record() {
         connection.reset();
         assert_eq!(store.retain_log(&log.id, end, 1).await, Ok(1));
         assert_eq!(store.retain_views(&log.id, end).await, Ok(BUCKET_ROWS as usize + 1));
-        assert!(connection.count("write") <= 8, "{:?}", connection.observed().sent);
+        assert!(connection.count("write") <= 7, "{:?}", connection.observed().sent);
         for table in [Table::Log, Table::IdempotencyKey, Table::Message] {
             assert_eq!(connection.stored(table, 0).await, [], "{table:?}");
         }

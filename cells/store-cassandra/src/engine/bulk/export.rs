@@ -1,7 +1,7 @@
 //! Reads the rows of one part of a keyspace.
 
 use super::super::messages::parse_reaction;
-use super::super::records::{DirectoryEntry, Progress};
+use super::super::records::DirectoryEntry;
 use super::super::rows::{LOG_FIRST, PAGE_ROWS_MAX, all};
 use super::super::{CassandraStore, claims::CELL, keys};
 use crate::statement::{Partition, ReadMode, Register, Row as Stored, Select, Table};
@@ -12,7 +12,7 @@ use cluster::ownership::claims::{Claims, SLOTS_PER_PARTITION};
 use cluster::ownership::slots::Slot;
 use proto::id::ChannelId;
 use proto::record::Record;
-use proto::v1::{ActiveRow, CellRow, ItemKind, ReactionRow, ReplyOfRow};
+use proto::v1::{CellRow, ItemKind, ReactionRow, ReplyOfRow};
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
@@ -193,19 +193,18 @@ impl Export {
             (0..keys::TOKEN_PREFIXES).map(|prefix| keys::global(Table::Token, prefix).all(PAGE_ROWS));
         self.rows(tokens.collect(), |_, key, row| Some(Row::Token(name(key)?, row))).await?;
         for partition in 0..Slot::all().count() as u16 / SLOTS_PER_PARTITION {
-            let mut used = Vec::new();
-            let collect = |partition: &Partition, row: &Stored| {
-                partition.open::<Progress>(row)?;
-                let slot = row.key.last_chunk().map(|number| u16::from_be_bytes(*number));
-                used.extend(slot.map(|slot| keys::global(Table::Active, slot).all(PAGE_ROWS_MAX)));
-                Ok(true)
-            };
-            self.store.scan(keys::global(Table::ActiveSlot, partition).all(PAGE_ROWS), collect).await?;
-            self.rows(used, |slot, key, ActiveRow {}| {
-                let (minute, log) = keys::parse_number_and_text(key)?;
-                Some(Row::Active(Slot::new(slot.try_into().ok()?)?, minute, keys::parse_log(log)?))
-            })
-            .await?;
+            let used = self.store.used_slots(partition).await?;
+            let (from, mut after) = (used.into_iter().map(|(slot, _)| (slot, 0)).collect(), None);
+            loop {
+                let page = self.store.changed_logs(&from, after, usize::MAX).await?;
+                after = page.rows.last().cloned();
+                for ((slot, minute), log) in page.rows {
+                    self.push(Row::Active(slot, minute, log)).await?;
+                }
+                if !page.more {
+                    break;
+                }
+            }
             let claims = Claims::read(&self.store, partition).await;
             for (slot, row) in claims.map_err(|error| StoreError::Unavailable(error.to_string()))? {
                 self.push(Row::Slot(slot, row)).await?;
