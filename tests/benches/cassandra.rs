@@ -1,14 +1,14 @@
 //! Benchmark of the Cassandra engine, beside the bare driver running the same statements on the same server.
 //!
 //! Run `tests/benches/run cassandra`. This program takes the database's URL, the number of repeats and a scale, and
-//! prints one JSON line per repeat.
+//! prints one JSON line per repeat. Given the database's process id too, it compares the CPU cost of commit protocols.
 
 use actors_store::row_keys::bucket_of;
 use actors_store::{Append, Appended, BatchId, LogId, MessageRange, Store, ViewWrite};
 use anyhow::{Context, Result, ensure};
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
-    Batch, Get, Register, Row, Select, StatementFuture, Statements, Swap, Table, Versioned,
+    Batch, Change, Get, Register, Row, Select, StatementFuture, Statements, Swap, Table, Versioned, Write,
 };
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use cluster::host::Host;
@@ -30,6 +30,9 @@ const BATCH_ROWS: u64 = 128;
 const PAGE_ROWS: usize = 100;
 /// The number of pages that are read from each channel in one measurement.
 const PAGES: usize = 300;
+/// The number of logs, and of appends to each, in one measurement of a commit protocol.
+const PROTOCOL_LOGS: u64 = 64;
+const PROTOCOL_APPENDS: f64 = 64.0;
 const START_US: u64 = 1_800_000_000_000_000;
 
 fn log_id(channel: &str) -> Result<LogId> {
@@ -100,22 +103,19 @@ impl Recording {
     }
 }
 
-fn is_marker(batch: &Batch) -> bool {
-    batch.writes[0].table == Table::Progress
-}
-
 impl Statements for Recording {
     fn select(&self, _: Select) -> StatementFuture<Vec<Row>> {
         self.respond(Vec::new())
     }
     fn write(&self, batch: Batch) -> StatementFuture<()> {
-        // No append waits for its marker.
-        let response: StatementFuture<()> =
-            if is_marker(&batch) { Box::pin(ready(Ok(()))) } else { self.respond(()) };
+        // No append waits for a watermark or a marker.
+        if batch.writes[0].table == Table::Progress {
+            return Box::pin(ready(Ok(())));
+        }
         if let Some((_, writes)) = self.appends.lock().expect("no panic").last_mut() {
             writes.push(batch);
         }
-        response
+        self.respond(())
     }
     fn get(&self, _: Get) -> StatementFuture<Option<Versioned>> {
         self.respond(None)
@@ -147,16 +147,6 @@ impl Bench {
             if tail == 0 {
                 recording.round_trips.store(0, SeqCst);
             }
-            // The marker is written in the background.
-            while !recording
-                .appends
-                .lock()
-                .expect("no panic")
-                .last()
-                .is_some_and(|last| last.1.iter().any(is_marker))
-            {
-                tokio::task::yield_now().await;
-            }
         }
         let recorded = std::mem::take(&mut *recording.appends.lock().expect("no panic"));
         Ok((recorded, recording.round_trips.load(SeqCst) as f64 / appends as f64))
@@ -166,10 +156,7 @@ impl Bench {
     async fn replay(&self, appends: Vec<Recorded>) -> Result<()> {
         for (swap, writes) in appends {
             ensure!(self.driver.swap(swap).await?);
-            let (markers, writes): (Vec<_>, Vec<_>) = writes.into_iter().partition(is_marker);
             try_join_all(writes.into_iter().map(|batch| self.driver.write(batch))).await?;
-            let markers = try_join_all(markers.into_iter().map(|batch| self.driver.write(batch)));
-            self.host.spawn("marker", async move { drop(markers.await) });
         }
         Ok(())
     }
@@ -207,6 +194,48 @@ impl Bench {
         Ok(())
     }
 
+    /// Commits one append of each log at a time, by one swap on a shared row. Each head is then a plain write.
+    async fn replay_in_journal(&self, logs: &[Vec<Recorded>]) -> Result<()> {
+        for round in 0..logs[0].len() {
+            let mut shared = logs[0][round].0.clone();
+            for Swap { to, .. } in logs[1..].iter().map(|log| &log[round].0) {
+                shared.to.redo.extend(to.record.iter().chain(&to.redo));
+            }
+            ensure!(self.driver.swap(shared).await?);
+            try_join_all(logs.iter().map(|log| self.write_rows_and_head(log[round].clone()))).await?;
+        }
+        Ok(())
+    }
+
+    async fn write_rows_and_head(&self, (swap, writes): Recorded) -> Result<()> {
+        try_join_all(writes.into_iter().map(|batch| self.driver.write(batch))).await?;
+        let change = Change::Put(Row { key: b"head".to_vec(), value: swap.to.record });
+        let writes = vec![Write { table: Table::Progress, stamp: swap.to.version, change }];
+        Ok(self.driver.write(Batch { scope: swap.key, part: 0, writes }).await?)
+    }
+
+    /// Returns the appends per CPU second of the database for each protocol. A journal of one log has the statements of
+    /// an engine that writes a marker for each append.
+    async fn protocols(&self, repeat: usize, scale: f64, pid: &str) -> Result<Map<String, Value>> {
+        let (appends, mut out) = ((PROTOCOL_APPENDS * scale).ceil() as u64, Map::new());
+        for (name, shared_by) in [("marker", 1), ("head", 0), ("journal_4", 4), ("journal_32", 32)] {
+            let mut logs = Vec::new();
+            for number in 0..PROTOCOL_LOGS {
+                logs.push(
+                    self.record(&log_id(&format!("CP{repeat}X{shared_by}X{number}"))?, appends).await?.0,
+                );
+            }
+            let before = cpu_seconds(pid)?;
+            match shared_by {
+                0 => try_join_all(logs.into_iter().map(|log| self.replay(log))).await?,
+                _ => try_join_all(logs.chunks(shared_by).map(|logs| self.replay_in_journal(logs))).await?,
+            };
+            let rate = (PROTOCOL_LOGS * (appends + 1)) as f64 / (cpu_seconds(pid)? - before);
+            out.insert(format!("cql_{name}_per_cpu_s"), rate.into());
+        }
+        Ok(out)
+    }
+
     /// Returns the median times of the newest page of each log, in ms. The logs are read in turn.
     async fn pages(&self, logs: &[LogId; 2]) -> Result<[f64; 2]> {
         let range = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: true, limit: PAGE_ROWS };
@@ -231,11 +260,24 @@ fn resident_kib() -> Result<f64> {
     Ok(line.trim_end_matches("kB").trim().parse()?)
 }
 
-async fn run(host: Host, url: String, repeats: usize, scale: f64) -> Result<()> {
+/// Returns a process's user and system time, which Linux reports in hundredths of a second.
+fn cpu_seconds(pid: &str) -> Result<f64> {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    let fields: Vec<&str> = stat.rsplit_once(')').context("a process name")?.1.split_whitespace().collect();
+    Ok((fields[11].parse::<f64>()? + fields[12].parse::<f64>()?) / 100.0)
+}
+
+async fn run(host: Host, url: String, repeats: usize, scale: f64, pid: Option<String>) -> Result<()> {
     let config = Config { url, timeout_ms: 60_000, ..Config::default() };
     let driver = Database::connect(&host, &config).await?.open().await?;
     let store = CassandraStore::new(host.clone(), driver.clone(), config.limits());
     let bench = Bench { host, config, driver, store };
+    if let Some(pid) = pid {
+        for repeat in 0..repeats {
+            println!("{}", Value::Object(bench.protocols(repeat, scale, &pid).await?));
+        }
+        return Ok(());
+    }
     // The new channel is filled last, so that both pages are equally recent in the database.
     let logs = [log_id("CLONG")?, log_id("CNEW")?];
     let batches = (LONG_MESSAGES * scale / BATCH_ROWS as f64).ceil() as u64;
@@ -263,8 +305,8 @@ async fn run(host: Host, url: String, repeats: usize, scale: f64) -> Result<()> 
 
 fn main() -> Result<()> {
     let mut words = std::env::args().skip(1);
-    let mut next = || words.next().context("usage: URL REPEATS SCALE");
+    let mut next = || words.next().context("usage: URL REPEATS SCALE [DATABASE_PID]");
     let (url, repeats, scale) = (next()?, next()?.parse()?, next()?.parse()?);
     let machine = Machine::start(Threads::default())?;
-    machine.block_on(Box::pin(run(machine.host(), url, repeats, scale)))
+    machine.block_on(Box::pin(run(machine.host(), url, repeats, scale, words.next())))
 }

@@ -166,7 +166,10 @@ impl Overload {
         if backlog.0.fetch_add(1, Relaxed) == 0 {
             self.0.measured.workspaces.fetch_add(1, Relaxed);
         }
-        Box::new(TrackedReply { reply, entry: Some(BacklogEntry { overload: self.clone(), backlog, since: now }) })
+        Box::new(TrackedReply {
+            reply,
+            entry: Some(BacklogEntry { overload: self.clone(), backlog, since: now }),
+        })
     }
 
     fn record_answer(&self, delay: Duration) {

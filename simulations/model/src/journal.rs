@@ -117,7 +117,8 @@ impl State {
                     return Next::Nothing;
                 }
                 redo.iter().flatten().for_each(|event| process.tails[event.slot] = event.seq);
-                self.acknowledged.extend(redo.into_iter().flatten().filter(|_| rules == Rules::AckBeforeRows));
+                self.acknowledged
+                    .extend(redo.into_iter().flatten().filter(|_| rules == Rules::AckBeforeRows));
                 Next::WriteRows(redo)
             }
             Next::WriteRows(mut redo) => {
@@ -158,7 +159,8 @@ impl State {
             (epochs[slot] > revoked).then_some(Event { slot, seq: tails[slot] + 1, batch: self.batches })
         };
         let batches = BTreeSet::from([[event(0), None], [None, event(1)], [event(0), event(1)]]);
-        let batches = batches.into_iter().filter(|redo| self.batches < BATCHES_MAX && *redo != Redo::default());
+        let batches =
+            batches.into_iter().filter(|redo| self.batches < BATCHES_MAX && *redo != Redo::default());
         let claims = self.claims.iter().filter(|claim| self.takeovers < TAKEOVERS_MAX && claim.owner != at);
         let first = if rules == Rules::ClaimBeforeRevoke { Next::Claim } else { Next::Revoke };
         batches.map(Next::Swap).chain(claims.copied().map(first)).collect()

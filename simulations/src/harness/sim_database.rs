@@ -16,6 +16,7 @@ use cells_store_cassandra::{CassandraStore, Limits};
 use cluster::host::{Entropy, Host};
 use parking_lot::Mutex;
 use registers::Registers;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tables::Tables;
@@ -72,6 +73,7 @@ struct State {
     tables: Tables,
     registers: Registers,
     condition: Condition,
+    sent: BTreeMap<&'static str, u64>,
 }
 
 /// One keyspace. Clones share their state.
@@ -98,6 +100,11 @@ impl SimDatabase {
     pub fn set_condition(&self, condition: Condition) {
         self.world.narrate(|| format!("the database is {condition:?}"));
         self.state.lock().condition = condition;
+    }
+
+    /// Returns the number of statements of each kind since the last call.
+    pub fn take_sent(&self) -> BTreeMap<&'static str, u64> {
+        std::mem::take(&mut self.state.lock().sent)
     }
 
     /// Returns the bytes of all rows and redo records, as lossy text.
@@ -153,6 +160,7 @@ impl Connection {
         if !database.world.is_running(client) {
             return Box::pin(std::future::pending());
         }
+        *database.state.lock().sent.entry(kind).or_default() += 1;
         let condition = database.state.lock().condition;
         let outcome = database.outcome(condition, kind);
         let arrival = match outcome {

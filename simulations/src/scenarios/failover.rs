@@ -17,6 +17,7 @@ mod bridge;
 pub mod cassandra;
 mod cassandra_reader;
 mod cassandra_rivals;
+mod cassandra_writes;
 pub mod cell_traffic;
 pub mod console;
 mod consumer_services;

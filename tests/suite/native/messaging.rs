@@ -224,7 +224,8 @@ async fn each_mark_of_a_rapid_run_is_validated_and_gets_its_own_event() -> Resul
     for (number, ack) in acks.into_iter().enumerate().filter(|(number, _)| *number != 7) {
         let seq = ack?.seq;
         step("the event", ada.applied(&own_log, seq)).await??;
-        let body = ada.events(&own_log).into_iter().find(|event| event.seq == seq).and_then(|event| event.body);
+        let body =
+            ada.events(&own_log).into_iter().find(|event| event.seq == seq).and_then(|event| event.body);
         assert!(matches!(body, Some(Body::Marked(marked)) if marked.target_us == marks[number].0));
         let again = mark(number).await?;
         assert_eq!((again.seq, again.retried), (seq, true));

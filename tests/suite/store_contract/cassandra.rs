@@ -6,7 +6,8 @@ mod writes;
 use super::differential;
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
-    Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
+    Batch, Change, Get, ReadMode, Register, Row, Select, StatementError, StatementFuture, Statements, Swap,
+    Versioned,
 };
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use std::sync::atomic::{AtomicU32, Ordering::Relaxed};

@@ -114,6 +114,17 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
     for name in ["deleted", "tails_checked", "snapshots_checked", "rivals.unknown", "rivals.not_applied"] {
         assert!(total(&format!("cassandra.{name}")) > 0, "no {name} in {runs:?}");
     }
+    let count = |name: &str| total(&format!("cassandra.{name}"));
+    let sent = |phase: &str| -> u64 {
+        ["swap", "write", "get", "select"].iter().map(|kind| count(&format!("{phase}.{kind}"))).sum()
+    };
+    // A swap, the rows, and a watermark, which few posts share at this rate.
+    assert!(
+        2 * sent("posting") < 2 * sent("idle") + 7 * count("counted_posts"),
+        "statements per post: {runs:?}"
+    );
+    assert!(2 * count("marking.swap") < count("counted_marks"), "appends per read mark: {runs:?}");
+    assert!(count("feed_checked") > 0, "{runs:?}");
     assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
 }
 

@@ -59,7 +59,9 @@ impl ChannelState {
         let Some(Body::Marked(mark)) = &staged.event.body else { return self.release_marks() };
         let run = hot.marks.get_or_insert_default();
         let acquire = || self.args.router.overload().try_hold();
-        let Some(permit) = run.admits(mark, staged.at).then(acquire).flatten() else { return self.release_marks() };
+        let Some(permit) = run.admits(mark, staged.at).then(acquire).flatten() else {
+            return self.release_marks();
+        };
         run.held.push(permit);
         staged.reply.expect_delay();
         if run.first.is_none() {
@@ -83,7 +85,10 @@ impl ChannelState {
         run.held.clear();
         run.at = self.args.pilot.host.monotonic();
         // The wait is not part of the time to persist.
-        hot.log.pending_mut().filter(|staged| staged.event.seq >= first).for_each(|staged| staged.at = run.at);
+        hot.log
+            .pending_mut()
+            .filter(|staged| staged.event.seq >= first)
+            .for_each(|staged| staged.at = run.at);
     }
 
     /// Appends the held marks if their time is up.

@@ -99,7 +99,8 @@ impl SlotActivity {
             writes.put(hours_of(slot), keys::number(hour), minute, &Progress { position: hour, bucket: 0 });
         }
         if self.listed.is_empty() {
-            let (key, newest) = (keys::number(slot.number().into()), Progress { position: minute, bucket: 0 });
+            let (key, newest) =
+                (keys::number(slot.number().into()), Progress { position: minute, bucket: 0 });
             writes.put(of_partition(claims::partition(slot)), key, minute, &newest);
         }
         overflows
@@ -113,14 +114,17 @@ impl CassandraStore {
         let is_known = self.0.slots.lock().get(&slot).is_some_and(|known| known.epoch == epoch);
         let mut stored = None::<Progress>;
         if !is_known {
-            stored = self.record(of_partition(claims::partition(slot)), keys::number(slot.number().into())).await?;
+            stored = self
+                .record(of_partition(claims::partition(slot)), keys::number(slot.number().into()))
+                .await?;
         }
         let (mut writes, mut last) = (Writes::default(), None);
         let previous = {
             let mut slots = self.0.slots.lock();
             let known = slots.entry(slot).or_default();
             let previous = known.minute.max(stored.map_or(0, |stored| stored.position));
-            let minutes: BTreeSet<u64> = fence::minutes(append).into_iter().map(|at| at.max(previous)).collect();
+            let minutes: BTreeSet<u64> =
+                fence::minutes(append).into_iter().map(|at| at.max(previous)).collect();
             for minute in minutes {
                 if (known.epoch, known.minute) != (epoch, minute) {
                     *known = SlotActivity { epoch, minute, ..SlotActivity::default() };
@@ -140,15 +144,20 @@ impl CassandraStore {
         }
         // The slot's number spreads the deletions over the day.
         let period = |minute: u64| (minute + u64::from(slot.number())) / PRUNE_MINUTES;
-        if previous > 0 && period(minute) != period(previous) {
-            Box::pin(self.prune_active(slot, minute.saturating_sub(ACTIVE_MINUTES_MAX))).await?;
+        if previous > 0
+            && period(minute) != period(previous)
+            && let Err(error) =
+                Box::pin(self.prune_active(slot, minute.saturating_sub(ACTIVE_MINUTES_MAX))).await
+        {
+            tracing::warn!(%slot, %error, "failed to delete expired rows of active logs; will retry in a day");
         }
         Ok(())
     }
 
     /// Deletes a slot's rows before a minute. The next call completes one that failed.
     async fn prune_active(&self, slot: Slot, oldest: u64) -> Result<(), StoreError> {
-        let delete_before = |number| Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(number) };
+        let delete_before =
+            |number| Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(number) };
         let oldest_hour = oldest / HOUR_MINUTES;
         let expired = Select { before: keys::number(oldest_hour), ..hours_of(slot).all(FIRST_PAGE_ROWS) };
         let (mut rows, mut index) = (Writes::default(), Writes::default());
@@ -172,7 +181,8 @@ impl CassandraStore {
     ) -> StoreFuture<Vec<LogId>> {
         let store = self.clone();
         Box::pin(async move {
-            let (mut minutes, mut logs, mut overflows) = (BTreeSet::new(), BTreeSet::new(), Overflows::default());
+            let (mut minutes, mut logs, mut overflows) =
+                (BTreeSet::new(), BTreeSet::new(), Overflows::default());
             let visit = |partition: &Partition, row: &Row| {
                 let (minute, log) = parse(partition, row)?;
                 minutes.insert(minute);
@@ -197,7 +207,13 @@ impl CassandraStore {
     }
 
     /// Returns a slot's first `count` rows from the minute `first` whose keys are at least `from`.
-    fn changes_of(&self, slot: Slot, first: u64, from: Vec<u8>, count: usize) -> StoreFuture<Vec<(ChangeKey, LogId)>> {
+    fn changes_of(
+        &self,
+        slot: Slot,
+        first: u64,
+        from: Vec<u8>,
+        count: usize,
+    ) -> StoreFuture<Vec<(ChangeKey, LogId)>> {
         let store = self.clone();
         Box::pin(async move {
             let (mut rows, mut overflows) = (BTreeMap::new(), Overflows::default());
@@ -270,7 +286,10 @@ impl CassandraStore {
         })
     }
 
-    pub(super) async fn newest_minutes(&self, slots: &BTreeSet<Slot>) -> Result<BTreeMap<Slot, u64>, StoreError> {
+    pub(super) async fn newest_minutes(
+        &self,
+        slots: &BTreeSet<Slot>,
+    ) -> Result<BTreeMap<Slot, u64>, StoreError> {
         let partitions: BTreeSet<u16> = slots.iter().map(|slot| claims::partition(*slot)).collect();
         let reads: Vec<_> = partitions.into_iter().map(|partition| self.used_slots(partition)).collect();
         Ok(all(reads).await?.into_iter().flatten().filter(|(slot, _)| slots.contains(slot)).collect())

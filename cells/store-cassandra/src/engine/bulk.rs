@@ -123,8 +123,12 @@ impl CassandraStore {
                 self.write(Writes::progress(log, name, first)).await?;
             }
         }
-        let head =
-            LogHead { head: last.head.clone(), bucket: buckets.len() as u32 - 1, first_us: last.first_us, ..LogHead::default() };
+        let head = LogHead {
+            head: last.head.clone(),
+            bucket: buckets.len() as u32 - 1,
+            first_us: last.first_us,
+            ..LogHead::default()
+        };
         // An earlier attempt may have written the head. The comparison after the copy detects any other.
         self.swap_in(Register::Head, &keys::log_name(log), (None, head.head.tail), &head).await?;
         self.write(Writes::progress(log, APPLIED, Progress { position: head.head.tail, bucket: head.bucket }))

@@ -90,7 +90,8 @@ impl CassandraStore {
         let mut events = applied;
         // A writer that continued from an outdated head would overwrite events.
         if mode == ReadMode::Serial && head.is_some() {
-            let next = self.record::<LogRow>(keys::of_log(Table::Log, log, bucket_of(tail + 1)), keys::number(tail + 1));
+            let next = self
+                .record::<LogRow>(keys::of_log(Table::Log, log, bucket_of(tail + 1)), keys::number(tail + 1));
             events = events.max(tail + u64::from(next.await?.is_some()));
         }
         if events <= tail {

@@ -1,7 +1,7 @@
 //! Tells readers which appends are complete, with one row per process instead of one write per append.
 //!
 //! A process numbers its appends within a *series* that has a random id, and stores both in the head. The series'
-//! *watermark* says which numbers are complete. Every watermark stays true for ever, so one that is late, lost or cached
+//! *watermark* says which numbers are complete. A watermark stays true for ever, so one that is late, lost or cached
 //! only makes a reader repeat an append's writes.
 
 use super::records::{LogHead, Watermark};
@@ -96,7 +96,8 @@ impl CassandraStore {
                     return;
                 }
                 published = series.completed();
-                let row = Watermark { last: series.last, incomplete: series.incomplete.iter().copied().collect() };
+                let row =
+                    Watermark { last: series.last, incomplete: series.incomplete.iter().copied().collect() };
                 writes.put(of_series(series.id), keys::text(APPLIED), published, &row);
             }
             // The next watermark makes up for one that is lost.

@@ -10,7 +10,7 @@
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
 use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, retry_until_acked, subscriber};
-use super::{cassandra_reader as reader, cassandra_rivals as rivals};
+use super::{cassandra_reader as reader, cassandra_rivals as rivals, cassandra_writes as writes};
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
@@ -67,6 +67,7 @@ pub(super) struct History {
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Box::pin(rivals::run(&world)).await?;
+    Box::pin(writes::check_feed(&world)).await?;
     let database = SimDatabase::new(&world, "database");
     let fixture = Arc::new(FailoverCluster::on_database(&world, NODES_MIN, database.clone()));
     let machine = world.machine("people", Hardware::default());
@@ -77,6 +78,7 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         clients.spawn("boots", async move { fixture.keep_up(number).await });
     }
     let logs = fixture.populate(USERS).await[..CHANNELS].to_vec();
+    Box::pin(writes::count_statements(&fixture, &database)).await;
     database.set_condition(Condition::Faulty);
     let (history, delivered) = (Arc::new(Mutex::new(History::default())), SharedHistory::default());
     for person in 0..USERS {
@@ -87,12 +89,19 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
         let (store, history) = (database.engine(&clients, machine), history.clone());
         clients.spawn("reads", reader::run(world.clone(), store, history, log.clone()));
     }
+    let (cluster, store, shared) = (fixture.clone(), database.engine(&clients, machine), history.clone());
+    clients.spawn("marks", async move {
+        match writes::check_marks(&cluster, &store, &shared).await {
+            Ok(()) => shared.lock().writers_done += 1,
+            Err(violation) => cluster.world.violate(violation),
+        }
+    });
     let (cluster, received) = (fixture.clone(), delivered.clone());
     clients.spawn("listens", async move { subscriber::run(&cluster, &received, 0).await });
     inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS)).await;
     database.set_condition(Condition::Healthy);
     history.lock().is_over = true;
-    wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS).await?;
+    wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS + 1).await?;
     world.sleep(LATE_MAX).await;
     let store = database.engine(&clients, machine);
     for log in &logs {

@@ -33,7 +33,9 @@ fn an_append_is_two_statements_and_one_watermark_covers_all_complete_ones() {
         }
         assert_eq!(connection.observed().sent, ["swap", "write"].repeat(9));
         drop(delay);
-        until("the second watermark", || Ok(connection.observed().watermarks == 2)).await.expect("it is stored");
+        until("the second watermark", || Ok(connection.observed().watermarks == 2))
+            .await
+            .expect("it is stored");
 
         let reader = other.engine();
         for log in &logs {
@@ -61,7 +63,8 @@ fn a_log_with_an_outdated_head_is_not_activated() {
 
 async fn active_rows(connection: &Connection, scope: &str) -> usize {
     let partition = Partition { table: Table::Active, scope: scope.into(), part: 7 };
-    let all = Select { partition, from: KEY_MIN.into(), before: KEY_END.into(), descending: false, limit: 999 };
+    let all =
+        Select { partition, from: KEY_MIN.into(), before: KEY_END.into(), descending: false, limit: 999 };
     connection.select(all).await.expect("rows").len()
 }
 
