@@ -13,9 +13,10 @@ pub use actors_store::audit_log::log_id;
 
 use crate::command::{Command, Definition, Effect, Right, define};
 use crate::{AdminError, arguments};
-use actors_audit::appender::{Appender, Write};
+use actors_audit::appender::{Appender, InUse, Write};
+use actors_audit::shards;
 use actors_context::Context;
-use actors_store::{LogId, MessageRange, Store, StoreError};
+use actors_store::{LogId, Store, StoreError, StoreFuture, audit_log};
 use cluster::host::Host;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
@@ -32,6 +33,8 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<List>(), define::
 pub struct AuditLog {
     host: Host,
     appender: Arc<Appender>,
+    /// The access to the shards. A workspace's own log has none.
+    shards: Option<(Arc<dyn Store>, InUse)>,
 }
 
 /// A stored entry whose outcome is still unknown.
@@ -39,32 +42,56 @@ pub struct AuditLog {
 pub struct OpenEntry {
     action: Action,
     at_us: Micros,
+    shard: Option<LogId>,
     row: MessageRow,
 }
 
 impl AuditLog {
     /// Creates a writer. Does not access the store.
     pub fn new(host: Host, store: Arc<dyn Store>) -> Self {
-        Self { appender: Appender::new(host.clone(), store, log_id()), host }
+        let appender = Appender::new(host.clone(), store.clone(), log_id());
+        Self { host, appender, shards: Some((store, InUse::default())) }
+    }
+
+    /// Writes to a shard or an index, or else to the main log.
+    fn write(&self, log: Option<LogId>, write: Write) -> StoreFuture<MessageRow> {
+        let appender = match self.shards.as_ref().zip(log) {
+            Some(((store, in_use), log)) => in_use.get(&self.host, store, log),
+            None => self.appender.clone(),
+        };
+        Box::pin(async move { appender.write(write).await })
+    }
+
+    /// Stores a new entry, and returns its shard and row.
+    async fn add(&self, entry: Value) -> Result<(Option<LogId>, MessageRow), StoreError> {
+        let shard = shards::shard_of(&entry).filter(|_| self.shards.is_some());
+        let row = self.write(shard.clone(), Write::new(entry.to_string())).await?;
+        if let Some(shard) = &shard {
+            let index = audit_log::index_of(entry["node"].as_str().unwrap_or_default());
+            self.write(Some(index), shards::position(shard, &row)).await?;
+        }
+        Ok((shard, row))
     }
 
     /// Records an action that is about to run.
     pub async fn begin(&self, action: Action) -> Result<OpenEntry, StoreError> {
         let at_us = self.host.now_us();
-        let text = action.entry(at_us, &Outcome::Unknown, &Value::Null).to_string();
-        let row = self.appender.write(Write::new(text)).await?;
-        Ok(OpenEntry { action, at_us, row })
+        let (shard, row) = self.add(action.entry(at_us, &Outcome::Unknown, &Value::Null)).await?;
+        Ok(OpenEntry { action, at_us, shard, row })
     }
 
     /// Adds the outcome to an entry. Of `result`, only the id of the affected object is stored.
     pub async fn finish(&self, entry: OpenEntry, outcome: Outcome, result: &Value) -> Result<(), StoreError> {
-        let text = entry.action.entry(entry.at_us, &outcome, result).to_string();
-        self.appender.write(Write::edit(entry.row, text)).await.map(drop)
+        let finished = entry.action.entry(entry.at_us, &outcome, result);
+        if let Some(created) = shards::created_shard(&finished).filter(|_| self.shards.is_some()) {
+            self.write(Some(created), Write::new(finished.to_string())).await?;
+        }
+        self.write(entry.shard, Write::edit(entry.row, finished.to_string())).await.map(drop)
     }
 
     /// Records an action that has already ended.
     pub async fn record(&self, action: Action, outcome: Outcome) -> Result<(), StoreError> {
-        self.record_copied(action.entry(self.host.now_us(), &outcome, &Value::Null).to_string()).await
+        self.add(action.entry(self.host.now_us(), &outcome, &Value::Null)).await.map(drop)
     }
 
     /// Stores a finished entry as it is, such as one from another store's audit log.
@@ -75,23 +102,23 @@ impl AuditLog {
 
 /// Returns up to `limit` entries, newest first. If older ones exist, `next` is the `before` of the next page.
 pub async fn page(store: &dyn Store, before: Option<Micros>, limit: usize) -> Result<Value, StoreError> {
-    page_of(store, &log_id(), before, limit).await
+    page_of(store, &operators_logs(), before, limit).await
+}
+
+fn operators_logs() -> Vec<LogId> {
+audit_log::indexes().chain([log_id()]).collect()
 }
 
 async fn page_of(
     store: &dyn Store,
-    log: &LogId,
+    logs: &[LogId],
     before: Option<Micros>,
     limit: usize,
 ) -> Result<Value, StoreError> {
-    let to_us = before.map_or(Micros::MAX, |before| before.saturating_sub(1));
-    let range = MessageRange { from_us: 0, to_us, newest_first: true, limit: limit + 1 };
-    let rows = store.messages(log, range).await?;
-    let (shown, older) = rows.split_at(rows.len().min(limit));
-    let mut page =
-        json!({ "entries": shown.iter().map(actors_audit::entry).collect::<Result<Vec<_>, _>>()? });
-    if let Some(last) = shown.last().filter(|_| !older.is_empty()) {
-        page["next"] = last.us.to_string().into();
+    let (entries, next) = Box::pin(shards::page(store, logs, before, limit)).await?;
+    let mut page = json!({ "entries": entries });
+    if let Some(next) = next {
+        page["next"] = next.to_string().into();
     }
     Ok(page)
 }
@@ -117,18 +144,18 @@ impl Command for List {
     type Output = Value;
 
     async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        self.read(context, &log_id()).await
+        self.read(context, &operators_logs()).await
     }
 }
 
 impl List {
-    async fn read(self, context: &Context, log: &LogId) -> Result<Value, AdminError> {
+    async fn read(self, context: &Context, logs: &[LogId]) -> Result<Value, AdminError> {
         let limit = self.limit.unwrap_or(PAGE_ENTRIES_MAX);
         if !(1..=PAGE_ENTRIES_MAX).contains(&limit) {
             return Err(AdminError::Usage(format!("limit must be between 1 and {PAGE_ENTRIES_MAX}")));
         }
         let invalid = |_| AdminError::Usage("before must be the `next` of the previous page".to_owned());
         let before = self.before.map(|cursor| cursor.parse().map_err(invalid)).transpose()?;
-        Ok(page_of(&*context.store, log, before, limit as usize).await?)
+        Ok(page_of(&*context.store, logs, before, limit as usize).await?)
     }
 }

@@ -90,9 +90,21 @@ impl Write {
     }
 }
 
-/// A node's appenders that are in use.
+/// The appenders that are in use, by log.
 #[derive(Clone, Default)]
-struct InUse(Arc<Mutex<BTreeMap<LogId, Weak<Appender>>>>);
+pub struct InUse(Arc<Mutex<BTreeMap<LogId, Weak<Appender>>>>);
+
+impl InUse {
+    /// Returns the appender of a log, and creates it if there is none.
+    pub fn get(&self, host: &Host, store: &Arc<dyn Store>, log: LogId) -> Arc<Appender> {
+        let mut in_use = self.0.lock();
+        in_use.retain(|_, appender| appender.strong_count() > 0);
+        let found = in_use.get(&log).and_then(Weak::upgrade);
+        let appender = found.unwrap_or_else(|| Appender::new(host.clone(), store.clone(), log.clone()));
+        in_use.insert(log, Arc::downgrade(&appender));
+        appender
+    }
+}
 
 type Waiting = (Write, oneshot::Sender<Result<MessageRow, StoreError>>);
 
@@ -124,13 +136,7 @@ impl Appender {
             extensions.insert(first.clone());
             first
         });
-        let mut in_use = in_use.0.lock();
-        in_use.retain(|_, appender| appender.strong_count() > 0);
-        let found = in_use.get(&log).and_then(Weak::upgrade);
-        let appender =
-            found.unwrap_or_else(|| Self::new(context.host.clone(), context.store.clone(), log.clone()));
-        in_use.insert(log, Arc::downgrade(&appender));
-        appender
+        in_use.get(&context.host, &context.store, log)
     }
 
     /// Stores a write durably and returns the entry's row.

@@ -5,6 +5,7 @@
 
 pub mod appender;
 pub mod names;
+pub mod shards;
 
 pub use names::{forget_names, forget_workspace};
 

@@ -6,11 +6,12 @@
 use crate::appender::{Appender, Write};
 use crate::{entry, expire};
 use actors_context::{Context, workspaces};
-use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, audit_log};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, StoreError, audit_log};
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
 use serde_json::Value;
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 /// The arguments whose text is one of a few fixed words, or an amount.
@@ -92,22 +93,29 @@ impl Subject<'_> {
     }
 }
 
-/// Reads the next page of the operators' log, and moves the range past it.
-async fn next_page(
+/// Calls `visit` with each entry of these logs, oldest first in each.
+async fn read_all(
     context: &Context,
-    range: &mut MessageRange,
-) -> Result<Option<Vec<MessageRow>>, StoreError> {
-    let rows = context.store.messages(&audit_log::log_id(), *range).await?;
-    match rows.last() {
-        None => return Ok(None),
-        Some(last) if range.newest_first => range.to_us = last.us.saturating_sub(1),
-        Some(last) => range.from_us = last.us + 1,
+    logs: &[LogId],
+    mut visit: impl FnMut(&LogId, MessageRow, Value),
+) -> Result<(), StoreError> {
+    for log in logs {
+        let mut range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
+        loop {
+            let rows = context.store.messages(log, range).await?;
+            let Some(last) = rows.last() else { break };
+            range.from_us = last.us + 1;
+            for row in rows {
+                let entry = entry(&row)?;
+                visit(log, row, entry);
+            }
+        }
     }
-    Ok(Some(rows))
+    Ok(())
 }
 
 /// Removes the names from the operators' entries about the user, channel or workspace with this id. `names` are those
-/// of its names that the caller knows. It reads the whole log, can be repeated, and needs the `channels` role.
+/// of its names that the caller knows. It can be repeated, and needs the `channels` role.
 pub async fn forget_names(
     context: &Context,
     workspace: &WorkspaceId,
@@ -121,32 +129,30 @@ pub async fn forget_names(
         workspace_names.extend(names.iter().cloned());
     }
     let mut subject = Subject { workspace: workspace.as_str(), id, workspace_names, names };
-    let all = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
-    let mut range = all;
-    while let Some(rows) = next_page(context, &mut range).await? {
-        for row in &rows {
-            subject.learn(&entry(row)?);
+    let linking = [audit_log::log_id(), audit_log::about_workspace(workspace)];
+    read_all(context, &linking, |_, _, entry| subject.learn(&entry)).await?;
+    let by_name: BTreeSet<LogId> = subject.workspace_names.iter().map(|name| audit_log::about_name(name)).collect();
+    let logs: Vec<LogId> = by_name.into_iter().chain(linking.clone()).collect();
+    let mut rewrites = Vec::new();
+    read_all(context, &logs, |log, row, before| {
+        if !subject.is_named_by(&before) {
+            return;
         }
-    }
+        let mut after = before.clone();
+        after["workspace"] = workspace.as_str().into();
+        remove_names(&mut after);
+        if id == workspace.as_str() {
+            after["args"] = serde_json::Map::new().into();
+        }
+        if after != before {
+            rewrites.push((log.clone(), row, after.to_string()));
+        }
+    })
+    .await?;
     // The entry that links a name to the id is rewritten last, so that a repeated run still finds the others.
-    let mut range = MessageRange { newest_first: true, ..all };
-    let appender = Appender::shared(context, audit_log::log_id());
-    while let Some(rows) = next_page(context, &mut range).await? {
-        for row in rows {
-            let before = entry(&row)?;
-            if !subject.is_named_by(&before) {
-                continue;
-            }
-            let mut after = before.clone();
-            after["workspace"] = workspace.as_str().into();
-            remove_names(&mut after);
-            if id == workspace.as_str() {
-                after["args"] = serde_json::Map::new().into();
-            }
-            if after != before {
-                appender.write(Write::rewrite(row, after.to_string())).await?;
-            }
-        }
+    rewrites.sort_by_key(|(log, row, _)| (linking.contains(log), Reverse(row.us)));
+    for (log, row, text) in rewrites {
+        Appender::shared(context, log).write(Write::rewrite(row, text)).await?;
     }
     Ok(())
 }

@@ -2,12 +2,16 @@
 
 use crate::{Append, LogId, ViewWrite};
 use proto::id::{ConversationId, ID_BYTES_MAX, WorkspaceId};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The workspace part of the log's id. No workspace has this id, because generated ids are longer.
 pub const WORKSPACE: &str = "TAUDIT";
 const CONVERSATION: &str = "CAUDIT";
+/// Number of logs that index the operators' entries about workspaces.
+const INDEX_SHARDS: u64 = 16;
 
-/// Returns the id of the operators' log. No workspace lists it, so code that copies a whole store must name it.
+/// Returns the id of the operators' main log, which has the entries that name no workspace and those of earlier
+/// releases. No workspace lists it, so code that copies a whole store must name it.
 pub fn log_id() -> LogId {
     named(CONVERSATION)
 }
@@ -15,6 +19,30 @@ pub fn log_id() -> LogId {
 /// Returns the id of a workspace's audit log.
 pub fn of_workspace(workspace: &WorkspaceId) -> LogId {
     named(&format!("C{:.*}", ID_BYTES_MAX - 1, workspace.as_str()))
+}
+
+/// Returns the log of the operators' entries about a workspace.
+pub fn about_workspace(workspace: &WorkspaceId) -> LogId {
+    named(&format!("G{:.*}", ID_BYTES_MAX - 1, workspace.as_str()))
+}
+
+/// Returns the log of the operators' entries that have only a workspace's name. The hash is too short to identify it.
+pub fn about_name(name: &str) -> LogId {
+    named(&format!("CNAME{:04X}", xxh3_64(name.as_bytes()) as u16))
+}
+
+/// Returns the index to which a node adds its entries about workspaces.
+pub fn index_of(node: &str) -> LogId {
+    index(xxh3_64(node.as_bytes()) % INDEX_SHARDS)
+}
+
+/// Returns all indexes.
+pub fn indexes() -> impl Iterator<Item = LogId> {
+    (0..INDEX_SHARDS).map(index)
+}
+
+fn index(shard: u64) -> LogId {
+    named(&format!("CINDEX{shard:X}"))
 }
 
 /// Returns the id of the log that lists the operators' revoked certificates.

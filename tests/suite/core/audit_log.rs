@@ -6,7 +6,7 @@ use actors_store::{Append, Appended, BUCKET_ROWS, Store, StoreError};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use serde_json::{Value, json};
-use simulations::world::hooked_store::StoreHook;
+use simulations::world::hooked_store::{ReadCounter, StoreHook};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -82,5 +82,34 @@ fn an_interrupted_action_is_listed_with_an_unknown_outcome() {
         let outcomes: Vec<_> =
             entries(&*rig.store).await.iter().map(|entry| entry["outcome"].clone()).collect();
         assert_eq!(outcomes, ["done", "unknown"]);
+    });
+}
+
+#[test]
+fn a_deletion_finds_a_former_name_without_reading_other_workspaces_entries() {
+    let reads = ReadCounter::default();
+    Rig::run_with_hook(Rig::config(), &reads, async |rig| {
+        let log = AuditLog::new(rig.context.host.clone(), rig.store.clone());
+        let of = |verb: &str, args: Value| Action::new(Caller::system("test"), "n1", verb, &args);
+        let created = log.begin(of("workspace.create", json!({ "name": "former" }))).await.unwrap();
+        log.finish(created, Outcome::Done, &json!({ "id": rig.workspace.as_str() })).await.unwrap();
+        let by_name = of("user.create", json!({ "workspace": "former", "name": "formerly" }));
+        for action in [by_name.clone().in_workspace(rig.workspace.clone()), by_name] {
+            log.record(action, Outcome::Done).await.unwrap();
+        }
+        let forget = async || {
+            reads.take();
+            Box::pin(actors_audit::forget_workspace(&rig.context, &rig.workspace)).await.unwrap();
+            reads.take()["messages"]
+        };
+        forget().await;
+        let left = entries(&*rig.store).await;
+        assert!(left.len() == 3 && !json!(left).to_string().contains("former"), "{left:?}");
+
+        let (alone, (other, _)) = (forget().await, rig.user_of_other_workspace().await);
+        for number in 0..=actors_store::READ_ROWS_MAX as u64 {
+            log.record(action(number).in_workspace(other.clone()), Outcome::Done).await.unwrap();
+        }
+        assert_eq!(forget().await, alone);
     });
 }
