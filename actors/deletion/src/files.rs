@@ -87,10 +87,10 @@ impl Task<'_> {
         let Self { context, workspace, subject, .. } = *self;
         actors_files::archives::forget(context, workspace).await?;
         let Some(store) = context.files.store() else { return Ok(()) };
-        let uploads = store.blobs.list(UPLOADS_FOLDER).await?;
+        let uploads = store.blobs.list_prefixed(UPLOADS_FOLDER, &format!("{workspace}-")).await?;
         for name in &uploads {
             let file = BlobNames::parse(name.split(['.', '#']).next().unwrap_or_default());
-            let Some((_, id)) = file.filter(|(of, _)| of == workspace) else { continue };
+            let Some((_, id)) = file else { continue };
             let is_wanted = match subject {
                 Subject::Channel(_) => uploads.contains(&format!("{workspace}-{id}.leaving")),
                 Subject::User { user, .. } => id.owner().as_ref() == Some(user),
@@ -106,10 +106,8 @@ impl Task<'_> {
             Subject::User { user, .. } => format!("{workspace}-{user}-"),
             Subject::Workspace => format!("{workspace}-"),
         };
-        for name in store.blobs.list(FILES_FOLDER).await? {
-            if name.starts_with(&prefix) {
+        for name in store.blobs.list_prefixed(FILES_FOLDER, &prefix).await? {
                 store.blobs.remove(&format!("{FILES_FOLDER}/{name}")).await?;
-            }
         }
         Ok(())
     }

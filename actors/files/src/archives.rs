@@ -310,10 +310,9 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<(), Failure> 
 }
 
 async fn remove_unused_blobs(context: &Context, store: &FileStore, prefix: &str) -> Result<(), Failure> {
-    for name in store.blobs.list(FOLDER).await? {
+    for name in store.blobs.list_prefixed(FOLDER, prefix).await? {
         // The remains of an unfinished write have a suffix.
-        if name.starts_with(prefix)
-            && let Some((workspace, id)) = BlobNames::parse(name.split('#').next().unwrap_or_default())
+        if let Some((workspace, id)) = BlobNames::parse(name.split('#').next().unwrap_or_default())
             && Job::find(context, &workspace, &id).await?.is_none()
         {
             store.blobs.remove(&format!("{FOLDER}/{name}")).await?;

@@ -139,7 +139,8 @@ pub async fn record(
         return Ok(());
     }
     let job = FileRecord { file: file.id.clone(), workspace: workspace.to_string(), ..FileRecord::default() };
-    match Rows::jobs().put(context, &job_key(workspace, &file.id), job, PutCondition::Either).await {
+    let key = job_key(workspace, &file.id);
+    match Rows::jobs(&key).put(context, &key, job, PutCondition::Either).await {
         Err(refusal) if file.scan() == FileScan::Pending => return Err(refusal.into()),
         Err(error) => {
             tracing::warn!(file = file.id, %error, "cannot record a file's job; a crash would lose it")
@@ -162,7 +163,7 @@ pub async fn start(
     file: &File,
 ) -> Result<(), Failure> {
     if has_work(store.options(), file) {
-        submit(context, store, (workspace.clone(), id.clone()), true);
+        submit(context, store, (workspace.clone(), id.clone()), Origin::Upload);
     }
     Box::pin(content::discard_duplicate(context, store, workspace, id, file)).await?;
     let names = BlobNames::new(workspace, id);
@@ -172,8 +173,18 @@ pub async fn start(
     Ok(())
 }
 
-/// Runs a job in the background, unless it is running. `is_shared` says that all of the file's messages are posted.
-fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), is_shared: bool) {
+/// Where a node has learnt of a job.
+#[derive(Clone, Copy, PartialEq)]
+enum Origin {
+    /// From the completed upload, so all of the file's messages are posted.
+    Upload,
+    Shard,
+    UnshardedLog,
+}
+
+/// Runs a job in the background, unless it is running.
+fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), origin: Origin) {
+let (is_shared, is_unsharded) = (origin == Origin::Upload, origin == Origin::UnshardedLog);
     {
         let mut jobs = Pipeline::of(store).jobs();
         if let Some(is_newly_shared) = jobs.running.get_mut(&file) {
@@ -188,7 +199,7 @@ fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), is_
     }
     metrics::gauge!("waggle_file_jobs").increment(1.0);
     let (host, context, (workspace, id)) = (&context.host, Context { once: None, ..context.clone() }, file);
-    let job = Job { context, store: store.clone(), workspace, id, is_shared, is_slow: false };
+    let job = Job { context, store: store.clone(), workspace, id, is_shared, is_unsharded, is_slow: false };
     host.spawn("file job", run(job));
 }
 
@@ -254,7 +265,15 @@ impl Work for Recovery {
 }
 
 async fn recover(context: &Context, store: &FileStore, age_min: Duration) -> Result<(), StoreError> {
-    let (rows, mut after) = (Rows::jobs(), String::new());
+    for digit in 0..16 {
+        let rows = Rows::jobs(&format!("{digit:x}"));
+        recover_from(context, store, (rows, Origin::Shard), age_min).await?;
+    }
+    recover_from(context, store, (Rows::unsharded_jobs(), Origin::UnshardedLog), age_min).await
+}
+
+async fn recover_from(context: &Context, store: &FileStore, (rows, origin): (Rows, Origin), age_min: Duration) -> Result<(), StoreError> {
+    let mut after = String::new();
     loop {
         let page = rows.list(&*context.store, &after, READ_ROWS_MAX).await?;
         if page.is_empty() {
@@ -266,7 +285,7 @@ async fn recover(context: &Context, store: &FileStore, age_min: Duration) -> Res
                 && let (Ok(workspace), Ok(id)) =
                     (WorkspaceId::parse(&job.workspace), FileId::parse(&job.file))
             {
-                submit(context, store, (workspace, id), false);
+                submit(context, store, (workspace, id), origin);
             }
         }
     }

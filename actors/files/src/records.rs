@@ -75,9 +75,21 @@ impl Table {
 }
 
 impl Rows {
-    /// Returns the unfinished jobs of all workspaces. They share one log, so that one read finds them.
-    pub(super) fn jobs() -> Self {
+    /// Returns the unfinished jobs whose key starts with the same digit. Each shard has a workspace id of its own, so
+    /// that the shards are placed independently.
+    pub(super) fn jobs(key: &str) -> Self {
+        let shard = WorkspaceId::parse(&format!("TFILES{}", key[..1].to_uppercase()));
+        Self { log: log(&shard.expect("a key is hexadecimal"), "JOBS"), prefix: "job:".to_owned() }
+    }
+
+    /// Returns the unfinished jobs that nodes of earlier releases have recorded.
+    pub(super) fn unsharded_jobs() -> Self {
         Self { log: shared_log("JOBS"), prefix: "job:".to_owned() }
+    }
+
+    /// Returns the claims of the gateways that have swept lately.
+    pub(super) fn sweeps() -> Self {
+        Self { log: shared_log("SWEEPS"), prefix: "sweep:".to_owned() }
     }
 
     /// Returns the exports and imports of one workspace, or of all.

@@ -3,13 +3,19 @@
 use super::blobs::BlobError;
 use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content};
 use actors_context::Context;
+use super::records::Rows;
+use actors_model::item_table::PutCondition;
 use actors_store::StoreError;
+use proto::refusal::Refusal;
+use proto::v1::FileRecord;
 use cluster::jobs::{Job, JobError, Next, Work};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// An upload is swept after this multiple of the upload timeout, so that it cannot be completed during the sweep.
 pub(super) const AGE_FACTOR: u64 = 2;
+/// Maximum delay of a gateway's first sweep in a cluster, whose slots may have no owners yet.
+const FIRST_DELAY_MAX: Duration = Duration::from_secs(600);
 
 /// The reason a sweep stopped early. The next sweep continues its work.
 #[derive(Debug, thiserror::Error)]
@@ -22,21 +28,53 @@ pub enum SweepError {
     Store(#[from] StoreError),
 }
 
-/// Sweeps at startup and then once per upload timeout.
+/// Sweeps once per upload timeout. In a cluster, the first gateway to claim an interval does that for all.
 pub(super) fn start(context: &Context, store: &FileStore) {
     let interval = Duration::from_millis(store.limits.upload_ms.max(1000));
-    Job::every("file sweep", interval).spawn(&context.host, Sweep(context.clone(), store.clone()));
+    let delay = if context.placement.is_clustered() { interval.min(FIRST_DELAY_MAX) } else { Duration::ZERO };
+    let sweep = Sweep { context: context.clone(), store: store.clone(), interval, is_unfinished: false };
+    Job::every("file sweep", interval).first_after(delay).spawn(&context.host, sweep);
 }
 
-struct Sweep(Context, FileStore);
+struct Sweep {
+    context: Context,
+    store: FileStore,
+    interval: Duration,
+    /// Whether this node's last sweep has failed. Its retry needs no new claim.
+    is_unfinished: bool,
+}
+
+impl Sweep {
+    /// Claims the current interval, and removes the earlier claims. Returns false if another gateway has it.
+    async fn claim(&self) -> Result<bool, Refusal> {
+        let (context, rows, now_us) = (&self.context, Rows::sweeps(), self.context.host.now_us());
+        let start = format!("{:020}", now_us - now_us % self.interval.as_micros() as u64);
+        if !rows.put(context, &start, FileRecord::default(), PutCondition::Absent).await? {
+            return Ok(false);
+        }
+        for (other, _) in rows.all(&*context.store).await? {
+            if other < start {
+                rows.remove(context, &other).await?;
+            }
+        }
+        Ok(true)
+    }
+}
 
 impl Work for Sweep {
     async fn run(&mut self) -> Result<Next, JobError> {
-        let files = sweep(&self.0, &self.1).await?;
+        // If the claim fails, the disk may be full. The sweep then makes room, and a second one does no harm.
+        let needs_claim = self.context.placement.is_clustered() && !self.is_unfinished;
+        if needs_claim && matches!(Box::pin(self.claim()).await, Ok(false)) {
+            return Ok(Next::AsScheduled);
+        }
+        self.is_unfinished = true;
+        let files = sweep(&self.context, &self.store).await?;
         if files > 0 {
             tracing::info!(files, "removed abandoned uploads");
         }
-        Box::pin(super::archives::sweep(&self.0, &self.1)).await?;
+        Box::pin(super::archives::sweep(&self.context, &self.store)).await?;
+        self.is_unfinished = false;
         Ok(Next::AsScheduled)
     }
 }

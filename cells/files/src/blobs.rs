@@ -208,10 +208,14 @@ impl BlobStore for FolderBlobs {
         })
     }
     fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        let path = self.root.join(folder);
+        self.list_prefixed(folder, "")
+    }
+    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+        let (path, prefix) = (self.root.join(folder), prefix.to_owned());
         self.blocking(move || {
             let name = |entry: fs::DirEntry| entry.file_name().to_string_lossy().into_owned();
-            fs::read_dir(path)?.map(|entry| entry.map(name)).collect()
+            let names = fs::read_dir(path)?.map(|entry| entry.map(name));
+names.filter(|name| !name.as_ref().is_ok_and(|name| !name.starts_with(&prefix))).collect()
         })
     }
 }

@@ -94,6 +94,12 @@ async fn a_cluster_shares_its_files_through_the_bucket() -> Result<()> {
 
     cluster.ok("files.delete", &installation.token, json!({ "file": file["id"] })).await?;
     assert_eq!(server.count("files", "xl.meta"), 0);
+
+    // Only a listing finds an unfinished upload.
+    installation.reserve(&cluster, "unfinished.bin", 1).await?;
+    assert_eq!(server.count("files", "xl.meta"), 1);
+    cluster.admin(&["workspace", "delete", "--workspace", "demo", "--confirm", "demo"]).await?;
+    until("the workspace's blobs are removed", || Ok(server.count("files", "xl.meta") == 0)).await?;
     assert_eq!(cluster.stop().await?, 0);
     Ok(())
 }

@@ -46,6 +46,11 @@ pub trait BlobStore: Send + Sync + 'static {
     fn remove(&self, name: &str) -> BlobFuture<()>;
     /// Lists the names in a folder, relative to it, including leftovers of unfinished writes.
     fn list(&self, folder: &str) -> BlobFuture<Vec<String>>;
+    /// Like [`Self::list`], for the names that start with `prefix`.
+    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+        let (all, prefix) = (self.list(folder), prefix.to_owned());
+        Box::pin(async move { Ok(all.await?.into_iter().filter(|name| name.starts_with(&prefix)).collect()) })
+    }
 }
 
 /// A streaming write. If dropped before it finishes, it leaves either nothing or an entry that [`BlobStore::list`]

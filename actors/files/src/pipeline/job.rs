@@ -26,6 +26,8 @@ pub(super) struct Job {
     pub(super) id: FileId,
     /// Whether the file is known to have been stored and shared. A recovered job may be ahead of its upload.
     pub(super) is_shared: bool,
+    /// Whether a node of an earlier release has recorded the job.
+    pub(super) is_unsharded: bool,
     /// Whether a scan has timed out.
     pub(super) is_slow: bool,
 }
@@ -54,7 +56,9 @@ impl Job {
         if self.read().await?.is_none() {
             content::release(&self.context, &self.store, &self.workspace, &self.id).await?;
         }
-        Rows::jobs().remove(&self.context, &super::job_key(&self.workspace, self.id.as_str())).await?;
+        let key = super::job_key(&self.workspace, self.id.as_str());
+        let rows = if self.is_unsharded { Rows::unsharded_jobs() } else { Rows::jobs(&key) };
+        rows.remove(&self.context, &key).await?;
         Ok(true)
     }
 

@@ -13,6 +13,7 @@ use cluster::breaker::ServiceBreaker;
 use cluster::host::Host;
 use diagnosis::blob_error;
 use futures::{FutureExt, StreamExt, TryStreamExt, future::ready, stream};
+use object_store::list::{PaginatedListOptions, PaginatedListStore};
 use object_store::{
     Error, GetOptions, ObjectStore, ObjectStoreExt, PutMode, path::Path as Name, prefix::PrefixStore,
 };
@@ -26,6 +27,8 @@ const CHECK_FOLDER: &str = "check";
 pub struct S3Blobs {
     host: Host,
     store: Arc<dyn ObjectStore>,
+    /// The whole bucket and the prefix of `store` in it. `store` can list only whole folders.
+    bucket: (Arc<dyn PaginatedListStore>, Name),
     /// The bucket and its service, for messages.
     location: String,
     breaker: ServiceBreaker,
@@ -41,7 +44,9 @@ impl S3Blobs {
             detail,
         })?;
         let breaker = ServiceBreaker::new(host.clone(), "s3");
-        Ok(Self { host, store: Arc::new(PrefixStore::new(bucket, prefix)), location, breaker })
+        let store = Arc::new(PrefixStore::new(bucket.clone(), prefix.clone()));
+ let bucket: Arc<dyn PaginatedListStore> = Arc::new(bucket);
+ Ok(Self { host, store, bucket: (bucket, prefix), location, breaker })
     }
 
     /// Passes the requests of one operation through the circuit breaker.
@@ -141,12 +146,23 @@ impl BlobStore for S3Blobs {
         })
     }
     fn list(&self, folder: &str) -> BlobFuture<Vec<String>> {
-        let (store, folder) = (self.store.clone(), Name::from(folder));
+        self.list_prefixed(folder, "")
+    }
+    fn list_prefixed(&self, folder: &str, prefix: &str) -> BlobFuture<Vec<String>> {
+        let (bucket, root) = self.bucket.clone();
+        let start = format!("{root}/{folder}/{prefix}").trim_start_matches('/').to_owned();
         self.guarded(async move {
-            let listed = store.list_with_delimiter(Some(&folder)).await.map_err(blob_error)?;
-            let names =
-                listed.objects.into_iter().map(|object| object.location).chain(listed.common_prefixes);
-            Ok(names.filter_map(|name| name.filename().map(str::to_owned)).collect())
+            let (mut names, mut page_token) = (Vec::new(), None);
+            loop {
+                let options = PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
+                let page = bucket.list_paginated(Some(start.as_str()), options).await.map_err(blob_error)?;
+                let found = page.result.objects.into_iter().map(|object| object.location).chain(page.result.common_prefixes);
+                names.extend(found.filter_map(|name| name.filename().map(str::to_owned)));
+                page_token = page.page_token.filter(|token| !token.is_empty());
+                if page_token.is_none() {
+                    return Ok(names);
+                }
+            }
         })
     }
 }

@@ -52,6 +52,8 @@ async fn contract(blobs: &dyn BlobStore) {
     let mut names = blobs.list("new").await.unwrap();
     names.sort();
     assert_eq!(names, ["a"]);
+    assert_eq!(blobs.list_prefixed("new", "a").await, Ok(names));
+    assert_eq!(blobs.list_prefixed("new", "b").await, Ok(Vec::new()));
     for name in ["kept/f", "new/a", "new/nothing"] {
         assert_eq!(blobs.remove(name).await, Ok(()));
     }
