@@ -188,7 +188,8 @@ pub(crate) async fn create_workspace(
     id: WorkspaceId,
 ) -> Result<WorkspaceId, AdminError> {
     let verb = Operation::CreateWorkspace { name: name.to_owned(), domain: domain(name) };
-    context.execute(Context::workspace(&id), LogCommand::system("", verb)).await?;
+    let create = context.execute(Context::workspace(&id), LogCommand::system("", verb));
+actors_retention::create_workspace(context, &id, Box::pin(create)).await?;
     Ok(id)
 }
 

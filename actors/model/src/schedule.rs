@@ -111,6 +111,11 @@ pub fn time_of(item: &ItemRow) -> Option<Micros> {
     Some(at_us.max(1))
 }
 
+/// Returns the due time of an item of the retention job, whose id is the time, a dash and any text.
+pub(crate) fn time_in_id(id: &str) -> Option<Micros> {
+    id.split_once('-')?.0.parse().ok()
+}
+
 /// Returns whether an app uses HTTP delivery rather than Socket Mode.
 pub fn uses_http(app: &App) -> bool {
     // Older builds stored only a single request URL.

@@ -89,7 +89,7 @@ impl UserLog {
                 }))
             }
             Operation::Ask(asked) => append(Body::Asked(asked.clone())),
-            verb if self.schedule.is_none() && due::needs_schedule(verb) => Decision::Need(MissingRow::Due),
+            verb if self.schedule.is_none() && self.needs_schedule(verb) => Decision::Need(MissingRow::Due),
             Operation::Ring => self.fire_timer(now),
             Operation::Settle { what } => self.settle(what),
             Operation::Keep {

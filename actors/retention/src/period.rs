@@ -3,6 +3,7 @@
 use actors_context::Context;
 use actors_store::StoreError;
 use proto::id::WorkspaceId;
+use proto::ts::Micros;
 use proto::v1::ItemKind;
 use proto::v1::item_row::What;
 use std::{fmt, str::FromStr};
@@ -70,6 +71,16 @@ impl Period {
             Self::Seconds(seconds) => Some(seconds),
         }
     }
+
+    pub(crate) fn micros(self, default_hours: u64) -> Option<Micros> {
+        self.seconds(default_hours).map(|seconds| seconds.saturating_mul(1_000_000))
+    }
+}
+
+/// Returns the time before which a workspace's data has expired, which is 0 if it is kept forever.
+pub(crate) async fn cutoff(context: &Context, workspace: &WorkspaceId) -> Result<Micros, StoreError> {
+    let period_us = Period::of(context, workspace).await?.micros(context.config.retention_hours);
+    Ok(period_us.map_or(0, |period_us| context.host.now_us().saturating_sub(period_us)))
 }
 
 impl FromStr for Period {

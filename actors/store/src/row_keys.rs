@@ -2,7 +2,7 @@
 
 use crate::{BUCKET_ROWS, LogId};
 use cluster::ownership::slots::{Slot, slot_of};
-use proto::id::Spread;
+use proto::id::{ChannelId, Spread};
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{DueRow, ItemKind, ItemRow};
@@ -17,6 +17,14 @@ pub fn home_slot(log: &LogId) -> Slot {
         Spread::Block(block) => (1, Some(block.into())),
     };
     slot_of(log.workspace.as_str().as_bytes(), log.channel.text().as_bytes(), span, block)
+}
+
+/// The user part of the logs that hold the state of the retention job. No person has this id.
+pub const RETENTION_USER: &str = "WRETENTION";
+
+/// Returns whether a log belongs to the retention job. That job reads the log's schedule, and no timer fires for it.
+pub fn is_retention_log(log: &LogId) -> bool {
+    matches!(&log.channel, ChannelId::User(user) if user.as_str() == RETENTION_USER)
 }
 
 /// Returns the bucket that holds a seq. Buckets have a fixed number of rows, so no lookup is needed.

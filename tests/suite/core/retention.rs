@@ -6,7 +6,9 @@ use actors_model::command::{Command, Operation};
 use actors_retention::Retention;
 use actors_store::MessageRange;
 use proto::v1::{self, Content, event::Body};
+use proto::id::WorkspaceId;
 use serde_json::json;
+use simulations::world::hooked_store::ReadCounter;
 
 async fn set(rig: &Rig, workspace: &str, period: &str) -> String {
     let args = json!({ "workspace": workspace, "period": period });
@@ -82,5 +84,24 @@ fn a_conversation_is_left_alone_while_its_import_advances() {
         }
         retention.pass().await;
         assert_eq!(messages(rig, &channel).await, 0);
+    });
+}
+
+#[test]
+fn a_pass_reads_nothing_for_workspaces_with_nothing_due() {
+    let reads = ReadCounter::default();
+    Rig::run_with_hook(Rig::config(), &reads, async |rig| {
+        let mut retention = Retention::new(rig.context.clone());
+        for numbers in [0..3, 3..30] {
+            for number in numbers {
+                let workspace = WorkspaceId::parse(&format!("T1{number:09}")).unwrap();
+                rig.create_workspace(&workspace, &[]).await;
+                set(rig, workspace.as_str(), ["90d", "forever"][number % 2]).await;
+            }
+            retention.pass().await;
+            reads.take();
+            retention.pass().await;
+            assert_eq!(reads.take(), [("due_in", 1), ("item", 1)].into());
+        }
     });
 }

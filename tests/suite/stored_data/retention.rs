@@ -1,11 +1,13 @@
 //! Retention as an operator sets it and users see it.
 
 use super::installation::{Installation, bytes, list};
-use super::{assert_refused, eventually, options, scratch};
+use super::{assert_refused, eventually, options, scratch, text, waggle};
+use super::documents::metric;
+use super::scans::clamd;
 use anyhow::Result;
 use serde_json::json;
 use tests::client::{Client, ClientOptions};
-use tests::harness::{LaunchMode, Node, ServeOptions, http};
+use tests::harness::{LaunchMode, Node, ServeOptions, http, port::stable_port};
 
 pub(super) const OFTEN: &str = "actors.retention_interval_ms=200";
 
@@ -64,5 +66,52 @@ async fn a_period_removes_old_messages_and_files_on_a_node_and_in_a_cluster() ->
         Box::pin(assert_expires(&node, &Installation::new(&node).await?)).await?;
         node.stop().await?;
     }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()> {
+    let data = scratch()?;
+    let node = Node::serve(options(&data, &[OFTEN])).await?;
+    let installation = Installation::new(&node).await?;
+    let old = installation.import(&node, 5).await?;
+    // The expiry shows that a pass has run under the earlier default.
+    let audit = ["audit", "--workspace", "demo"];
+    node.admin(&["workspace", "audit-retention", "1s", "--workspace", "demo"]).await?;
+    eventually("audit entries expire", async || Ok(node.admin(&audit).await?.trim() == "none")).await?;
+    node.admin(&["workspace", "audit-retention", "forever", "--workspace", "demo"]).await?;
+    assert_eq!(installation.history(&node, &old).await?.len(), 6);
+    node.stop().await?;
+
+    let node = Node::serve(options(&data, &[OFTEN, "actors.retention_hours=24"])).await?;
+    eventually("old messages expire", async || Ok(installation.history(&node, &old).await?.len() == 1)).await?;
+    node.admin(&["workspace", "create", "later"]).await?;
+    node.admin(&["import", &text(&data.root().join("export")), "--workspace", "later"]).await?;
+    let deleted = "waggle_retention_deleted_total{kind=\"message\"}";
+    eventually("imported messages expire", async || Ok(metric(&node, deleted).await? == 10.0)).await
+}
+
+/// `tests/golden/jobs/record.py` describes the backup.
+#[tokio::test]
+async fn a_released_backup_keeps_its_period_its_file_job_and_its_audit_entries() -> Result<()> {
+    let (data, scanner, port) = (scratch()?, scratch()?, stable_port()?);
+    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/jobs/backup.zip");
+    waggle(&["admin", "restore", backup, "--data", &text(&data.path())], &[]).await?;
+    let _clamd = clamd(&scanner, port, "yes").await?;
+    let node = Node::serve(options(&data, &[OFTEN, &format!("files.scanner=127.0.0.1:{port}")])).await?;
+    let token = node.admin(&["token", "create", "--user", "ada", "--workspace", "lasting"]).await?;
+    eventually("the message expires and the file is scanned", async || {
+        let files = node.ok("files.list", token.trim(), json!({})).await?;
+        let deleted = metric(&node, "waggle_retention_deleted_total{kind=\"message\"}").await?;
+        Ok(deleted == 1.0 && files["files"][0]["scan_status"] == "clean")
+    })
+    .await?;
+
+    node.admin(&["user", "create", "bo", "--workspace", "fleeting"]).await?;
+    let entries = node.admin(&["audit"]).await?;
+    assert!(entries.contains("name=fleeting") && entries.contains("name=bo"), "{entries}");
+    node.admin(&["workspace", "delete", "--workspace", "fleeting", "--confirm", "fleeting"]).await?;
+    eventually("the name is removed", async || Ok(!node.admin(&["audit"]).await?.contains("fleeting"))).await?;
+    assert!(node.admin(&["audit"]).await?.contains("name=lasting"));
     Ok(())
 }

@@ -32,7 +32,7 @@ fn encrypted_zip() -> Result<Vec<u8>> {
 }
 
 /// Starts the daemon, which runs until it is dropped.
-async fn clamd(folder: &ScratchDir, port: u16, alert_encrypted: &str) -> Result<Child> {
+pub(super) async fn clamd(folder: &ScratchDir, port: u16, alert_encrypted: &str) -> Result<Child> {
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/servers/clamav"));
     command
         .args(["run", &text(folder.root()), &port.to_string()])

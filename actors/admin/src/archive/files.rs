@@ -67,6 +67,7 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
         }
         context.host.sleep(POLL_INTERVAL).await;
     }
+    actors_retention::record_import(context, &workspace).await?;
     let mut response = counts.to_json();
     (response["wanted"], response["unfinished"]) = (json!(wanted), json!(unfinished));
     response["failed"] = failed.into();

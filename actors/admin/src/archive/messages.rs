@@ -62,7 +62,11 @@ pub(super) async fn import_messages(
     }
     pending.sort_by_key(|pending| pending.us);
     match mode {
-        Mode::Write => post(context, &log, &pending, &mut counts).await?,
+        Mode::Write => {
+let posted = post(context, &log, &pending, &mut counts).await;
+actors_retention::record_import(context, &workspace).await?;
+posted?;
+}
         Mode::Check => predict(context, &log, &pending, &mut counts).await?,
     }
     Ok(counts.to_json())

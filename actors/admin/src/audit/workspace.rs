@@ -76,7 +76,7 @@ impl WorkspaceEntry {
         action: Action,
     ) -> Result<Self, StoreError> {
         let appender = Appender::shared(context, audit_log::of_workspace(workspace));
-        let log = AuditLog { host: context.host.clone(), appender };
+        let log = AuditLog { host: context.host.clone(), appender, shards: None };
         let entry = log.begin(action.without_origin()).await?;
         Ok(Self { log, entry, verb })
     }
@@ -114,7 +114,7 @@ impl Command for Entries {
 
     async fn run(self, context: &Context) -> Result<Value, AdminError> {
         let log = audit_log::of_workspace(&find::workspace(context, &self.workspace).await?);
-        List { limit: self.limit, before: self.before }.read(context, &log).await
+        List { limit: self.limit, before: self.before }.read(context, &[log]).await
     }
 }
 
@@ -175,7 +175,8 @@ impl Command for SetRetention {
         let workspace = find::workspace(context, &self.workspace).await?;
         let period = String::read("period", &self.period.write())?.parse::<Period>();
         let retention = Retention::from(period.map_err(|error| AdminError::Usage(error.to_string()))?);
-        settings::put(context, &workspace, RETENTION_ITEM_ID, retention.period.as_str().into()).await?;
+        let put = settings::put(context, &workspace, RETENTION_ITEM_ID, retention.period.as_str().into());
+actors_retention::change_period(context, &workspace, Box::pin(put)).await?;
         Ok(retention)
     }
 

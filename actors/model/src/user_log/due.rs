@@ -8,21 +8,11 @@ use super::{UserLog, append};
 use crate::aggregate::{Decision, EventEffects, MissingRow};
 use crate::command::Operation;
 use crate::{follow_ups, schedule};
-use actors_store::row_keys::{ALWAYS, bucket_of, kind_of};
+use actors_store::row_keys::{ALWAYS, RETENTION_USER, bucket_of, kind_of};
 use actors_store::{LogId, ViewWrite};
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Event, FellDue, ItemKind, ItemRow, Settled};
-
-/// Returns whether a command reads or changes the log's schedule.
-pub(super) fn needs_schedule(verb: &Operation) -> bool {
-    match verb {
-        Operation::Ring | Operation::Settle { .. } => true,
-        Operation::Keep { item, .. } => schedule::is_timed(kind_of(item)),
-        Operation::Drop { kind, .. } => schedule::is_timed(*kind),
-        _ => false,
-    }
-}
 
 /// Returns the schedule key that keeps the log active until the follow-ups of event `seq` are complete.
 fn unsettled_reason(seq: u64) -> String {
@@ -30,6 +20,17 @@ fn unsettled_reason(seq: u64) -> String {
 }
 
 impl UserLog {
+    /// Returns whether a command reads or changes the log's schedule.
+    pub(super) fn needs_schedule(&self, verb: &Operation) -> bool {
+        let is_timed = |kind| schedule::is_timed(kind) || self.user.as_str() == RETENTION_USER;
+        match verb {
+            Operation::Ring | Operation::Settle { .. } => true,
+            Operation::Keep { item, .. } => is_timed(kind_of(item)),
+            Operation::Drop { kind, .. } => is_timed(*kind),
+            _ => false,
+        }
+    }
+
     /// Returns whether the actor must stay active.
     pub fn must_stay_active(&self) -> bool {
         self.schedule.as_ref().is_some_and(schedule::Schedule::must_stay_active)
@@ -86,8 +87,9 @@ impl UserLog {
 
     /// Applies the event to the item table and returns its effect on the schedule.
     fn apply_to_items(&mut self, event: &Event) -> ScheduleChange {
+        let is_retention = self.user.as_str() == RETENTION_USER;
         let of_item = |kind, id: &str, item: Option<&ItemRow>| {
-            let at_us = item.and_then(schedule::time_of);
+            let at_us = if is_retention { schedule::time_in_id(id) } else { item.and_then(schedule::time_of) };
             (schedule::reason(kind, id), at_us, kind == ItemKind::Scheduled)
         };
         let (reason, at_us, has_message_text) = match &event.body {

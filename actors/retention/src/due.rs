@@ -1,0 +1,128 @@
+//! A workspace's due row: the times at which retention must visit it.
+//!
+//! Each entry is an item with a unique id in the workspace's retention log. A writer adds its own entry first, and then
+//! removes only entries that it read before it began. A visit therefore never cancels a later request, even if it runs
+//! on a node that has lost the slot.
+
+use crate::{Period, scan};
+use actors_context::Context;
+use actors_model::command::{Command, CommandResult, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::row_keys::RETENTION_USER;
+use actors_store::{LogId, StoreError};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use proto::id::{UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::item_row::What;
+use proto::v1::{Due, ItemKind, ItemRow, Preference};
+
+/// A time that has passed on every clock. 0 would keep the log's actor active.
+const AT_ONCE: Micros = 1;
+/// The end of the id of an entry that stands in for a request, in case the node dies during a change.
+const FALLBACK: &str = "-fallback";
+/// The delay of such an entry. A command has ended by then.
+const FALLBACK_DELAY_US: Micros = 60_000_000;
+
+/// A command that has not started yet.
+type Change<'a> = BoxFuture<'a, Result<CommandResult, Refusal>>;
+
+/// Runs a command that changes one of a workspace's periods, and makes the workspace due.
+pub fn change_period<'a>(context: &'a Context, workspace: &'a WorkspaceId, change: Change<'a>) -> Change<'a> {
+    Box::pin(async move {
+        let fallback = new_id(context, context.host.now_us() + FALLBACK_DELAY_US) + FALLBACK;
+        put(context, log(workspace), &fallback, String::new()).await?;
+        let done = change.await?;
+        request(context, workspace).await?;
+        remove(context, log(workspace), &fallback).await?;
+        Ok(done)
+    })
+}
+
+/// Runs the command that creates a workspace, and gives the workspace a due row if there is a default period.
+pub fn create_workspace<'a>(context: &'a Context, workspace: &'a WorkspaceId, create: Change<'a>) -> Change<'a> {
+    Box::pin(async move {
+        match has_default(context).await? {
+            true => change_period(context, workspace, create).await,
+            false => create.await,
+        }
+    })
+}
+
+/// Makes a workspace with a period due, after an import has added data that may be older than all other.
+pub fn record_import<'a>(context: &'a Context, workspace: &'a WorkspaceId) -> BoxFuture<'a, Result<(), Refusal>> {
+    Box::pin(async move {
+        let period = Period::of(context, workspace).await?;
+        if period.seconds(0).is_some() || (period == Period::Default && has_default(context).await?) {
+            request(context, workspace).await?;
+        }
+        Ok(())
+    })
+}
+
+async fn has_default(context: &Context) -> Result<bool, StoreError> {
+    Ok(context.config.retention_hours > 0 || scan::has_other_default(context).await?)
+}
+
+/// Makes a workspace due in the next pass.
+pub(crate) async fn request(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
+    let seen = entries(context, workspace).await?;
+    replace(context, workspace, seen, Some(AT_ONCE)).await
+}
+
+/// Returns the ids of the entries that a visit settles if it begins now.
+pub(crate) async fn entries(context: &Context, workspace: &WorkspaceId) -> Result<Vec<String>, StoreError> {
+    let (row, now_us) = (context.store.due(&log(workspace)).await?, context.host.now_us());
+    let is_settled = |due: &&Due| due.at_us <= now_us || !due.reason.ends_with(FALLBACK);
+    Ok(row.dues.iter().filter(is_settled).filter_map(|due| Some(due.reason.split_once(':')?.1.to_owned())).collect())
+}
+
+/// Replaces entries by one with this time, or by none.
+pub(crate) async fn replace(
+    context: &Context,
+    workspace: &WorkspaceId,
+    seen: Vec<String>,
+    next_us: Option<Micros>,
+) -> Result<(), Refusal> {
+    if let Some(at_us) = next_us {
+        put(context, log(workspace), &new_id(context, at_us), String::new()).await?;
+    }
+    for id in seen {
+        // An owner of the previous release removes the item without its entry.
+        if !remove(context, log(workspace), &id).await? {
+            put(context, log(workspace), &id, String::new()).await?;
+            remove(context, log(workspace), &id).await?;
+        }
+    }
+    Ok(())
+}
+
+fn new_id(context: &Context, at_us: Micros) -> String {
+    format!("{at_us}-{:016x}", context.host.entropy().next_u64())
+}
+
+fn log(workspace: &WorkspaceId) -> LogId {
+    Context::user(workspace, &UserId::parse(RETENTION_USER).expect("the constant is a valid id"))
+}
+
+/// Returns a log outside all workspaces. No workspace has its id, because generated ids are longer.
+pub(crate) fn shared_log(suffix: &str) -> LogId {
+    log(&WorkspaceId::parse(&format!("TRETAIN{suffix}")).expect("the suffix is upper-case"))
+}
+
+/// Stores an item, outside the idempotency scope of any call.
+pub(crate) async fn put(context: &Context, log: LogId, id: &str, value: String) -> Result<(), Refusal> {
+    let item = ItemRow { what: Some(What::Preference(Preference { value })), ..ItemRow::default() };
+    let keep = Command::system("", Operation::Keep { id: id.to_owned(), item, when: PutCondition::Either });
+    context.router.execute(log, keep).boxed().await.map(drop)
+}
+
+/// Removes an item. Returns whether it existed.
+pub(crate) async fn remove(context: &Context, log: LogId, id: &str) -> Result<bool, Refusal> {
+    let drop = Command::system("", Operation::Drop { kind: ItemKind::Preference, id: id.to_owned() });
+    match context.router.execute(log, drop).boxed().await {
+        Err(Refusal::Named("item_not_found")) => Ok(false),
+        result => result.map(|_| true),
+    }
+}

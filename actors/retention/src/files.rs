@@ -1,0 +1,100 @@
+//! Deletes a workspace's expired files, once no message shows them.
+//!
+//! Only gateways reach the file storage. Any other node stores a request, which one gateway takes. The workspace stays
+//! due until the files are gone, so a request is repeated if that gateway dies.
+
+use crate::period::cutoff;
+use crate::{LastFailure, PassResult, due};
+use actors_channel::channel::load::all_pages;
+use actors_channel::router::Router;
+use actors_context::Context;
+use actors_files::{BlobNames, FileStore, access, content};
+use actors_model::command::{Command, Operation};
+use actors_store::{LogId, READ_ROWS_MAX};
+use futures::FutureExt;
+use proto::id::{ConversationId, FileId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::ItemKind;
+use proto::v1::item_row::What;
+
+/// Number of logs that hold the requests.
+const REQUEST_SHARDS: u16 = 16;
+/// Interval at which an expired file is checked while a message shows it, because a user may delete that message.
+const SHOWN_CHECK_US: Micros = 24 * 3600 * 1_000_000;
+
+fn requests(shard: u16) -> LogId {
+    due::shared_log(&format!("{:X}", shard % REQUEST_SHARDS))
+}
+
+/// Deletes the files that other nodes have found expired, if this node is a gateway.
+pub(crate) async fn serve_requests(context: &Context, failure: &mut LastFailure) -> PassResult {
+    if context.files.store().is_none() || !context.placement.is_clustered() {
+        return Ok(());
+    }
+    for log in (0..REQUEST_SHARDS).map(requests) {
+        for (id, _) in all_pages(|after| context.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX)).await? {
+            if due::remove(context, log.clone(), &id).await? {
+                let expired = expire(context, &WorkspaceId::parse(&id)?, Micros::MAX, failure).await;
+                failure.check(&id, expired);
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the expired files from before this time. Returns the time of the oldest one that is left.
+pub(crate) async fn expire(
+    context: &Context,
+    workspace: &WorkspaceId,
+    before_us: Micros,
+    failure: &mut LastFailure,
+) -> PassResult<Micros> {
+    let (before_us, mut oldest_us) = (cutoff(context, workspace).await?.min(before_us), Micros::MAX);
+    for (user, _) in all_pages(|after| context.store.users(workspace, after, READ_ROWS_MAX)).await? {
+        let left = expire_in(context, &Context::user(workspace, &user), before_us).boxed().await;
+        oldest_us = oldest_us.min(failure.check(&user, left).unwrap_or(Micros::MAX));
+        if oldest_us < before_us {
+            let log = requests(Router::slot(&Context::workspace(workspace)).number());
+            due::put(context, log, workspace.as_str(), String::new()).await?;
+            break;
+        }
+    }
+    Ok(oldest_us)
+}
+
+async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassResult<Micros> {
+    let mut oldest_us = Micros::MAX;
+    'files: for (id, row) in all_pages(|after| context.store.items(log, ItemKind::File, after, READ_ROWS_MAX)).await? {
+        let (Ok(file), Some(What::KeptFile(kept))) = (FileId::parse(&id), row.what) else { continue };
+        // An imported file has the age that it had in its archive.
+        let imported_us = kept.file.as_ref().map(|file| file.created_us).filter(|us| *us != 0);
+        let created_us = imported_us.unwrap_or(row.created_us);
+        if created_us >= before_us {
+            oldest_us = oldest_us.min(created_us);
+            continue;
+        }
+        for channel in kept.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()) {
+            if !access::sharing_messages(context, &log.workspace, &channel, &file).await?.is_empty() {
+                oldest_us = oldest_us.min(before_us + SHOWN_CHECK_US);
+                continue 'files;
+            }
+        }
+        let Some(files) = context.files.store() else { return Ok(created_us) };
+        delete(context, files, log, &file).boxed().await?;
+    }
+    Ok(oldest_us)
+}
+
+async fn delete(context: &Context, files: &FileStore, log: &LogId, file: &FileId) -> PassResult {
+    let names = BlobNames::new(&log.workspace, file);
+    files.record_deletion(&names).await?;
+    let drop = Command::system("", Operation::Drop { kind: ItemKind::File, id: file.to_string() });
+    match context.execute(log.clone(), drop).await {
+        Ok(_) => metrics::counter!("waggle_retention_deleted_total", "kind" => "file").increment(1),
+        Err(Refusal::Named("item_not_found")) => {}
+        Err(refusal) => return Err(refusal.into()),
+    }
+    Box::pin(content::release(context, files, &log.workspace, file)).await?;
+    Ok(files.blobs.remove(&names.deletion_record()).await?)
+}

@@ -1,0 +1,108 @@
+//! Gives a due row to every workspace with a period, after an upgrade or a change of the default period.
+//!
+//! One node scans, and stores its progress. A store without that record, such as a restored backup of an earlier
+//! release, is scanned from the start.
+
+use crate::{PassResult, Period, due};
+use actors_channel::router::Router;
+use actors_context::Context;
+use actors_store::StoreError;
+use futures::future::try_join_all;
+use proto::id::WorkspaceId;
+use proto::ts::Micros;
+use proto::v1::ItemKind;
+use proto::v1::item_row::What;
+
+const ITEM_ID: &str = "scan";
+/// Number of workspaces that are checked concurrently, before the progress is stored.
+const PAGE_WORKSPACES: usize = 64;
+const DAY_US: Micros = 24 * 3600 * 1_000_000;
+/// The pauses before the repeats of a scan. They find what nodes of the previous release have changed meanwhile.
+const REPEATS_US: [Micros; 2] = [DAY_US, 7 * DAY_US];
+
+#[derive(Default)]
+struct Progress {
+    /// The default period on which the due rows are based.
+    default_hours: u64,
+    completed: usize,
+    next_us: Micros,
+    after: Option<WorkspaceId>,
+}
+
+impl Progress {
+    async fn read(context: &Context) -> Result<Option<Self>, StoreError> {
+        let item = context.store.item(&due::shared_log(""), ItemKind::Preference, ITEM_ID).await?;
+        let Some(What::Preference(stored)) = item.and_then(|item| item.what) else { return Ok(None) };
+        Ok(Self::parse(&stored.value))
+    }
+
+    fn parse(text: &str) -> Option<Self> {
+        let mut words = text.split(' ');
+        Some(Self {
+            default_hours: words.next()?.parse().ok()?,
+            completed: words.next()?.parse().ok()?,
+            next_us: words.next()?.parse().ok()?,
+            after: WorkspaceId::parse(words.next()?).ok(),
+        })
+    }
+
+    async fn write(&self, context: &Context) -> PassResult {
+        let after = self.after.as_ref().map_or("-", WorkspaceId::as_str);
+        let text = format!("{} {} {} {after}", self.default_hours, self.completed, self.next_us);
+        Ok(due::put(context, due::shared_log(""), ITEM_ID, text).await?)
+    }
+}
+
+/// Returns whether the due rows are based on another default period than this node's, as during a rolling restart.
+pub(crate) async fn has_other_default(context: &Context) -> Result<bool, StoreError> {
+    let progress = Progress::read(context).await?;
+    Ok(progress.is_some_and(|progress| progress.default_hours != context.config.retention_hours))
+}
+
+/// Runs or continues a scan, if one is due and this node owns its record.
+pub(crate) async fn run_if_needed(context: &Context) -> PassResult {
+    let default_hours = context.config.retention_hours;
+    while context.router.is_local(Router::slot(&due::shared_log(""))) {
+        let stored = Progress::read(context).await?.filter(|stored| stored.default_hours == default_hours);
+        let Some(mut progress) = stored else {
+            // An empty store stays empty, so that it can be the target of a copy.
+            if context.store.workspace_page(None, 1).await?.rows.is_empty() {
+                break;
+            }
+            Progress { default_hours, ..Progress::default() }.write(context).await?;
+            continue;
+        };
+        if progress.next_us > context.host.now_us() {
+            break;
+        }
+        let page = context.store.workspace_page(progress.after.take(), PAGE_WORKSPACES).await?;
+        let checks: Vec<_> = page.rows.iter().map(|(workspace, _)| check(context, workspace)).collect();
+        try_join_all(checks).await?;
+        progress.after = page.rows.last().filter(|_| page.more).map(|(workspace, _)| workspace.clone());
+        if progress.after.is_none() {
+            let pause_us = REPEATS_US.get(progress.completed);
+            progress.next_us = pause_us.map_or(Micros::MAX, |pause_us| context.host.now_us() + pause_us);
+            progress.completed += 1;
+        }
+        progress.write(context).await?;
+    }
+    Ok(())
+}
+
+async fn check(context: &Context, workspace: &WorkspaceId) -> PassResult {
+    match has_period(context, workspace).await {
+        Ok(false) => return Ok(()),
+        // The visit reports the damage, without holding up the other workspaces.
+        Ok(true) | Err(StoreError::Damaged(_)) => due::request(context, workspace).await?,
+        Err(error) => return Err(error.into()),
+    }
+    if due::entries(context, workspace).await?.is_empty() {
+        return Err(format!("the owner of {workspace} stored no due row; upgrade the remaining nodes").into());
+    }
+    Ok(())
+}
+
+async fn has_period(context: &Context, workspace: &WorkspaceId) -> Result<bool, StoreError> {
+    Ok(Period::of(context, workspace).await?.seconds(context.config.retention_hours).is_some()
+        || Period::of_audit_log(context, workspace).await?.seconds(0).is_some())
+}
