@@ -3,14 +3,16 @@
 //! Owns: the next firing time of each log that has a schedule.
 //! Promises: a log's timer is due at the earliest time in its schedule ([`actors_model::schedule`]), and periodically
 //! for a log that must stay active.
-//! May lose: everything; the store has the schedules, which are read whenever slots change owner.
-//! Never does: decide what work is due, or poll the store while nothing is due.
+//! May lose: everything; the store has the schedules, which are read when slots change owner and as time passes.
+//! Never does: decide what work is due.
 
 pub mod timer_queue;
 
 use actors_model::schedule;
 use actors_store::LogId;
-use actors_store::row_keys::ALWAYS;
+use actors_store::row_keys::{ALWAYS, is_retention_log};
+use cluster::ownership::slots::Slot;
+use std::collections::BTreeSet;
 use cluster::host::Host;
 use parking_lot::Mutex;
 use proto::v1::DueRow;
@@ -37,6 +39,8 @@ struct Shared {
     changed: Notify,
     /// Notified when the schedules must be read from the store.
     outdated: Notify,
+    /// The slots whose schedules must be read.
+    outdated_slots: Mutex<BTreeSet<Slot>>,
 }
 
 impl Default for Timers {
@@ -44,7 +48,7 @@ impl Default for Timers {
         Self(Arc::new(Shared {
             queues: Mutex::new(TimerQueues::new(LOGS_MAX)),
             changed: Notify::new(),
-            outdated: Notify::new(),
+            outdated: Notify::new(), outdated_slots: Mutex::default(),
         }))
     }
 }
@@ -72,7 +76,18 @@ impl Timers {
 
     /// Asks for the schedules to be read from the store. Requests that arrive during a read share the next one.
     pub fn request_reload(&self) {
+        self.request_load(Slot::all());
+    }
+
+    /// Like [`Self::request_reload`], for some slots.
+    pub fn request_load(&self, slots: impl IntoIterator<Item = Slot>) {
+        self.0.outdated_slots.lock().extend(slots);
         self.0.outdated.notify_one();
+    }
+
+    /// Returns the slots that were requested since the last call.
+    pub fn take_requested(&self) -> BTreeSet<Slot> {
+        std::mem::take(&mut *self.0.outdated_slots.lock())
     }
 
     /// Completes when a reload is requested.
@@ -82,6 +97,9 @@ impl Timers {
 
     /// Sets timers for a log.
     pub fn schedule(&self, log: &LogId, times: impl IntoIterator<Item = FireTime>, host: &Host) {
+        if is_retention_log(log) {
+return;
+}
         for when in times {
             if self.0.queues.lock().put(log, when, host.monotonic()) {
                 self.0.changed.notify_one();

@@ -40,9 +40,9 @@ pub(super) async fn claim_at_start(
 
 /// Starts the recovery of newly acquired slots: the previous owners' unfinished work, and the logs' schedules.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
-    context.host.spawn(ACTIVATION_TASK, recover_channels(context.clone(), slots, exclusive));
+    context.host.spawn(ACTIVATION_TASK, recover_channels(context.clone(), slots.clone(), exclusive));
     context.router.changes().record_takeover();
-    context.host.spawn("due", super::timers::take_over(context.clone(), exclusive));
+    context.host.spawn("due", super::timers::take_over_slots(context.clone(), slots, exclusive));
 }
 
 /// Recovers the channels that previous owners wrote to most recently, whose follow-ups may be incomplete.
@@ -55,19 +55,16 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
     context.router.activate_all(seed_tails_and_select_pending(&context, active)).await;
     // Reading a head may complete an unfinished append, whose schedule was not visible before.
-    let reload_schedules = || context.host.spawn("due", super::timers::take_over(context.clone(), true));
-    if !exclusive && !tails.is_empty() {
-        reload_schedules();
-    }
+    if !exclusive {
+ context.router.timers().request_load(tails.keys().map(Router::slot));
+}
     let delays = if exclusive { &[] } else { &LATE_APPEND_CHECKS[..] };
     for wait in delays {
         context.host.sleep(*wait).await;
         let mut moved = last_active(&context, &slots).await;
         moved.retain(|(log, head)| tails.insert(log.clone(), head.tail) != Some(head.tail));
         moved.iter().for_each(|(log, head)| context.router.tail_seen(log, head.tail));
-        if !moved.is_empty() {
-            reload_schedules();
-        }
+        context.router.timers().request_load(moved.iter().map(|(log, _)| Router::slot(log)));
         // The follow-ups must run even if the channel has no subscribers.
         context.router.activate_all(seed_tails_and_select_pending(&context, moved)).await;
     }

@@ -13,16 +13,21 @@ use actors_model::schedule;
 use actors_notifications::Notifier;
 use actors_session::gateway::Gateway;
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, StoreError};
+use cluster::ownership::slots::Slot;
+use proto::ts::Micros;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Maximum number of timers that fire concurrently.
 const CONCURRENCY_MAX: usize = 32;
-/// Interval at which the wall clock is checked while any timer is set, in case it jumps forwards.
+/// Interval at which the wall clock is checked, in case it jumps forwards.
 const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delays before rereading schedules that a previous owner may still write. A store request ends within seconds.
 const LATE_READS: [Duration; 3] = [Duration::from_secs(2), Duration::from_secs(5), Duration::from_secs(10)];
+/// Schedules are loaded this far ahead, and again when half of that time has passed.
+const HORIZON_US: Micros = 3600 * 1_000_000;
 /// The first and the longest pause after the schedules could not be read.
 const LOAD_BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(5));
 
@@ -30,7 +35,8 @@ const LOAD_BACKOFF: (Duration, Duration) = (Duration::from_millis(10), Duration:
 pub async fn run(gateway: Gateway) {
     let (context, permits) = (gateway.context().clone(), Arc::new(Semaphore::new(CONCURRENCY_MAX)));
     let loader = Job::on_demand("timer loader").backoff(LOAD_BACKOFF.0, LOAD_BACKOFF.1);
-    loader.spawn(&context.host, Loader { context: context.clone(), after: None });
+    let until_us = context.host.now_us() + HORIZON_US;
+    loader.spawn(&context.host, Loader { context: context.clone(), until_us, slots: BTreeSet::new(), after: None });
     Job::on_demand("timers").run(context.host, Firing { gateway, permits, due: None }).await;
 }
 
@@ -118,30 +124,52 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
 /// Loads the schedules after this node has acquired slots. If another node may have owned them, reloads the schedules
 /// several times.
 pub async fn take_over(context: Context, exclusive: bool) {
-    context.router.timers().request_reload();
+    take_over_slots(context, Slot::all().collect(), exclusive).await;
+}
+
+/// Like [`take_over`], for the acquired slots only.
+pub(super) async fn take_over_slots(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
+    context.router.timers().request_load(slots.clone());
     let waits = if exclusive { &[] } else { &LATE_READS[..] };
     for wait in waits {
         context.host.sleep(*wait).await;
-        context.router.timers().request_reload();
+        context.router.timers().request_load(slots.clone());
     }
 }
 
-/// The job that loads the schedules of all logs that this node owns.
+/// The job that loads the schedules of the near future.
 struct Loader {
     context: Context,
+    /// The time up to which the schedules of this node's slots are loaded.
+    until_us: Micros,
+    /// The slots of the current load.
+    slots: BTreeSet<Slot>,
     /// The last log that was loaded, so that a retry continues there.
     after: Option<LogId>,
 }
 
 impl Work for Loader {
     async fn wait_for_work(&mut self) {
-        self.context.router.timers().reload_requested().await;
+        let Context { router, host, .. } = &self.context;
+        loop {
+            if host.now_us() + HORIZON_US / 2 >= self.until_us {
+                self.until_us = host.now_us() + HORIZON_US;
+                router.timers().request_reload();
+            }
+            self.slots = router.timers().take_requested();
+            self.slots.retain(|slot| router.is_local(*slot));
+            if !self.slots.is_empty() {
+                return;
+            }
+            // Check again after either the timeout or a request.
+            let _ = host.timeout(CLOCK_CHECK_INTERVAL, router.timers().reload_requested()).await;
+        }
     }
 
     async fn run(&mut self) -> Result<Next, JobError> {
         let Context { store, router, host, .. } = &self.context;
         loop {
-            let page = store.all_due(self.after.clone(), READ_ROWS_MAX).await;
+            let page = store.due_in(&self.slots, self.until_us, self.after.clone(), READ_ROWS_MAX).await;
             if let Err(error @ StoreError::Damaged(_)) = &page {
                 tracing::error!(%error, "failed to load the schedules; scheduled work will not run");
                 self.after = None;
