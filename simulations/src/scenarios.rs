@@ -131,6 +131,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::files::run(world, settings)),
     },
     Scenario {
+        name: "jobs",
+        about: "retention, near and distant timers, and the sharded audit log while their owners crash",
+        run: |world, settings| Box::pin(failover::jobs::run(world, settings)),
+    },
+    Scenario {
         name: "cassandra",
         about: "the Cassandra engine on a simulated database with timeouts, late writes and competing owners",
         run: |world, settings| Box::pin(failover::cassandra::run(world, settings)),

@@ -106,7 +106,7 @@ pub async fn page(store: &dyn Store, before: Option<Micros>, limit: usize) -> Re
 }
 
 fn operators_logs() -> Vec<LogId> {
-audit_log::indexes().chain([log_id()]).collect()
+    audit_log::indexes().chain([log_id()]).collect()
 }
 
 async fn page_of(

@@ -61,7 +61,7 @@ impl Command for Set {
         let period = period.map_err(|error| AdminError::Usage(error.to_string()))?;
         // The nodes apply it in their next pass.
         let put = settings::put(context, &workspace, ITEM_ID, period.to_string().into());
-actors_retention::change_period(context, &workspace, Box::pin(put)).await?;
+        actors_retention::change_period(context, &workspace, Box::pin(put)).await?;
         let warning = |age| [format!("messages and files older than {age} will be deleted permanently")];
         let warnings = period.seconds(context.config.retention_hours).map(Period::Seconds).map(warning);
         Ok(Setting { warnings, ..describe(context, &workspace, period) })

@@ -189,7 +189,7 @@ pub(crate) async fn create_workspace(
 ) -> Result<WorkspaceId, AdminError> {
     let verb = Operation::CreateWorkspace { name: name.to_owned(), domain: domain(name) };
     let create = context.execute(Context::workspace(&id), LogCommand::system("", verb));
-actors_retention::create_workspace(context, &id, Box::pin(create)).await?;
+    actors_retention::create_workspace(context, &id, Box::pin(create)).await?;
     Ok(id)
 }
 

@@ -100,7 +100,8 @@ async fn read_all(
     mut visit: impl FnMut(&LogId, MessageRow, Value),
 ) -> Result<(), StoreError> {
     for log in logs {
-        let mut range = MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
+        let mut range =
+            MessageRange { from_us: 0, to_us: Micros::MAX, newest_first: false, limit: READ_ROWS_MAX };
         loop {
             let rows = context.store.messages(log, range).await?;
             let Some(last) = rows.last() else { break };
@@ -131,7 +132,8 @@ pub async fn forget_names(
     let mut subject = Subject { workspace: workspace.as_str(), id, workspace_names, names };
     let linking = [audit_log::log_id(), audit_log::about_workspace(workspace)];
     read_all(context, &linking, |_, _, entry| subject.learn(&entry)).await?;
-    let by_name: BTreeSet<LogId> = subject.workspace_names.iter().map(|name| audit_log::about_name(name)).collect();
+    let by_name: BTreeSet<LogId> =
+        subject.workspace_names.iter().map(|name| audit_log::about_name(name)).collect();
     let logs: Vec<LogId> = by_name.into_iter().chain(linking.clone()).collect();
     let mut rewrites = Vec::new();
     read_all(context, &logs, |log, row, before| {

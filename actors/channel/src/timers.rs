@@ -11,11 +11,11 @@ pub mod timer_queue;
 use actors_model::schedule;
 use actors_store::LogId;
 use actors_store::row_keys::{ALWAYS, is_retention_log};
-use cluster::ownership::slots::Slot;
-use std::collections::BTreeSet;
 use cluster::host::Host;
+use cluster::ownership::slots::Slot;
 use parking_lot::Mutex;
 use proto::v1::DueRow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use timer_queue::{FireTime, TimerAction, TimerQueues};
@@ -48,7 +48,8 @@ impl Default for Timers {
         Self(Arc::new(Shared {
             queues: Mutex::new(TimerQueues::new(LOGS_MAX)),
             changed: Notify::new(),
-            outdated: Notify::new(), outdated_slots: Mutex::default(),
+            outdated: Notify::new(),
+            outdated_slots: Mutex::default(),
         }))
     }
 }
@@ -98,8 +99,8 @@ impl Timers {
     /// Sets timers for a log.
     pub fn schedule(&self, log: &LogId, times: impl IntoIterator<Item = FireTime>, host: &Host) {
         if is_retention_log(log) {
-return;
-}
+            return;
+        }
         for when in times {
             if self.0.queues.lock().put(log, when, host.monotonic()) {
                 self.0.changed.notify_one();

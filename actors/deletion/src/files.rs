@@ -107,7 +107,7 @@ impl Task<'_> {
             Subject::Workspace => format!("{workspace}-"),
         };
         for name in store.blobs.list_prefixed(FILES_FOLDER, &prefix).await? {
-                store.blobs.remove(&format!("{FILES_FOLDER}/{name}")).await?;
+            store.blobs.remove(&format!("{FILES_FOLDER}/{name}")).await?;
         }
         Ok(())
     }

@@ -184,7 +184,7 @@ enum Origin {
 
 /// Runs a job in the background, unless it is running.
 fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), origin: Origin) {
-let (is_shared, is_unsharded) = (origin == Origin::Upload, origin == Origin::UnshardedLog);
+    let (is_shared, is_unsharded) = (origin == Origin::Upload, origin == Origin::UnshardedLog);
     {
         let mut jobs = Pipeline::of(store).jobs();
         if let Some(is_newly_shared) = jobs.running.get_mut(&file) {
@@ -272,7 +272,12 @@ async fn recover(context: &Context, store: &FileStore, age_min: Duration) -> Res
     recover_from(context, store, (Rows::unsharded_jobs(), Origin::UnshardedLog), age_min).await
 }
 
-async fn recover_from(context: &Context, store: &FileStore, (rows, origin): (Rows, Origin), age_min: Duration) -> Result<(), StoreError> {
+async fn recover_from(
+    context: &Context,
+    store: &FileStore,
+    (rows, origin): (Rows, Origin),
+    age_min: Duration,
+) -> Result<(), StoreError> {
     let mut after = String::new();
     loop {
         let page = rows.list(&*context.store, &after, READ_ROWS_MAX).await?;

@@ -1,14 +1,14 @@
 //! Removes the leftovers of abandoned uploads and interrupted deletions, and expired archives.
 
 use super::blobs::BlobError;
+use super::records::Rows;
 use super::{BlobNames, FileStore, UPLOADS_FOLDER, access, content};
 use actors_context::Context;
-use super::records::Rows;
 use actors_model::item_table::PutCondition;
 use actors_store::StoreError;
+use cluster::jobs::{Job, JobError, Next, Work};
 use proto::refusal::Refusal;
 use proto::v1::FileRecord;
-use cluster::jobs::{Job, JobError, Next, Work};
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -41,7 +41,11 @@ pub fn change_period<'a>(context: &'a Context, workspace: &'a WorkspaceId, chang
 }
 
 /// Runs the command that creates a workspace, and gives the workspace a due row if there is a default period.
-pub fn create_workspace<'a>(context: &'a Context, workspace: &'a WorkspaceId, create: Change<'a>) -> Change<'a> {
+pub fn create_workspace<'a>(
+    context: &'a Context,
+    workspace: &'a WorkspaceId,
+    create: Change<'a>,
+) -> Change<'a> {
     Box::pin(async move {
         match has_default(context).await? {
             true => change_period(context, workspace, create).await,
@@ -51,7 +55,10 @@ pub fn create_workspace<'a>(context: &'a Context, workspace: &'a WorkspaceId, cr
 }
 
 /// Makes a workspace with a period due, after an import has added data that may be older than all other.
-pub fn record_import<'a>(context: &'a Context, workspace: &'a WorkspaceId) -> BoxFuture<'a, Result<(), Refusal>> {
+pub fn record_import<'a>(
+    context: &'a Context,
+    workspace: &'a WorkspaceId,
+) -> BoxFuture<'a, Result<(), Refusal>> {
     Box::pin(async move {
         let period = Period::of(context, workspace).await?;
         if period.seconds(0).is_some() || (period == Period::Default && has_default(context).await?) {
@@ -75,7 +82,12 @@ pub(crate) async fn request(context: &Context, workspace: &WorkspaceId) -> Resul
 pub(crate) async fn entries(context: &Context, workspace: &WorkspaceId) -> Result<Vec<String>, StoreError> {
     let (row, now_us) = (context.store.due(&log(workspace)).await?, context.host.now_us());
     let is_settled = |due: &&Due| due.at_us <= now_us || !due.reason.ends_with(FALLBACK);
-    Ok(row.dues.iter().filter(is_settled).filter_map(|due| Some(due.reason.split_once(':')?.1.to_owned())).collect())
+    Ok(row
+        .dues
+        .iter()
+        .filter(is_settled)
+        .filter_map(|due| Some(due.reason.split_once(':')?.1.to_owned()))
+        .collect())
 }
 
 /// Replaces entries by one with this time, or by none.

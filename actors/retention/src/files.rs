@@ -33,7 +33,9 @@ pub(crate) async fn serve_requests(context: &Context, failure: &mut LastFailure)
         return Ok(());
     }
     for log in (0..REQUEST_SHARDS).map(requests) {
-        for (id, _) in all_pages(|after| context.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX)).await? {
+        for (id, _) in
+            all_pages(|after| context.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX)).await?
+        {
             if due::remove(context, log.clone(), &id).await? {
                 let expired = expire(context, &WorkspaceId::parse(&id)?, Micros::MAX, failure).await;
                 failure.check(&id, expired);
@@ -65,7 +67,9 @@ pub(crate) async fn expire(
 
 async fn expire_in(context: &Context, log: &LogId, before_us: Micros) -> PassResult<Micros> {
     let mut oldest_us = Micros::MAX;
-    'files: for (id, row) in all_pages(|after| context.store.items(log, ItemKind::File, after, READ_ROWS_MAX)).await? {
+    'files: for (id, row) in
+        all_pages(|after| context.store.items(log, ItemKind::File, after, READ_ROWS_MAX)).await?
+    {
         let (Ok(file), Some(What::KeptFile(kept))) = (FileId::parse(&id), row.what) else { continue };
         // An imported file has the age that it had in its archive.
         let imported_us = kept.file.as_ref().map(|file| file.created_us).filter(|us| *us != 0);

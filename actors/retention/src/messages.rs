@@ -70,7 +70,12 @@ pub(crate) async fn expire(
 }
 
 /// Returns the time of the first message, or reply to a parent, from this time on. It is `Micros::MAX` without one.
-pub(crate) async fn first_from(context: &Context, log: &LogId, parent_us: Micros, from_us: Micros) -> PassResult<Micros> {
+pub(crate) async fn first_from(
+    context: &Context,
+    log: &LogId,
+    parent_us: Micros,
+    from_us: Micros,
+) -> PassResult<Micros> {
     let range = MessageRange { from_us, to_us: Micros::MAX, newest_first: false, limit: 1 };
     Ok(context.store.message_page(log, parent_us, range).await?.first().map_or(Micros::MAX, |row| row.us))
 }
@@ -102,4 +107,3 @@ async fn delete(context: &Context, log: &LogId, rows: &[MessageRow]) -> Result<(
     };
     stream::iter(targets).map(Ok).try_for_each_concurrent(DELETIONS_IN_FLIGHT_MAX, delete_one).await
 }
-

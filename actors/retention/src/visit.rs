@@ -27,7 +27,8 @@ impl Visit {
         let seen = due::entries(&self.context, &self.workspace).await?;
         let mut next_us = None;
         if self.context.store.workspace(&self.workspace).await?.is_some() {
-            let (content, audit) = (self.expire_content().boxed().await, self.expire_audit_log().boxed().await);
+            let (content, audit) =
+                (self.expire_content().boxed().await, self.expire_audit_log().boxed().await);
             next_us = content?.into_iter().chain(audit?).min();
         }
         // Otherwise the workspace stays due.
@@ -46,7 +47,9 @@ impl Visit {
         let Some(period_us) = period.micros(context.config.retention_hours) else { return Ok(undecided) };
         // Data that arrives later is younger than `now_us`, unless it is imported.
         let (before_us, mut oldest_us) = (now_us.saturating_sub(period_us), now_us);
-        for (channel, _) in all_pages(|after| context.store.conversations(workspace, after, READ_ROWS_MAX)).await? {
+        for (channel, _) in
+            all_pages(|after| context.store.conversations(workspace, after, READ_ROWS_MAX)).await?
+        {
             let log = Context::conversation(workspace, &channel);
             let left = messages::expire(context, &log, before_us, &mut self.imported).boxed().await;
             oldest_us = oldest_us.min(self.failure.check(&log, left).unwrap_or(0));
@@ -58,7 +61,9 @@ impl Visit {
     /// Deletes the expired audit entries. Returns when the next one expires.
     async fn expire_audit_log(&self) -> PassResult<Option<Micros>> {
         let (context, workspace, now_us) = (&self.context, &self.workspace, self.context.host.now_us());
-        let Some(period_us) = Period::of_audit_log(context, workspace).await?.micros(0) else { return Ok(None) };
+        let Some(period_us) = Period::of_audit_log(context, workspace).await?.micros(0) else {
+            return Ok(None);
+        };
         actors_audit::expire(context, workspace, now_us.saturating_sub(period_us)).boxed().await?;
         let oldest_us = messages::first_from(context, &audit_log::of_workspace(workspace), 0, 0).await?;
         Ok(Some(oldest_us.min(now_us).saturating_add(period_us)))

@@ -56,8 +56,8 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
     context.router.activate_all(seed_tails_and_select_pending(&context, active)).await;
     // Reading a head may complete an unfinished append, whose schedule was not visible before.
     if !exclusive {
- context.router.timers().request_load(tails.keys().map(Router::slot));
-}
+        context.router.timers().request_load(tails.keys().map(Router::slot));
+    }
     let delays = if exclusive { &[] } else { &LATE_APPEND_CHECKS[..] };
     for wait in delays {
         context.host.sleep(*wait).await;

@@ -36,7 +36,10 @@ pub async fn run(gateway: Gateway) {
     let (context, permits) = (gateway.context().clone(), Arc::new(Semaphore::new(CONCURRENCY_MAX)));
     let loader = Job::on_demand("timer loader").backoff(LOAD_BACKOFF.0, LOAD_BACKOFF.1);
     let until_us = context.host.now_us() + HORIZON_US;
-    loader.spawn(&context.host, Loader { context: context.clone(), until_us, slots: BTreeSet::new(), after: None });
+    loader.spawn(
+        &context.host,
+        Loader { context: context.clone(), until_us, slots: BTreeSet::new(), after: None },
+    );
     Job::on_demand("timers").run(context.host, Firing { gateway, permits, due: None }).await;
 }
 

@@ -215,7 +215,7 @@ impl BlobStore for FolderBlobs {
         self.blocking(move || {
             let name = |entry: fs::DirEntry| entry.file_name().to_string_lossy().into_owned();
             let names = fs::read_dir(path)?.map(|entry| entry.map(name));
-names.filter(|name| !name.as_ref().is_ok_and(|name| !name.starts_with(&prefix))).collect()
+            names.filter(|name| !name.as_ref().is_ok_and(|name| !name.starts_with(&prefix))).collect()
         })
     }
 }

@@ -62,7 +62,9 @@ pub fn is_essential(append: &Append) -> bool {
         },
         _ => false,
     };
-    append.events.iter().any(is_essential) || actors_store::row_keys::is_retention_log(&append.log) || append.log.workspace.as_str() == audit_log::WORKSPACE
+    append.events.iter().any(is_essential)
+        || actors_store::row_keys::is_retention_log(&append.log)
+        || append.log.workspace.as_str() == audit_log::WORKSPACE
 }
 
 fn is_out_of_space(error: &io::Error) -> bool {

@@ -33,6 +33,7 @@ pub mod gateway_drain;
 mod gray_cells;
 pub mod in_flight;
 mod inbox;
+pub(super) mod jobs;
 mod nemesis;
 pub mod notifications;
 mod owners;

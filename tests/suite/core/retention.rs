@@ -5,8 +5,8 @@ use actors_channel::config::Config;
 use actors_model::command::{Command, Operation};
 use actors_retention::Retention;
 use actors_store::MessageRange;
-use proto::v1::{self, Content, event::Body};
 use proto::id::WorkspaceId;
+use proto::v1::{self, Content, event::Body};
 use serde_json::json;
 use simulations::world::hooked_store::ReadCounter;
 

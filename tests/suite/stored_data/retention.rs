@@ -1,9 +1,9 @@
 //! Retention as an operator sets it and users see it.
 
-use super::installation::{Installation, bytes, list};
-use super::{assert_refused, eventually, options, scratch, text, waggle};
 use super::documents::metric;
+use super::installation::{Installation, bytes, list};
 use super::scans::clamd;
+use super::{assert_refused, eventually, options, scratch, text, waggle};
 use anyhow::Result;
 use serde_json::json;
 use tests::client::{Client, ClientOptions};
@@ -84,7 +84,8 @@ async fn a_new_default_period_reaches_existing_and_new_workspaces() -> Result<()
     node.stop().await?;
 
     let node = Node::serve(options(&data, &[OFTEN, "actors.retention_hours=24"])).await?;
-    eventually("old messages expire", async || Ok(installation.history(&node, &old).await?.len() == 1)).await?;
+    eventually("old messages expire", async || Ok(installation.history(&node, &old).await?.len() == 1))
+        .await?;
     node.admin(&["workspace", "create", "later"]).await?;
     node.admin(&["import", &text(&data.root().join("export")), "--workspace", "later"]).await?;
     let deleted = "waggle_retention_deleted_total{kind=\"message\"}";
@@ -111,7 +112,8 @@ async fn a_released_backup_keeps_its_period_its_file_job_and_its_audit_entries()
     let entries = node.admin(&["audit"]).await?;
     assert!(entries.contains("name=fleeting") && entries.contains("name=bo"), "{entries}");
     node.admin(&["workspace", "delete", "--workspace", "fleeting", "--confirm", "fleeting"]).await?;
-    eventually("the name is removed", async || Ok(!node.admin(&["audit"]).await?.contains("fleeting"))).await?;
+    eventually("the name is removed", async || Ok(!node.admin(&["audit"]).await?.contains("fleeting")))
+        .await?;
     assert!(node.admin(&["audit"]).await?.contains("name=lasting"));
     Ok(())
 }

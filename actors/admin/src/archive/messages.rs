@@ -63,10 +63,10 @@ pub(super) async fn import_messages(
     pending.sort_by_key(|pending| pending.us);
     match mode {
         Mode::Write => {
-let posted = post(context, &log, &pending, &mut counts).await;
-actors_retention::record_import(context, &workspace).await?;
-posted?;
-}
+            let posted = post(context, &log, &pending, &mut counts).await;
+            actors_retention::record_import(context, &workspace).await?;
+            posted?;
+        }
         Mode::Check => predict(context, &log, &pending, &mut counts).await?,
     }
     Ok(counts.to_json())

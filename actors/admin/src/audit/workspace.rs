@@ -176,7 +176,7 @@ impl Command for SetRetention {
         let period = String::read("period", &self.period.write())?.parse::<Period>();
         let retention = Retention::from(period.map_err(|error| AdminError::Usage(error.to_string()))?);
         let put = settings::put(context, &workspace, RETENTION_ITEM_ID, retention.period.as_str().into());
-actors_retention::change_period(context, &workspace, Box::pin(put)).await?;
+        actors_retention::change_period(context, &workspace, Box::pin(put)).await?;
         Ok(retention)
     }
 

@@ -89,7 +89,8 @@ impl UserLog {
     fn apply_to_items(&mut self, event: &Event) -> ScheduleChange {
         let is_retention = self.user.as_str() == RETENTION_USER;
         let of_item = |kind, id: &str, item: Option<&ItemRow>| {
-            let at_us = if is_retention { schedule::time_in_id(id) } else { item.and_then(schedule::time_of) };
+            let at_us =
+                if is_retention { schedule::time_in_id(id) } else { item.and_then(schedule::time_of) };
             (schedule::reason(kind, id), at_us, kind == ItemKind::Scheduled)
         };
         let (reason, at_us, has_message_text) = match &event.body {

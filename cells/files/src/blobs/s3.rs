@@ -45,8 +45,8 @@ impl S3Blobs {
         })?;
         let breaker = ServiceBreaker::new(host.clone(), "s3");
         let store = Arc::new(PrefixStore::new(bucket.clone(), prefix.clone()));
- let bucket: Arc<dyn PaginatedListStore> = Arc::new(bucket);
- Ok(Self { host, store, bucket: (bucket, prefix), location, breaker })
+        let bucket: Arc<dyn PaginatedListStore> = Arc::new(bucket);
+        Ok(Self { host, store, bucket: (bucket, prefix), location, breaker })
     }
 
     /// Passes the requests of one operation through the circuit breaker.
@@ -154,9 +154,15 @@ impl BlobStore for S3Blobs {
         self.guarded(async move {
             let (mut names, mut page_token) = (Vec::new(), None);
             loop {
-                let options = PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
+                let options =
+                    PaginatedListOptions { delimiter: Some("/".into()), page_token, ..Default::default() };
                 let page = bucket.list_paginated(Some(start.as_str()), options).await.map_err(blob_error)?;
-                let found = page.result.objects.into_iter().map(|object| object.location).chain(page.result.common_prefixes);
+                let found = page
+                    .result
+                    .objects
+                    .into_iter()
+                    .map(|object| object.location)
+                    .chain(page.result.common_prefixes);
                 names.extend(found.filter_map(|name| name.filename().map(str::to_owned)));
                 page_token = page.page_token.filter(|token| !token.is_empty());
                 if page_token.is_none() {
