@@ -126,6 +126,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::edge_cache::run(world, settings)),
     },
     Scenario {
+        name: "read-caches",
+        about: "cached tokens follow revocations under partitions; cached history equals the store across failovers",
+        run: |world, settings| Box::pin(failover::read_caches::run(world, settings)),
+    },
+    Scenario {
         name: "files",
         about: "uploads, scans and deletions of identical files while nodes crash and the scanner fails",
         run: |world, settings| Box::pin(failover::files::run(world, settings)),

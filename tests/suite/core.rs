@@ -17,6 +17,7 @@ mod partial_requests;
 mod passive;
 mod pause_resume;
 mod privacy;
+mod read_costs;
 mod retention;
 pub(crate) mod rig;
 mod store_faults;

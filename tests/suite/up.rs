@@ -18,6 +18,7 @@ mod operators;
 mod order;
 mod preferred_gateway;
 mod presence;
+mod read_caches;
 pub(crate) mod readiness;
 mod regions;
 mod scheduled;

@@ -70,6 +70,9 @@ const WRITE_TIMEOUTS: [(Outcome, &str); 4] = [
 
 #[derive(Default)]
 struct State {
+    /// The selects and their rows since the last query, by table number.
+    reads: std::collections::BTreeMap<u32, (usize, usize)>,
+    head_reads: usize,
     tables: Tables,
     registers: Registers,
     condition: Condition,
@@ -111,6 +114,18 @@ impl SimDatabase {
     pub fn dump(&self) -> String {
         let state = self.state.lock();
         state.tables.values().chain(state.registers.redo_records()).map(String::from_utf8_lossy).collect()
+    }
+
+    /// Returns the number of reads of logs' heads since the last call.
+    pub fn take_head_reads(&self) -> usize {
+        std::mem::take(&mut self.state.lock().head_reads)
+    }
+
+    /// Returns the number of selects from these tables and of the rows that they returned. Resets all counts.
+    pub fn take_reads(&self, tables: &[cells_store_cassandra::statement::Table]) -> (usize, usize) {
+        let reads = std::mem::take(&mut self.state.lock().reads);
+        let counts = tables.iter().filter_map(|table| reads.get(&(*table as u32)));
+        counts.fold((0, 0), |sum, count| (sum.0 + count.0, sum.1 + count.1))
     }
 
     fn up_to(&self, longest: Duration) -> Duration {
@@ -191,7 +206,12 @@ impl Connection {
 
 impl Statements for Connection {
     fn select(&self, select: Select) -> StatementFuture<Vec<Row>> {
-        self.send("select", move |state, _, _| state.tables.select(&select))
+        self.send("select", move |state, _, _| {
+            let rows = state.tables.select(&select);
+            let count = state.reads.entry(select.partition.table as u32).or_default();
+            *count = (count.0 + 1, count.1 + rows.len());
+            rows
+        })
     }
 
     fn write(&self, mut batch: Batch) -> StatementFuture<()> {

@@ -40,6 +40,7 @@ mod owners;
 mod partitions;
 pub(super) mod placement;
 mod presence;
+pub mod read_caches;
 mod region_episodes;
 mod region_users;
 pub mod regions;

@@ -81,6 +81,15 @@ fn notifications_survive_failovers() {
 }
 
 #[test]
+fn cached_tokens_and_history_stay_current_under_faults() {
+    let runs = run_twice("read-caches", "0.006", "1..1");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    for name in ["identity_hits", "current_tokens", "history_hits", "pages"] {
+        assert!(total(&format!("read_caches.{name}")) >= 20, "{name}: {runs:?}");
+    }
+}
+
+#[test]
 fn edge_caches_stay_current_across_failovers_and_dormant_workspaces_leave_memory() {
     let runs = run_twice("edge-cache", "0.004", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
