@@ -19,7 +19,7 @@ const NAME_BUCKETS: u64 = 1 << 20;
 /// Returns the bucket of a workspace's name or domain. An entry outlives a renaming or deletion, so it holds no text,
 /// and readers check it with [`is_named`].
 pub fn name_bucket(name: &str) -> u64 {
-    xxhash_rust::xxh3::xxh3_64(name.to_ascii_lowercase().as_bytes()) % NAME_BUCKETS
+    xxhash_rust::xxh3::xxh3_64(name.to_lowercase().as_bytes()) % NAME_BUCKETS
 }
 
 /// Returns the buckets that must list a workspace.
@@ -33,7 +33,7 @@ pub fn name_buckets(row: &WorkspaceRow) -> BTreeSet<u64> {
 
 /// Returns whether [`Store::workspaces_named`] returns this row.
 pub fn is_named(row: &WorkspaceRow, name: &str) -> bool {
-    !name.is_empty() && (row.name.eq_ignore_ascii_case(name) || row.domain.eq_ignore_ascii_case(name))
+    !name.is_empty() && [row.name.to_lowercase(), row.domain.to_lowercase()].contains(&name.to_lowercase())
 }
 
 /// Returns the first `limit` rows as a page, but no more than [`READ_ROWS_MAX`].

@@ -349,7 +349,7 @@ pub trait Store: Send + Sync + 'static {
     fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
         indexes::scan_workspace(self, id.clone())
     }
-    /// Returns the workspaces with this name or domain, ignoring ASCII case, by id.
+    /// Returns the workspaces with this name or domain, ignoring case, by id.
     fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         indexes::scan_names(self, name.to_owned())
     }

@@ -8,7 +8,7 @@ use actors_store::{
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
 use cluster::ownership::slots::Slot;
-use futures::FutureExt;
+use futures::{FutureExt, TryFutureExt};
 use futures::future::{BoxFuture, ready};
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, UserId, WorkspaceId};
@@ -27,6 +27,8 @@ use tokio::sync::watch;
 pub trait StoreHook: Clone + Send + Sync + 'static {
     /// Observes every read, by method name.
     fn read(&self, _name: &'static str) {}
+    /// Observes the number of rows that a read returned.
+    fn rows(&self, _name: &'static str, _rows: usize) {}
     /// Returns whether this read panics, as it would on a bug in the engine.
     fn breaks(&self, _name: &'static str) -> bool {
         false
@@ -149,8 +151,19 @@ impl<S, H> HookedStore<S, H> {
     }
 }
 
+/// The result of a read. Anything but a list counts as one row.
+trait Rows { fn rows(&self) -> usize { 1 } }
+impl<T> Rows for Vec<T> { fn rows(&self) -> usize { self.len() } }
+impl<K, V> Rows for ListPage<K, V> { fn rows(&self) -> usize { self.rows.len() } }
+impl Rows for LogPage { fn rows(&self) -> usize { self.events.len() } }
+impl<T> Rows for Option<T> {}
+impl Rows for ActivationSnapshot {}
+impl Rows for DueRow {}
+impl Rows for bool {}
+impl Rows for usize {}
+
 /// Starts a read under a hook.
-fn hooked<'a, T: 'static>(
+fn hooked<'a, T: Rows + 'static>(
     hook: &impl StoreHook,
     name: &'static str,
     start: impl FnOnce() -> ScanFuture<'a, T>,
@@ -159,7 +172,8 @@ fn hooked<'a, T: 'static>(
     if hook.breaks(name) {
         return async { panic!("injected panic in a store read") }.boxed();
     }
-    let read = start();
+    let observer = hook.clone();
+let read = start().inspect_ok(move |found| observer.rows(name, found.rows())).boxed();
     let Some(delay) = hook.delay(name) else { return read };
     Box::pin(async move {
         delay.await?;
