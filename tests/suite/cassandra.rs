@@ -1,5 +1,7 @@
 //! `waggle serve --store` and `waggle admin store` on a real Cassandra: the schema, bad settings, logins and outages.
 
+mod migration;
+
 use crate::native::fixture::{self, NodeFixture};
 use crate::serve::{text, waggle};
 use crate::up::{cluster, readiness::until_unready};

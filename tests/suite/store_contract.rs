@@ -11,6 +11,7 @@ mod differential;
 mod erasure;
 mod faults;
 mod group_commit;
+mod indexes;
 mod logs;
 mod power_loss;
 mod retention;
@@ -84,6 +85,19 @@ fn with_machine(test: impl FnOnce(&Machine, Host)) {
     let threads = Threads { shards: 1, workers: 2, blocking_max: 4 };
     let machine = Machine::start(threads).expect("threads");
     test(&machine, machine.host());
+}
+
+/// Checks the indexes of a migrated keyspace. Returns the numbers of its workspaces, tokens and schedules.
+pub(crate) fn assert_keyspace_indexed(url: &str) -> [usize; 3] {
+    let config = cells_store_cassandra::Config { url: url.into(), timeout_ms: 60_000, ..Default::default() };
+    let mut found = [0; 3];
+    with_machine(|machine, host| {
+        let store =
+            machine.block_on(Box::pin(cells_store_cassandra::connect(&host, &config))).expect("a keyspace");
+        assert!(store.is_migrated());
+        found = machine.block_on(indexes::assert_indexed(&store));
+    });
+    found
 }
 
 /// A temporary directory that is removed on drop.
@@ -160,6 +174,9 @@ contract! {
         large_contents_come_back_whole_wherever_they_are_read,
         redaction_removes_only_the_content,
         append_can_redact_its_own_row;
+    indexes:
+        workspaces_tokens_and_schedules_are_found_by_their_indexes,
+        changes_are_listed_from_a_minute_of_each_slot;
     erasure:
         listed_events_take_the_content_of_their_message;
     retention:

@@ -10,7 +10,7 @@ mod tables;
 use crate::world::World;
 use crate::world::machine::{MachineId, MachineIncarnation};
 use cells_store_cassandra::statement::{
-    Batch, Get, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Versioned,
+    Batch, Get, Register, Row, Select, StatementError, StatementFuture, Statements, Swap, Table, Versioned,
 };
 use cells_store_cassandra::{CassandraStore, Limits};
 use cluster::host::{Entropy, Host};
@@ -76,6 +76,8 @@ struct State {
     tables: Tables,
     registers: Registers,
     condition: Condition,
+    /// Whether statements of older engines on heads are rejected.
+    is_fenced: bool,
     sent: BTreeMap<&'static str, u64>,
 }
 
@@ -95,8 +97,26 @@ impl SimDatabase {
 
     /// Starts an engine with an empty cache on a running machine.
     pub fn engine(&self, host: &Host, machine: MachineId) -> CassandraStore {
+        self.connect(host, machine, false)
+    }
+
+    /// Starts an engine that acts like a release from before schema 2: it writes no indexes, and can be locked out.
+    pub(crate) fn older_engine(&self, host: &Host, machine: MachineId) -> CassandraStore {
+        self.connect(host, machine, true)
+    }
+
+    /// Does what the schema change of version 2 does.
+    pub(crate) fn lock_out_older_engines(&self) {
+        self.state.lock().is_fenced = true;
+    }
+
+    fn connect(&self, host: &Host, machine: MachineId, is_older: bool) -> CassandraStore {
         let client = self.world.incarnation(machine).expect("the machine is running");
-        CassandraStore::new(host.clone(), Arc::new(Connection { database: self.clone(), client }), LIMITS)
+        CassandraStore::new(
+            host.clone(),
+            Arc::new(Connection { database: self.clone(), client, is_older }),
+            LIMITS,
+        )
     }
 
     /// Sets the condition for the statements that are sent from now on.
@@ -161,9 +181,25 @@ impl SimDatabase {
 struct Connection {
     database: SimDatabase,
     client: MachineIncarnation,
+    is_older: bool,
 }
 
 impl Connection {
+    /// Like [`Self::send`], for a statement on a register.
+    fn send_to<T: Send + 'static>(
+        &self,
+        (kind, register): (&'static str, Register),
+        run: impl FnOnce(&mut State, Outcome, &Entropy) -> T + Send + 'static,
+    ) -> StatementFuture<T> {
+        let uses_old_key = self.is_older && register == Register::Head;
+        let sent = self.send(kind, move |state, outcome, rng| {
+            (!(uses_old_key && state.is_fenced)).then(|| run(state, outcome, rng))
+        });
+        Box::pin(
+            async move { sent.await?.ok_or_else(|| StatementError::Rejected("undefined column".into())) },
+        )
+    }
+
     /// Schedules a statement's effect and its response.
     fn send<T: Send + 'static>(
         &self,
@@ -215,6 +251,9 @@ impl Statements for Connection {
     }
 
     fn write(&self, mut batch: Batch) -> StatementFuture<()> {
+        if self.is_older && batch.scope != "all" {
+            batch.writes.retain(|write| !matches!(write.table, Table::Workspace | Table::Token | Table::Due));
+        }
         self.send("write", move |state, outcome, rng| {
             if outcome == Outcome::AppliedInPart {
                 let tables = rng.next_u64();
@@ -225,11 +264,11 @@ impl Statements for Connection {
     }
 
     fn get(&self, get: Get) -> StatementFuture<Option<Versioned>> {
-        self.send("get", move |state, _, rng| state.registers.get(get, rng))
+        self.send_to(("get", get.register), move |state, _, rng| state.registers.get(get, rng))
     }
 
     fn swap(&self, swap: Swap) -> StatementFuture<bool> {
-        self.send("swap", move |state, outcome, rng| {
+        self.send_to(("swap", swap.register), move |state, outcome, rng| {
             state.registers.swap(swap, outcome != Outcome::AppliedInPart, rng)
         })
     }

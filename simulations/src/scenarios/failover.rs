@@ -15,6 +15,7 @@ mod administration_credentials;
 mod administration_deletions;
 mod bridge;
 pub mod cassandra;
+mod cassandra_migration;
 mod cassandra_reader;
 mod cassandra_rivals;
 mod cassandra_writes;

@@ -8,8 +8,8 @@ use actors_store::{
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
 use cluster::ownership::slots::Slot;
-use futures::{FutureExt, TryFutureExt};
 use futures::future::{BoxFuture, ready};
+use futures::{FutureExt, TryFutureExt};
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
@@ -152,10 +152,26 @@ impl<S, H> HookedStore<S, H> {
 }
 
 /// The result of a read. Anything but a list counts as one row.
-trait Rows { fn rows(&self) -> usize { 1 } }
-impl<T> Rows for Vec<T> { fn rows(&self) -> usize { self.len() } }
-impl<K, V> Rows for ListPage<K, V> { fn rows(&self) -> usize { self.rows.len() } }
-impl Rows for LogPage { fn rows(&self) -> usize { self.events.len() } }
+trait Rows {
+    fn rows(&self) -> usize {
+        1
+    }
+}
+impl<T> Rows for Vec<T> {
+    fn rows(&self) -> usize {
+        self.len()
+    }
+}
+impl<K, V> Rows for ListPage<K, V> {
+    fn rows(&self) -> usize {
+        self.rows.len()
+    }
+}
+impl Rows for LogPage {
+    fn rows(&self) -> usize {
+        self.events.len()
+    }
+}
 impl<T> Rows for Option<T> {}
 impl Rows for ActivationSnapshot {}
 impl Rows for DueRow {}
@@ -173,7 +189,7 @@ fn hooked<'a, T: Rows + 'static>(
         return async { panic!("injected panic in a store read") }.boxed();
     }
     let observer = hook.clone();
-let read = start().inspect_ok(move |found| observer.rows(name, found.rows())).boxed();
+    let read = start().inspect_ok(move |found| observer.rows(name, found.rows())).boxed();
     let Some(delay) = hook.delay(name) else { return read };
     Box::pin(async move {
         delay.await?;

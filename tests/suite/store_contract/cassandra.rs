@@ -188,6 +188,34 @@ fn agrees_with_the_memory_engine_on_random_histories() {
 }
 
 #[test]
+fn changes_are_listed_after_the_migration() {
+    on_engine(async |store| {
+        store.build_indexes().await.unwrap();
+        super::indexes::changes_are_listed_from_a_minute_of_each_slot(store).await;
+    });
+}
+
+#[test]
+fn lookups_take_few_statements_after_the_migration() {
+    use actors_store::Store;
+    on_connection(async |connection| {
+        let (store, id) = (connection.engine(), super::builders::workspace("T2"));
+        store.build_indexes().await.unwrap();
+        super::indexes::workspaces_tokens_and_schedules_are_found_by_their_indexes(store.clone()).await;
+        let selects = || std::mem::take(&mut connection.observed().answered);
+        selects();
+        store.workspace(&id).await.unwrap();
+        assert_eq!(selects(), 1);
+        store.workspaces_named("black").await.unwrap();
+        assert_eq!(selects(), 2);
+        store.workspace_tokens(&id, None, 9).await.unwrap();
+        assert_eq!(selects(), 1 + 3);
+        store.due_in(&[super::builders::slot(7)].into(), u64::MAX, None, 9).await.unwrap();
+        assert_eq!(selects(), 1);
+    });
+}
+
+#[test]
 fn retention_erases_the_old_versions_of_the_previous_release() {
     on_engine(async |store| {
         let log = super::erasure::write_unerased(&store).await;

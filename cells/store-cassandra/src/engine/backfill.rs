@@ -69,7 +69,7 @@ impl CassandraStore {
         };
         // An older release may have removed a schedule that this one had indexed.
         let (partition, key) = due_entry(&log);
-        if at_us.is_some() || self.record::<Progress>(partition, key).await?.is_some() {
+        if at_us.is_some() || self.record::<Progress>(partition, key).await != Ok(None) {
             writes.index_due(&log, stamp, at_us);
         }
         if let ChannelId::Workspace(id) = &log.channel {

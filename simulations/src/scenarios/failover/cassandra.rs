@@ -6,11 +6,15 @@
 //! - every acknowledged command is in its log once, at its acknowledged seq, and in its sender's order;
 //! - every tail that an engine reports has all its log rows, views and redactions;
 //! - the views finally equal the log, and no row holds deleted text;
+//! - a migration under load leaves complete indexes;
 //! - engines that compete for one log keep the store's contract.
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
 use super::{AckedPost, CAUGHT_UP_WITHIN, POLL_INTERVAL, SharedHistory, retry_until_acked, subscriber};
-use super::{cassandra_reader as reader, cassandra_rivals as rivals, cassandra_writes as writes};
+use super::{
+    cassandra_migration as migration, cassandra_reader as reader, cassandra_rivals as rivals,
+    cassandra_writes as writes,
+};
 use crate::fold::ConversationFold;
 use crate::fold::compare::{self, Effort};
 use crate::harness::sim_database::{Condition, LATE_MAX, SimDatabase};
@@ -68,6 +72,7 @@ pub(super) struct History {
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     Box::pin(rivals::run(&world)).await?;
     Box::pin(writes::check_feed(&world)).await?;
+    Box::pin(migration::run(&world)).await?;
     let database = SimDatabase::new(&world, "database");
     let fixture = Arc::new(FailoverCluster::on_database(&world, NODES_MIN, database.clone()));
     let machine = world.machine("people", Hardware::default());
@@ -98,7 +103,9 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     });
     let (cluster, received) = (fixture.clone(), delivered.clone());
     clients.spawn("listens", async move { subscriber::run(&cluster, &received, 0).await });
-    inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS)).await;
+    let operator = database.engine(&clients, machine);
+    let faults = inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS));
+    Box::pin(futures::future::join(migration::migrate(&database, &operator), faults)).await.0?;
     database.set_condition(Condition::Healthy);
     history.lock().is_over = true;
     wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS + 1).await?;
