@@ -198,10 +198,7 @@ async fn audit(
 
 /// Names the workspace if there is only one, so that the sign-in form need not ask for it.
 async fn info(context: &Context) -> ApiResult {
-    let only = match &context.store.workspaces().await?[..] {
-        [(_, row)] => Some(row.name.clone()),
-        _ => None,
-    };
+    let only = actors_context::workspaces::only(context).await?.map(|(_, row)| row.name);
     Ok(json::object(
         json!({ "workspace": only, "has_mail": actors_notifications::account::has_mail(context) }),
     ))

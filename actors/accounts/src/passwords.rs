@@ -5,7 +5,7 @@ use crate::credentials::Credentials;
 use crate::sessions::{self, Person};
 use crate::{Accounts, Reply, Request, after_change, audit, email, is_active_person, links};
 use actors_api::{ApiResult, Call, args};
-use actors_context::Context;
+use actors_context::{Context, workspaces};
 use actors_edge::edge_cache;
 use actors_model::item_table::PutCondition;
 use actors_model::names;
@@ -87,12 +87,15 @@ pub(crate) fn typed_name(request: &Request<'_>) -> String {
 
 /// Finds a workspace by id, name or domain. An empty name selects the only workspace.
 pub async fn find_workspace(context: &Context, name: &str) -> Result<Option<WorkspaceId>, Failure> {
-    let all = context.store.workspaces().await?;
     if name.is_empty() {
-        return Ok(all.first().filter(|_| all.len() == 1).map(|(id, _)| id.clone()));
+        return Ok(workspaces::only(context).await?.map(|(id, _)| id));
     }
-    let exact = all.iter().find(|(id, row)| id.as_str() == name || row.name == name);
-    let found = exact.or_else(|| all.iter().find(|(_, row)| row.domain.eq_ignore_ascii_case(name)));
+    if let Some(id) = workspaces::with_id(context, name).await? {
+        return Ok(Some(id));
+    }
+    let named = context.store.workspaces_named(name).await?;
+    let exact = named.iter().find(|(_, row)| row.name == name);
+    let found = exact.or_else(|| named.iter().find(|(_, row)| row.domain.eq_ignore_ascii_case(name)));
     Ok(found.map(|(id, _)| id.clone()))
 }
 

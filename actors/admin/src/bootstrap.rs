@@ -36,7 +36,7 @@ pub struct Bootstrap {
 pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminError> {
     // What was deleted must not be created again.
     let store = actors_store::live::with_deleted(&*context.store);
-    let workspace = match &store.workspaces().await?[..] {
+    let workspace = match &store.workspace_page(None, 2).await?.rows[..] {
         [] => create_workspace(context, NAME, WorkspaceId::new(WORKSPACE_ID_SEED, Spread::Blocks(0))).await?,
         [(id, row)] if row.name == NAME => id.clone(),
         _ => return Ok(None),

@@ -317,12 +317,13 @@ impl Command for Rename {
         }
         // People and operators find a workspace by its id, name or domain, so none may lead to another one.
         let domain = crate::workspaces::domain(&name);
-        let is_wanted =
-            |text: &str| !text.is_empty() && [&name.to_lowercase(), &domain].contains(&&text.to_lowercase());
-        for (id, row) in context.store.workspaces().await? {
-            if id != workspace
-                && [id.as_str(), row.name.as_str(), row.domain.as_str()].into_iter().any(is_wanted)
-            {
+        for text in [&name, &domain] {
+            if text.is_empty() {
+                continue;
+            }
+            let with_id = workspaces::with_id(context, &text.to_uppercase()).await?;
+            let named = context.store.workspaces_named(text).await?;
+            if named.iter().map(|(id, _)| id).chain(&with_id).any(|id| *id != workspace) {
                 return Err(Refusal::Named("name_taken").into());
             }
         }

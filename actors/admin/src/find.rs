@@ -12,13 +12,12 @@ use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 
 /// Finds a workspace by id, name or domain.
 pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
-    if let Ok(id) = WorkspaceId::parse(name)
-        && workspaces::row(context, &id).await?.is_some()
+    if let Some(id) = workspaces::with_id(context, name).await?
     {
         return Ok(id);
     }
-    let all = context.store.workspaces().await?;
-    let found = all.iter().find(|(_, row)| row.name == name || row.domain == name);
+    let named = context.store.workspaces_named(name).await?;
+    let found = named.iter().find(|(_, row)| row.name == name || row.domain == name);
     found.map(|(id, _)| id.clone()).ok_or_else(|| unknown("workspace", name))
 }
 
@@ -83,9 +82,9 @@ pub async fn log(
 ) -> Result<(WorkspaceId, LogId), AdminError> {
     let workspace = match within {
         Some(within) => workspace(context, within).await?,
-        None => match &context.store.workspaces().await?[..] {
-            [(only, _)] => only.clone(),
-            _ => return Err(AdminError::Usage("workspace is missing".to_owned())),
+        None => match workspaces::only(context).await? {
+            Some((only, _)) => only,
+            None => return Err(AdminError::Usage("workspace is missing".to_owned())),
         },
     };
     if let Ok(own @ (ChannelId::User(_) | ChannelId::Workspace(_))) = ChannelId::parse(name) {

@@ -1,7 +1,7 @@
 //! One page of a list. If more follow, `next` is the value for the next request's `after`.
 
 use crate::AdminError;
-use actors_store::{ListPage, StoreFuture};
+use actors_store::{ListPage, StoreError};
 use serde::ser::{Serialize, SerializeMap, Serializer};
 use std::str::FromStr;
 
@@ -30,8 +30,8 @@ impl<Row> Page<Row> {
 }
 
 /// Reads up to `limit` wanted rows. Also returns the key after which the next page starts, if there may be one.
-pub(crate) async fn scan<K: Clone, V>(
-    read: impl Fn(Option<K>) -> StoreFuture<ListPage<K, V>>,
+pub(crate) async fn scan<K: Clone, V, Read: Future<Output = Result<ListPage<K, V>, StoreError>>>(
+    read: impl Fn(Option<K>) -> Read,
     mut after: Option<K>,
     limit: Option<u64>,
     is_wanted: impl Fn(&K, &V) -> bool,

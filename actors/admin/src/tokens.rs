@@ -201,15 +201,14 @@ impl List {
     }
 }
 
-/// Reads a page of the workspace's wanted tokens. The store orders the tokens of all workspaces by their hash.
+/// Reads a page of the workspace's wanted tokens. The store orders them by their hash.
 async fn scan(
     manager: &Manager<'_>,
     after: Option<String>,
     is_wanted: impl Fn(&TokenRow) -> bool,
 ) -> Result<(Vec<(String, TokenRow)>, Option<String>), AdminError> {
-    let read = |after| manager.context.store.tokens(after, PAGE_ROWS);
-    let is_listed =
-        |_: &String, row: &TokenRow| row.workspace == manager.workspace.as_str() && is_wanted(row);
+    let read = |after| manager.context.store.workspace_tokens(&manager.workspace, after, PAGE_ROWS);
+    let is_listed = |_: &String, row: &TokenRow| is_wanted(row);
     let (found, next) = page::scan(read, after, None, is_listed).await?;
     // `g` sorts after every hexadecimal digit.
     Ok((found, next.map(|hash| format!("{}g", hash.get(..CURSOR_DIGITS).unwrap_or(&hash)))))

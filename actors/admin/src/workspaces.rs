@@ -1,6 +1,7 @@
 //! The commands that create, list and describe workspaces.
 
 use crate::command::{Command, Definition, Effect, Right, define};
+use crate::page::{self, PAGE_ROWS, Page};
 use crate::{AdminError, arguments, find};
 use crate::{retention, write_behind};
 use actors_channel::channel::load;
@@ -12,6 +13,7 @@ use actors_store::READ_ROWS_MAX;
 use cluster::ownership::slots::BLOCKS;
 use proto::id::{Spread, WorkspaceId};
 use proto::refusal::Refusal;
+use proto::v1::WorkspaceRow;
 use serde::Serialize;
 
 pub(crate) const COMMANDS: &[Definition<Context>] =
@@ -41,7 +43,7 @@ impl Command for Create {
     type Output = Created;
 
     async fn run(self, context: &Context) -> Result<Created, AdminError> {
-        if context.store.workspaces().await?.iter().any(|(_, row)| row.name == self.name) {
+        if context.store.workspaces_named(&self.name).await?.iter().any(|(_, row)| row.name == self.name) {
             return Err(Refusal::Named("name_taken").into());
         }
         let id = WorkspaceId::new(context.host.entropy().next_u64(), self.spread()?);
@@ -75,7 +77,14 @@ impl Create {
 
 arguments! {
     /// List all workspaces.
-    struct List {}
+    struct List {
+        /// The size of a page. Without it, the result has all workspaces.
+        #[arg(skip = Some(PAGE_ROWS as u64))]
+        limit: Option<u64>,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
 }
 
 impl Command for List {
@@ -84,18 +93,27 @@ impl Command for List {
     const RIGHT: Right = Right::Observe;
     const EFFECT: Effect = Effect::Read;
     type Target = Context;
-    type Output = Workspaces<Listed>;
+    type Output = Page<Listed>;
 
-    async fn run(self, context: &Context) -> Result<Workspaces<Listed>, AdminError> {
-        let all = context.store.workspaces().await?.into_iter();
-        let listed = all.map(|(id, row)| Listed { id: id.to_string(), name: row.name, domain: row.domain });
-        Ok(Workspaces { workspaces: listed.collect() })
+    async fn run(self, context: &Context) -> Result<Page<Listed>, AdminError> {
+        let (rows, next) = read_page(context, self.after, self.limit).await?;
+        let listed = rows.into_iter().map(|(id, row)| Listed { id: id.to_string(), name: row.name, domain: row.domain });
+        Ok(Page::until("workspaces", listed.collect(), next))
     }
 }
 
-#[derive(Serialize)]
-struct Workspaces<Row> {
-    workspaces: Vec<Row>,
+/// Reads a page of workspaces. A request without a limit gets all, because its client may not know about pages.
+async fn read_page(
+    context: &Context,
+    after: Option<String>,
+    limit: Option<u64>,
+) -> Result<(Vec<(WorkspaceId, WorkspaceRow)>, Option<WorkspaceId>), AdminError> {
+    let rows = limit.map_or(READ_ROWS_MAX, |limit| limit.clamp(1, PAGE_ROWS as u64) as usize);
+    let read = |after| context.store.workspace_page(after, rows);
+    if limit.is_none() && after.is_none() {
+        return Ok((load::all_pages(read).await?, None));
+    }
+    page::scan(read, page::after(after)?, limit, |_, _| true).await
 }
 
 #[derive(Serialize)]
@@ -151,7 +169,14 @@ struct Shown {
 
 arguments! {
     /// Count the stored data, by workspace.
-    struct Count {}
+    struct Count {
+        /// The size of a page. Without it, the result has all workspaces.
+        #[arg(skip = Some(PAGE_ROWS as u64))]
+        limit: Option<u64>,
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
 }
 
 impl Command for Count {
@@ -160,17 +185,18 @@ impl Command for Count {
     const RIGHT: Right = Right::Operate;
     const EFFECT: Effect = Effect::Read;
     type Target = Context;
-    type Output = Workspaces<Counted>;
+    type Output = Page<Counted>;
 
-    async fn run(self, context: &Context) -> Result<Workspaces<Counted>, AdminError> {
+    async fn run(self, context: &Context) -> Result<Page<Counted>, AdminError> {
         let (store, mut workspaces) = (&context.store, Vec::new());
-        for (id, row) in store.workspaces().await? {
+        let (rows, next) = read_page(context, self.after, self.limit).await?;
+        for (id, row) in rows {
             let users = load::all_pages(|after| store.users(&id, after, READ_ROWS_MAX)).await?.len();
             let conversations =
                 load::all_pages(|after| store.conversations(&id, after, READ_ROWS_MAX)).await?.len();
             workspaces.push(Counted { id: id.to_string(), name: row.name, users, conversations });
         }
-        Ok(Workspaces { workspaces })
+        Ok(Page::until("workspaces", workspaces, next))
     }
 }
 

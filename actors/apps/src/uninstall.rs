@@ -101,10 +101,10 @@ async fn revoke_other_tokens(
 ) -> Result<Option<&'static str>, Refusal> {
     let (scope, mut after, mut unattributed) = (app_scope(bot), None, 0_usize);
     loop {
-        let page = context.store.tokens(after, READ_ROWS_MAX).await.map_err(refusal)?;
+        let page = context.store.workspace_tokens(workspace, after, READ_ROWS_MAX).await.map_err(refusal)?;
         after = page.rows.last().filter(|_| page.more).map(|(hash, _)| hash.clone());
         for (hash, row) in page.rows {
-            if row.revoked || row.workspace != workspace.as_str() || hash == spared {
+            if row.revoked || hash == spared {
                 continue;
             }
             let is_bots = row.user == bot.as_str() && row.kind() != TokenKind::App;

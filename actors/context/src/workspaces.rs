@@ -1,28 +1,40 @@
-//! Reads one workspace's row without listing all workspaces.
+//! Finds workspaces without listing them.
 
 use crate::Context;
-use actors_model::deletion::{WORKSPACE_NAME_ITEM_ID, renamed_workspace};
 use actors_store::StoreError;
 use proto::id::WorkspaceId;
-use proto::v1::event::Body;
-use proto::v1::{Event, ItemKind, WorkspaceCreated, WorkspaceRow};
+use proto::v1::WorkspaceRow;
+use std::time::Duration;
 
-/// Returns a workspace's row. It equals the first event of the workspace's log until a rename or a deletion redacts
-/// that. The list of workspaces is read only if the log does not have that event, for example after retention.
+/// With more workspaces than this, a node remembers for [`MANY_LIFETIME`] that there is no only one. Anonymous
+/// requests ask, and all their reads would go to the same rows.
+const FEW_MAX: usize = 4;
+const MANY_LIFETIME: Duration = Duration::from_secs(5);
+
+/// The time until which the installation is known to have many workspaces.
+#[derive(Clone)]
+struct ManyUntil(Duration);
+
+/// Returns a workspace's row, unless the workspace is deleted.
 pub async fn row(context: &Context, workspace: &WorkspaceId) -> Result<Option<WorkspaceRow>, StoreError> {
-    let first =
-        context.store.log(&Context::workspace(workspace), 0, 1).await.map(|mut page| page.events.pop());
-    if let Ok(Some(Event { us, body: Some(Body::WorkspaceCreated(created)), .. })) = first {
-        let WorkspaceCreated { name, domain } = created;
-        if name.is_empty() {
-            let item = context.store.item(
-                &Context::workspace(workspace),
-                ItemKind::Preference,
-                WORKSPACE_NAME_ITEM_ID,
-            );
-            return Ok(item.await?.and_then(|item| renamed_workspace(&item, us)));
-        }
-        return Ok(Some(WorkspaceRow { name, domain, created_us: us, deleted: false }));
+    context.store.workspace(workspace).await
+}
+
+/// Returns the workspace whose id is this text.
+pub async fn with_id(context: &Context, text: &str) -> Result<Option<WorkspaceId>, StoreError> {
+    let Ok(id) = WorkspaceId::parse(text) else { return Ok(None) };
+    Ok(row(context, &id).await?.map(|_| id))
+}
+
+/// Returns the installation's workspace, if it has exactly one.
+pub async fn only(context: &Context) -> Result<Option<(WorkspaceId, WorkspaceRow)>, StoreError> {
+    let (extensions, now) = (context.router.extensions(), context.host.monotonic());
+    if extensions.get::<ManyUntil>().is_some_and(|until| now < until.0) {
+        return Ok(None);
     }
-    Ok(context.store.workspaces().await?.into_iter().find(|(id, _)| id == workspace).map(|(_, row)| row))
+    let mut page = context.store.workspace_page(None, FEW_MAX + 1).await?;
+    if page.rows.len() > FEW_MAX {
+        extensions.insert(ManyUntil(now + MANY_LIFETIME));
+    }
+    Ok(page.rows.pop().filter(|_| page.rows.is_empty()))
 }

@@ -58,16 +58,17 @@ const anchor = (workspace: string, kind: "channel" | "user", { id, name }: Named
 );
 
 function Workspaces() {
-  const { value } = useLoaded(workspaces, []);
+  const { pages, more } = usePages(workspaces, "More workspaces");
   const row = ({ id, name }: Named) => [
     <a key={id} href={link("inspect", id)}>
       {name}
     </a>,
     <code key="id">{id}</code>,
   ];
-  return value ? (
+  return pages.length ? (
     <Panel title="Workspaces">
-      <Table head={["Name", "Id"]} rows={value.map(row)} />
+      <Table head={["Name", "Id"]} rows={pages.flatMap((page) => page.workspaces).map(row)} />
+      {more}
     </Panel>
   ) : null;
 }

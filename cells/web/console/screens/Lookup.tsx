@@ -12,8 +12,8 @@ interface LookupProps {
 }
 
 export function Lookup({ workspace, onSubmit, children }: LookupProps) {
-  const { value: all, placeholder } = useLoaded(workspaces, []);
-  if (!all) return placeholder;
+  const { value: first, placeholder } = useLoaded(workspaces, []);
+  if (!first) return placeholder;
   return (
     <form
       class="lookup"
@@ -23,13 +23,25 @@ export function Lookup({ workspace, onSubmit, children }: LookupProps) {
         onSubmit((name) => String(values.get(name) ?? "").trim());
       }}
     >
-      <select key={workspace} class="input" name="workspace" aria-label="Workspace">
-        {all.map(({ id, name }) => (
-          <option key={id} value={id} selected={id === workspace || undefined}>
-            {name}
-          </option>
-        ))}
-      </select>
+      {first.next ? (
+        <input
+          key={workspace}
+          class="input"
+          name="workspace"
+          aria-label="Workspace"
+          placeholder="Workspace name or id"
+          defaultValue={workspace}
+          required
+        />
+      ) : (
+        <select key={workspace} class="input" name="workspace" aria-label="Workspace">
+          {first.workspaces.map(({ id, name }) => (
+            <option key={id} value={id} selected={id === workspace || undefined}>
+              {name}
+            </option>
+          ))}
+        </select>
+      )}
       {children}
     </form>
   );

@@ -95,4 +95,7 @@ export interface Workspace {
   name: string;
 }
 
-export const workspaces = async () => (await run<{ workspaces: Workspace[] }>("workspace.list")).workspaces;
+const WORKSPACES_PER_PAGE = 100;
+
+export const workspaces = (after?: string) =>
+  run<{ workspaces: Workspace[]; next?: string }>("workspace.list", { limit: WORKSPACES_PER_PAGE, after });
