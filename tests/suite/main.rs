@@ -21,6 +21,7 @@ mod outbound;
 mod parsers;
 mod production;
 mod released;
+mod scale;
 mod search;
 mod serve;
 mod settings;

@@ -1,0 +1,161 @@
+//! A store, an index and files that outlive their nodes. The nodes run on a paused clock, and their reads are counted.
+
+use actors::node::Node;
+use actors_channel::config::Config;
+use actors_files::FileLimits;
+use actors_files::memory::MemoryBlobs;
+use actors_notifications::{Notifier, Settings};
+use actors_search::memory::MemoryIndex;
+use actors_store::memory::MemoryStore;
+use actors_store::{Append, Appended, Store, StoreError};
+use cluster::host::{Blocking, Entropy, Host, Machine};
+use cluster::node::{BootId, Node as Me, NodeId};
+use futures::future::{BoxFuture, ready};
+use parking_lot::Mutex;
+use serde_json::Value;
+use simulations::world::hooked_store::{HookedStore, StoreHook};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+pub(super) const MINUTE: Duration = Duration::from_secs(60);
+/// The wall clock when the first node starts, and the time from each start to the next.
+const FIRST_START: Duration = Duration::from_secs(1_800_000_000);
+const START_INTERVAL: Duration = Duration::from_secs(3600);
+/// The work that follows a step within this time counts towards it.
+const SETTLING: Duration = Duration::from_secs(5);
+
+/// The calls and rows of each store method.
+type Counts = BTreeMap<&'static str, (usize, usize)>;
+/// The counts of each step.
+pub(super) type Costs = Vec<(String, Counts)>;
+
+#[derive(Clone, Default)]
+struct Counter(Arc<Mutex<Counts>>);
+
+impl StoreHook for Counter {
+    fn read(&self, name: &'static str) {
+        self.0.lock().entry(name).or_default().0 += 1;
+    }
+    fn rows(&self, name: &'static str, rows: usize) {
+        self.0.lock().entry(name).or_default().1 += rows;
+    }
+    fn append(&self, append: &Append, _: &Arc<dyn Store>) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+        self.read("append");
+        self.rows("append", append.events.len());
+        Box::pin(ready(None))
+    }
+    /// A takeover then makes all the checks that it makes in a cluster.
+    fn is_shared(&self) -> bool {
+        true
+    }
+}
+
+struct PausedMachine {
+    started: Instant,
+    wall_clock: Duration,
+}
+
+#[expect(clippy::disallowed_methods, reason = "this Machine is the source of time and tasks")]
+impl Machine for PausedMachine {
+    fn now_us(&self) -> u64 {
+        (self.wall_clock + self.monotonic()).as_micros() as u64
+    }
+    fn monotonic(&self) -> Duration {
+        self.started.elapsed()
+    }
+    fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(tokio::time::sleep(delay))
+    }
+    fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) {
+        drop(tokio::spawn(task));
+    }
+    fn spawn_on(&self, _: usize, label: &'static str, task: BoxFuture<'static, ()>) {
+        self.spawn(label, task);
+    }
+    fn shards(&self) -> usize {
+        1
+    }
+    fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        work();
+        Box::pin(ready(()))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Installation {
+    store: MemoryStore,
+    index: Option<Arc<MemoryIndex>>,
+    blobs: MemoryBlobs,
+    starts: u32,
+    costs: Arc<Mutex<Costs>>,
+}
+
+impl Installation {
+    /// Starts a node with all its consumers and jobs, runs `work`, and ends the node as a crash does.
+    pub(super) fn run<T>(&mut self, name: &str, work: impl AsyncFnOnce(&Running) -> T) -> T {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        runtime.unwrap().block_on(async { Box::pin(work(&Box::pin(self.start(name)).await)).await })
+    }
+
+    async fn start(&mut self, name: &str) -> Running {
+        #[expect(clippy::disallowed_methods, reason = "the paused clock starts here")]
+        let machine = PausedMachine { started: Instant::now(), wall_clock: FIRST_START + START_INTERVAL * self.starts };
+        self.starts += 1;
+        let host = Host::new(Arc::new(machine), Entropy::from_u64(self.starts.into()));
+        let me = Me { id: NodeId::parse(name).unwrap(), boot: BootId(self.starts.into()), ..crate::core::rig::me() };
+        let public_url = "http://127.0.0.1:8065/".to_owned();
+        let config = Config { public_url, api_rate_factor: 0, ..crate::core::rig::Rig::config() };
+        let counter = Counter::default();
+        let store = Arc::new(HookedStore::new(self.store.clone(), counter.clone()));
+        let node = Node::start(host, store.clone(), store, config, me).await.unwrap();
+        let context = &node.context;
+        if self.starts > 1 {
+            assert!(Box::pin(actors_admin::bootstrap(context)).await.unwrap().is_none());
+        }
+        let settings = Settings { mailer: None, mail_delay: MINUTE, pusher: None, push_delay: MINUTE };
+        Notifier::start(context, settings, true);
+        node.start_search(Some(self.index.get_or_insert_with(|| Arc::new(MemoryIndex::new(true))).clone()));
+        let limits = FileLimits { size_max: 1 << 20, upload_ms: 3_600_000 };
+        context.files.open(context, Arc::new(self.blobs.clone()), limits);
+        actors_deletion::attach_file_storage(context);
+        context.host.spawn("retention", actors_retention::run_periodically(context.clone()));
+        Running { node, counter, costs: self.costs.clone() }
+    }
+
+    pub(super) fn costs(&self) -> Costs {
+        self.costs.lock().clone()
+    }
+}
+
+pub(super) struct Running {
+    pub(super) node: Node,
+    counter: Counter,
+    costs: Arc<Mutex<Costs>>,
+}
+
+impl Running {
+    pub(super) async fn sleep(&self, delay: Duration) {
+        self.node.context.host.sleep(delay).await;
+    }
+
+    /// Records the store calls since the previous step, or since the start.
+    pub(super) async fn record(&self, step: &str) {
+        self.sleep(SETTLING).await;
+        self.costs.lock().push((step.to_owned(), std::mem::take(&mut *self.counter.0.lock())));
+    }
+
+    pub(super) async fn ok(&self, verb: &str, args: Value) -> Value {
+        self.node.operate(verb, &args).await.unwrap_or_else(|error| panic!("{verb} {args}: {error}"))
+    }
+
+    pub(super) async fn api(&self, method: &str, token: &str, args: Value) -> Value {
+        let (args, bearer) = (args.as_object().unwrap().clone().into_iter().collect(), Some(token.to_owned()));
+        let request = actors_api::Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
+        let reply = Box::pin(actors::dispatch::call(&self.node.context, request)).await;
+        let reply: Value = serde_json::from_slice(&reply.body).unwrap();
+        assert_eq!(reply["ok"], true, "{method}: {reply}");
+        reply
+    }
+}
