@@ -52,9 +52,9 @@ def home_ports(cluster: Cluster) -> list[int]:
     return [cluster.gateways[node["node"]] for node in status["nodes"] if node["cell"] == home]
 
 
-def run_load(cluster: Cluster, connections: int, rate: int, seconds: float) -> dict[str, float]:
-    """Measures the idle cluster, and then the cluster under the load."""
-    processes, readers = Processes(cluster), ACTIVE_CHANNELS * MEMBERS
+def run_load(cluster: Cluster, connections: int, rate: int, seconds: float, size: int = MEMBERS) -> dict[str, float]:
+    """Measures the idle cluster, and then the cluster under the load. Each busy channel has `size` members."""
+    processes, readers = Processes(cluster), ACTIVE_CHANNELS * size
     members = [list(range(channel, readers, ACTIVE_CHANNELS)) for channel in range(ACTIVE_CHANNELS)]
     idle_users = list(range(readers, readers + max(1, IDLE_USERS * connections // CONNECTIONS)))
     town = Town(cluster, readers + len(idle_users), members + [idle_users] * QUIET_CHANNELS)
@@ -71,7 +71,7 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float) -> d
         count, meter = int(rate * seconds), Meter(processes, one, two, quiet)
         sent = post(first, ACTIVE_CHANNELS, senders, channels, 32, rate, count, core=None)
         used, memory_mib = meter.stop(), processes.memory_mib()
-        missing = MEMBERS * count - deliveries(settle([one, two], MEMBERS * sent["acked"]))
+        missing = size * count - deliveries(settle([one, two], size * sent["acked"]))
     return {
         "measured_cores": round(used["server_cpu_s"] / used["wall_s"], 3),
         "measured_mib": round(memory_mib),

@@ -3,8 +3,8 @@
 mod commands;
 mod installation;
 
-use actors_accounts::{Accounts, CookieChange, Request};
 use actors_access::session_key::SessionKey;
+use actors_accounts::{Accounts, CookieChange, Request};
 use installation::{Costs, Installation, MINUTE, Running};
 use serde_json::{Value, json};
 
@@ -46,7 +46,8 @@ async fn create_recent_activity(node: &Running) {
     for _ in 0..=actors_store::fence::LAST_ACTIVE_MINUTES {
         node.sleep(MINUTE).await;
         for number in 0..BUSY_CHANNELS {
-            node.api("chat.postMessage", &token, json!({ "channel": format!("c{number}"), "text": "hello" })).await;
+            node.api("chat.postMessage", &token, json!({ "channel": format!("c{number}"), "text": "hello" }))
+                .await;
         }
     }
 }
@@ -66,7 +67,8 @@ async fn sign_in(node: &Running) {
     let link = node.ok("user.link", json!({ "workspace": "acme", "user": "ann" })).await;
     let form = json!({ "workspace": "acme", "name": "ann", "password": "a long enough password" });
     call("info", json!({}), None).await;
-    let key = call("link/confirm", json!({ "code": link["url"].as_str().unwrap().rsplit('/').next() }), None).await;
+    let key =
+        call("link/confirm", json!({ "code": link["url"].as_str().unwrap().rsplit('/').next() }), None).await;
     call("password", form.clone(), key).await;
     let key = call("signin", form, None).await;
     call("boot", json!({}), key).await;

@@ -12,8 +12,7 @@ use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 
 /// Finds a workspace by id, name or domain.
 pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
-    if let Some(id) = workspaces::with_id(context, name).await?
-    {
+    if let Some(id) = workspaces::with_id(context, name).await? {
         return Ok(id);
     }
     let named = context.store.workspaces_named(name).await?;

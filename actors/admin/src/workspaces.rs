@@ -97,7 +97,11 @@ impl Command for List {
 
     async fn run(self, context: &Context) -> Result<Page<Listed>, AdminError> {
         let (rows, next) = read_page(context, self.after, self.limit).await?;
-        let listed = rows.into_iter().map(|(id, row)| Listed { id: id.to_string(), name: row.name, domain: row.domain });
+        let listed = rows.into_iter().map(|(id, row)| Listed {
+            id: id.to_string(),
+            name: row.name,
+            domain: row.domain,
+        });
         Ok(Page::until("workspaces", listed.collect(), next))
     }
 }

@@ -9,9 +9,11 @@ pub(super) async fn run_all(node: &Running, token: &str) {
     let uploaded = node.api("files.upload", token, json!({ "content": "text", "filename": "a.txt" })).await;
     let link = format!("tea/{}", posted["ts"].as_str().unwrap());
     let mut results = json!({ "post": posted, "upload": uploaded, "link": link });
-    let mut missing: BTreeSet<&str> = actors::node::commands::descriptions().map(|command| command.verb).collect();
+    let mut missing: BTreeSet<&str> =
+        actors::node::commands::descriptions().map(|command| command.verb).collect();
     let mut surprises = Vec::new();
-    let table = std::fs::read_to_string(crate::released::repository_path("tests/suite/scale/commands.txt")).unwrap();
+    let table =
+        std::fs::read_to_string(crate::released::repository_path("tests/suite/scale/commands.txt")).unwrap();
     for line in table.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         let mut words = line.trim_start_matches(['!', '-']).split(' ');
         let verb = words.next().unwrap();
@@ -33,5 +35,9 @@ pub(super) async fn run_all(node: &Running, token: &str) {
         results[verb] = result.unwrap_or_default();
         node.record(verb).await;
     }
-    assert!(missing.is_empty() && surprises.is_empty(), "commands.txt lacks {missing:?}\n{}", surprises.join("\n"));
+    assert!(
+        missing.is_empty() && surprises.is_empty(),
+        "commands.txt lacks {missing:?}\n{}",
+        surprises.join("\n")
+    );
 }

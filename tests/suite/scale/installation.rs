@@ -41,7 +41,11 @@ impl StoreHook for Counter {
     fn rows(&self, name: &'static str, rows: usize) {
         self.0.lock().entry(name).or_default().1 += rows;
     }
-    fn append(&self, append: &Append, _: &Arc<dyn Store>) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
+    fn append(
+        &self,
+        append: &Append,
+        _: &Arc<dyn Store>,
+    ) -> BoxFuture<'static, Option<Result<Appended, StoreError>>> {
         self.read("append");
         self.rows("append", append.events.len());
         Box::pin(ready(None))
@@ -101,10 +105,15 @@ impl Installation {
 
     async fn start(&mut self, name: &str) -> Running {
         #[expect(clippy::disallowed_methods, reason = "the paused clock starts here")]
-        let machine = PausedMachine { started: Instant::now(), wall_clock: FIRST_START + START_INTERVAL * self.starts };
+        let machine =
+            PausedMachine { started: Instant::now(), wall_clock: FIRST_START + START_INTERVAL * self.starts };
         self.starts += 1;
         let host = Host::new(Arc::new(machine), Entropy::from_u64(self.starts.into()));
-        let me = Me { id: NodeId::parse(name).unwrap(), boot: BootId(self.starts.into()), ..crate::core::rig::me() };
+        let me = Me {
+            id: NodeId::parse(name).unwrap(),
+            boot: BootId(self.starts.into()),
+            ..crate::core::rig::me()
+        };
         let public_url = "http://127.0.0.1:8065/".to_owned();
         let config = Config { public_url, api_rate_factor: 0, ..crate::core::rig::Rig::config() };
         let counter = Counter::default();
@@ -151,8 +160,10 @@ impl Running {
     }
 
     pub(super) async fn api(&self, method: &str, token: &str, args: Value) -> Value {
-        let (args, bearer) = (args.as_object().unwrap().clone().into_iter().collect(), Some(token.to_owned()));
-        let request = actors_api::Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
+        let (args, bearer) =
+            (args.as_object().unwrap().clone().into_iter().collect(), Some(token.to_owned()));
+        let request =
+            actors_api::Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
         let reply = Box::pin(actors::dispatch::call(&self.node.context, request)).await;
         let reply: Value = serde_json::from_slice(&reply.body).unwrap();
         assert_eq!(reply["ok"], true, "{method}: {reply}");

@@ -1,0 +1,192 @@
+"""Measures all unit costs of the capacity planner in one run. With WAGGLE_COSTS=write, it writes them to the source."""
+
+import contextlib
+import os
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+import machine
+import plan
+from archive import admin
+from machine import Watch, rss_kib
+from node import PLAIN, Cluster, Node, Operator, Town, write_lines
+from rows import Samples, rounded
+from scale import cost_ms, cpu_ms, post_all
+from search import CHANNELS, wait_until_indexed, write_archive
+from servers import Cassandra, fetch_json, opensearch
+from subjects import UNINDEXED, connect
+
+SOURCE = Path(machine.ROOT) / "cells/capacity/src/measured.rs"
+BARE = {**PLAIN, **UNINDEXED, "storage.cache_bytes": 4 << 20}
+SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
+SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
+RATES, RATE_SECONDS = (200, 800), 5
+MESSAGES, CASSANDRA_POSTS = 40_000, 6400
+Costs = dict[str, float]
+
+
+@contextlib.contextmanager
+def gateway(has_tls: bool) -> Iterator[tuple[Node, int]]:
+    """Yields a node and the port for plain clients. With TLS, HAProxy makes the clients' handshakes."""
+    if not has_tls:
+        with Node(0, BARE) as node:
+            yield node, node.port
+        return
+    key, certificate, port = f"{machine.OUT}/key.pem", f"{machine.OUT}/certificate.pem", machine.free_port()
+    request = "openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -subj /CN=localhost"
+    subprocess.run([*request.split(), "-keyout", key, "-out", certificate], check=True, capture_output=True)
+    with Node(0, {**BARE, "gateway.tls_cert": certificate, "gateway.tls_key": key}) as node:
+        lines = ["global", f"maxconn {2 * SOCKETS}", "listen clients", f"bind 127.0.0.1:{port}"]
+        lines.append(f"server node 127.0.0.1:{node.port} ssl verify none no-ssl-reuse")
+        with machine.Process(["haproxy", "-f", write_lines("haproxy.cfg", lines)], 1, "haproxy"):
+            connect(port).close()
+            yield node, port
+
+
+def connections(sockets: int, has_tls: bool) -> Costs:
+    """The first third of the sockets takes the memory that the start left free, and the rest is measured."""
+    with gateway(has_tls) as (node, port):
+        town, rest = Town(node, USERS, [range(USERS)] * CONVERSATIONS), sockets - sockets // 3
+        load = (town.hellos(manual=True), write_lines("channels.txt", town.channels[:1]), 1, 5, BROADCASTS)
+        with Watch(port, sockets // 3, town.hellos()) as first:
+            time.sleep(1)
+            kib, ms = rss_kib(node.pid), cpu_ms(node.pid)
+            with Watch(port, rest, town.hellos()) as second:
+                time.sleep(1)
+                costs = {"connect_us": 1e3 * (cpu_ms(node.pid) - ms) / rest}
+                ms = cpu_ms(node.pid)
+                machine.post(port, 1, *load)
+                seen = machine.settle([first, second], BROADCASTS * sockets)
+                costs["delivery_us"] = 1e3 * (cpu_ms(node.pid) - ms) / machine.deliveries(seen)
+                costs["connection_kib"] = (rss_kib(node.pid) - kib) / rest
+                if has_tls:
+                    return {f"tls_{name}": value for name, value in costs.items()}
+                return costs | {"connection_us_per_s": 1e3 * cost_ms(node, lambda: time.sleep(1), 5) / sockets}
+
+
+def saturate(posts: int, extra_cache_mib: int) -> Costs:
+    with Node(None, {**BARE, "storage.cache_bytes": (4 + extra_cache_mib) << 20}) as node:
+        town = Town(node, SENDERS, [[user] for user in range(SENDERS)])
+        kib, began = rss_kib(node.pid), time.monotonic()
+        return {
+            "embedded_append_us": 1e3 * cost_ms(node, lambda: post_all(node, town, posts, window=4)) / posts,
+            "embedded_appends_per_s": posts / (time.monotonic() - began),
+            "channel_mib": (rss_kib(node.pid) - kib) / 1024 * FULL_CACHE / posts,
+        }
+
+
+def embedded_store(posts: int) -> Costs:
+    costs, cached = saturate(posts, 0), saturate(posts, EXTRA_CACHE_MIB)
+    growth_mib = (cached["channel_mib"] - costs["channel_mib"]) * posts / FULL_CACHE
+    return costs | {"store_cache_factor": growth_mib / EXTRA_CACHE_MIB}
+
+
+def cluster_posts() -> Costs:
+    """Fits a line to the CPU time of the smallest planned cluster at two rates."""
+    used = []
+    for rate in RATES:
+        with Cluster(2, settings=BARE, cells=3) as cluster:
+            run, processes = plan.run_load(cluster, 400, rate, RATE_SECONDS, size=2), len(cluster.pids)
+        used.append((run["posts_per_s"], run["measured_cores"]))
+    slope, fixed = statistics.linear_regression(*zip(*used, strict=True))
+    return {
+        "post_us": 1e6 * slope,
+        "process_cores": fixed / processes,
+        "process_mib": run["measured_mib"] / processes,
+    }
+
+
+def disk_bytes(paths: Iterable[Path]) -> int:
+    return sum(512 * path.stat().st_blocks for path in paths)
+
+
+def import_archive(node: Node, archive: str) -> None:
+    Operator(node.operator).ask("workspace.create", name="bench")
+    admin(node, "import", archive)
+
+
+def index_ms(node: Node, archive: str) -> float:
+    """Imports the archive while indexing is paused, and returns the node's CPU time for indexing it."""
+    Operator(node.operator).ask("search.pause")
+    import_archive(node, archive)
+    operator, before = Operator(node.operator), cpu_ms(node.pid)
+    operator.ask("search.resume")
+    wait_until_indexed(operator)
+    return cpu_ms(node.pid) - before
+
+
+def embedded_history(archive: str, messages: int) -> Costs:
+    with Node(None, PLAIN) as node:
+        store = [Path(node.data) / "store.redb"]
+        empty, took_ms = disk_bytes(store), index_ms(node, archive)
+        node.child.terminate()
+        node.child.wait(machine.STEP_S)
+        return {
+            "index_us": 1e3 * took_ms / messages,
+            "index_bytes": disk_bytes(Path(node.data).glob("search*/**/*")) / messages,
+            "embedded_bytes": (disk_bytes(store) - empty) / messages,
+        }
+
+
+def on_opensearch(archive: str, messages: int, repeats: int) -> Iterator[Costs]:
+    with opensearch() as (server, url):
+        for number in range(repeats):
+            with Node(None, {**PLAIN, "search.url": url, "search.index": f"costs{number}x"}) as node:
+                before, took_ms = cpu_ms(server.pid), index_ms(node, archive)
+            for step in ("_refresh", "_forcemerge?max_num_segments=1", "_refresh", "_flush"):
+                fetch_json(f"{url}/costs{number}x*/{step}", "POST")
+            indexes = fetch_json(f"{url}/costs{number}x*/_stats/store")["_all"]["primaries"]
+            yield {
+                "opensearch_feed_us": 1e3 * took_ms / messages,
+                "opensearch_us": 1e3 * (cpu_ms(server.pid) - before) / messages,
+                "opensearch_bytes": indexes["store"]["size_in_bytes"] / messages,
+            }
+
+
+def on_cassandra(archive: str, messages: int, posts: int, repeats: int) -> Iterator[Costs]:
+    with Cassandra() as server:
+        with Node(None, {**BARE, "cassandra.url": server.url("history")}) as node:
+            import_archive(node, archive)
+        with Node(None, {**BARE, "cassandra.url": server.url("posts")}) as node:
+            town = Town(node, SENDERS, [[user] for user in range(SENDERS)])
+            for _ in range(repeats):
+                before = cpu_ms(server.pid)
+                post_all(node, town, posts)
+                yield {"cassandra_append_us": 1e3 * (cpu_ms(server.pid) - before) / posts}
+        # Stopping flushes the tables.
+        server.run("stop")
+        yield {"cassandra_bytes": disk_bytes(server.data.glob("**/history/*/*.db")) / messages}
+
+
+def write_source(samples: Samples) -> None:
+    medians = {name.upper(): float(f"{statistics.median(values):.3g}") for name, values in sorted(samples.items())}
+    if min(medians.values()) <= 0:
+        raise RuntimeError(f"a cost is not positive, so nothing was written; repeat on an idle machine: {medians}")
+    header = "//! The values of the unit costs, written by `WAGGLE_COSTS=write tests/benches/run costs`.\n"
+    header += '#![allow(clippy::approx_constant, reason = "a measurement may resemble a constant")]\n\n'
+    SOURCE.write_text(header + "".join(f"pub(crate) const {name}: f64 = {cost};\n" for name, cost in medians.items()))
+
+
+def measure(repeats: int, scale: float) -> Samples:
+    samples, sockets, messages = Samples("costs"), int(SOCKETS * scale), int(MESSAGES * scale) // CHANNELS * CHANNELS
+    with tempfile.TemporaryDirectory(dir=machine.OUT) as folder:
+        archive = f"{folder}/history.zip"
+        write_archive(archive, 0, messages)
+        for _ in range(repeats):
+            costs = connections(sockets, has_tls=False) | connections(sockets, has_tls=True)
+            costs |= embedded_store(SENDERS * int(FULL_CACHE * scale)) | embedded_history(archive, messages)
+            samples.add(**rounded(costs | cluster_posts()))
+        for costs in on_opensearch(archive, messages, repeats):
+            samples.add(**rounded(costs))
+        for costs in on_cassandra(archive, messages, int(CASSANDRA_POSTS * scale), repeats):
+            samples.add(**rounded(costs))
+    if os.environ.get("WAGGLE_COSTS") == "write":
+        write_source(samples)
+    return samples
+
+
+ROWS = {"costs": measure}
