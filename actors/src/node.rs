@@ -7,6 +7,7 @@
 //! Never does: open a socket, or claim a slot that another node of its cluster may hold.
 
 mod activity;
+mod bus;
 mod clock;
 pub mod clustered;
 pub mod commands;

@@ -303,6 +303,9 @@ async fn start_and_bootstrap(
     let (url, owns_channels) = (&config.actors.public_url, config.node.has_role("channels"));
     cells_outbound::notifications::start(&node, &config.notifications, &config.courier, url, owns_channels)
         .map_err(BootError::Notifications)?;
+    if config.bus.is_enabled() {
+        node.use_bus(cells_bus::Valkey::new(host.clone(), config.bus.clone()), config.bus.gateways_min);
+    }
     cells_kafka::start(&node, &config.events).map_err(BootError::Events)?;
     crate::search::start(&node, config).map_err(BootError::Search)?;
     Ok((node, seeded))

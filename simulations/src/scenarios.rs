@@ -161,6 +161,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(failover::regions::run(world, settings)),
     },
     Scenario {
+        name: "bus",
+        about: "a wide channel on a bus that fails, hangs, lags, and loses or changes messages; shared rate limits",
+        run: |world, settings| Box::pin(failover::bus::run(world, settings)),
+    },
+    Scenario {
         name: "gateway-drain",
         about: "gateways lose many clients, alone and all at once; checks the limits of their automatic drain",
         run: |world, settings| Box::pin(failover::gateway_drain::run(world, settings)),

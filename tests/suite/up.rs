@@ -3,6 +3,7 @@
 mod bad_peers;
 mod balancer_rules;
 mod balancers;
+mod bus;
 mod cell_traffic;
 mod credential_rotation;
 mod edge_cache;

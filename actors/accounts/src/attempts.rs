@@ -1,6 +1,8 @@
-//! Limits password guesses per account name and per client address. Each node counts separately.
+//! Limits password guesses per account name and per client address. Each node counts on its own. With a bus, a name
+//! must also pass the count of all nodes.
 
 use actors_access::auth;
+use actors_context::Context;
 use actors_model::limits::TokenBucket;
 use actors_slack::failure::Failure;
 use parking_lot::{Mutex, MutexGuard};
@@ -44,10 +46,7 @@ impl Buckets {
         };
         let known = self.newer.get(key).or_else(|| self.older.get(key));
         let mut bucket = known.copied().unwrap_or_else(|| TokenBucket::per_minute(rate, now));
-        bucket.take(now).map(|()| bucket).map_err(|retry_after_ms| {
-            metrics::counter!("waggle_password_refusals_total", "limit" => limit).increment(1);
-            Refusal::Busy { retry_after_ms }.into()
-        })
+        bucket.take(now).map(|()| bucket).map_err(|retry_after_ms| refusal(limit, retry_after_ms))
     }
 
     fn put(&mut self, key: Key, bucket: TokenBucket) {
@@ -59,21 +58,59 @@ impl Buckets {
     }
 }
 
+fn refusal(limit: &'static str, retry_after_ms: u32) -> Failure {
+    metrics::counter!("waggle_password_refusals_total", "limit" => limit).increment(1);
+    Refusal::Busy { retry_after_ms }.into()
+}
+
+fn name_on_bus(name: &str) -> String {
+    format!("password/{}", auth::hash(name))
+}
+
 impl Attempts {
+    /// Counts an attempt on this node and on the bus, or fails with `ratelimited`.
+    pub(crate) fn count(
+        &self,
+        context: &Context,
+        name: &str,
+        address: Option<IpAddr>,
+    ) -> Result<(), Failure> {
+        self.take_with(name, address, context.host.monotonic(), || {
+            let bus = context.router.extensions().bus();
+            bus.map_or(Ok(()), |bus| bus.take_token(&name_on_bus(name), PER_NAME_PER_MINUTE))
+        })
+    }
+
+    /// Records that a counted attempt had the right password.
+    pub(crate) fn count_success(&self, context: &Context, name: &str, address: Option<IpAddr>) {
+        self.succeeded(name, address);
+        if let Some(bus) = context.router.extensions().bus() {
+            bus.return_token(&name_on_bus(name), PER_NAME_PER_MINUTE);
+        }
+    }
+
     /// Counts an attempt, or fails with `ratelimited`. A refused attempt counts towards neither limit, so guesses at
     /// one name cannot use up the allowance of the people who share its sender's address.
-    pub(crate) fn take(&self, name: &str, address: Option<IpAddr>, now: Duration) -> Result<(), Failure> {
+    fn take_with(
+        &self,
+        name: &str,
+        address: Option<IpAddr>,
+        now: Duration,
+        take_shared: impl FnOnce() -> Result<(), u32>,
+    ) -> Result<(), Failure> {
         let mut buckets = self.buckets();
         let keys = [Key::Name(auth::hash(name))].into_iter().chain(address.map(Key::Address));
         let counted = keys.map(|key| Ok((buckets.counted(&key, now)?, key)));
-        for (bucket, key) in counted.collect::<Result<Vec<_>, Failure>>()? {
+        let counted = counted.collect::<Result<Vec<_>, Failure>>()?;
+        take_shared().map_err(|retry_after_ms| refusal("name", retry_after_ms))?;
+        for (bucket, key) in counted {
             buckets.put(key, bucket);
         }
         Ok(())
     }
 
     /// Forgets the attempts for a name, and the last one from its address, because that had the right password.
-    pub(crate) fn succeeded(&self, name: &str, address: Option<IpAddr>) {
+    fn succeeded(&self, name: &str, address: Option<IpAddr>) {
         let (key, mut buckets) = (Key::Name(auth::hash(name)), self.buckets());
         buckets.newer.remove(&key);
         buckets.older.remove(&key);
@@ -90,6 +127,12 @@ impl Attempts {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    impl Attempts {
+        fn take(&self, name: &str, address: Option<IpAddr>, now: Duration) -> Result<(), Failure> {
+            self.take_with(name, address, now, || Ok(()))
+        }
+    }
 
     #[test]
     fn a_name_is_limited_from_all_addresses_until_time_passes_or_it_succeeds() {

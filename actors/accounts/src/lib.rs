@@ -119,7 +119,7 @@ impl Accounts {
         name: &str,
         address: Option<IpAddr>,
     ) -> Result<(), Failure> {
-        self.attempts.take(name, address, context.host.monotonic())
+        self.attempts.count(context, name, address)
     }
 
     async fn call_keeping_cookie(&self, context: &Context, request: &Request<'_>) -> ApiResult {

@@ -59,7 +59,7 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
     let name = typed_name(request);
     let workspace = find_workspace(context, request.text("workspace").trim()).await?;
     let counted = format!("{}/{name}", workspace.as_ref().map_or("", WorkspaceId::as_str));
-    accounts.attempts.take(&counted, request.address, context.host.monotonic())?;
+    accounts.attempts.count(context, &counted, request.address)?;
     let (mut user, mut hash) = (None, None);
     if let Some(workspace) = &workspace {
         user = find_user(context, workspace, &name).await?;
@@ -69,7 +69,7 @@ pub(crate) async fn sign_in(accounts: &Accounts, context: &Context, request: &Re
     }
     let is_right = permit.verify(&context.host, &request.text("password"), hash.clone()).await?;
     let (workspace, user) = workspace.zip(user).filter(|_| is_right).ok_or_else(invalid)?;
-    accounts.attempts.succeeded(&counted, request.address);
+    accounts.attempts.count_success(context, &counted, request.address);
     let person = (&workspace, &user);
     let admission = Admission::begin(context, request, person, "password").await?;
     // A change of password ends the sessions that exist at that time, which may not have included this one.
@@ -123,7 +123,7 @@ pub(crate) async fn confirm(accounts: &Accounts, call: &Call, arguments: &[&str]
     for name in arguments {
         let given = args::text(&call.args, name).unwrap_or_default();
         if accounts.hasher.admit()?.verify(&context.host, &given, current.clone()).await? {
-            accounts.attempts.succeeded(&counted, None);
+            accounts.attempts.count_success(context, &counted, None);
             return Ok(());
         }
     }

@@ -111,7 +111,7 @@ pub struct Config {
     pub rate_burst: u32,
     /// An app's rate limit per Web API method, as a multiple of Slack's limit. Slack's tiers allow 1, 20, 50 and
     /// 100 calls per minute, and one post per second per conversation. A minute's calls may come in one burst. Each
-    /// node counts separately. 0 disables the limit.
+    /// node counts separately, unless `bus.url` is set. 0 disables the limit.
     pub api_rate_factor: u32,
     /// Maximum number of (app, method) pairs whose calls a node counts. Beyond that, the least recently used
     /// counters may be reset.

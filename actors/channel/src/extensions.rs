@@ -1,22 +1,37 @@
 //! Per-node services of higher layers, which every holder of the node's router can look up by type.
 
+use crate::bus::Bus;
 use parking_lot::RwLock;
 use std::any::Any;
+use std::sync::{Arc, OnceLock};
 
 /// At most one value of each type.
 #[derive(Default)]
-pub struct Extensions(RwLock<Vec<Box<dyn Any + Send + Sync>>>);
+pub struct Extensions {
+    values: RwLock<Vec<Box<dyn Any + Send + Sync>>>,
+    /// Every append asks for the bus, so it is found without a lock.
+    bus: OnceLock<Arc<Bus>>,
+}
 
 impl Extensions {
     /// Adds a value, replacing any earlier one of its type.
     pub fn insert<T: Any + Send + Sync>(&self, value: T) {
-        let mut values = self.0.write();
+        let mut values = self.values.write();
         values.retain(|value| !value.is::<T>());
         values.push(Box::new(value));
     }
 
     /// Returns a copy of the value of this type.
     pub fn get<T: Any + Clone>(&self) -> Option<T> {
-        self.0.read().iter().find_map(|value| value.downcast_ref()).cloned()
+        self.values.read().iter().find_map(|value| value.downcast_ref()).cloned()
+    }
+
+    /// Returns the node's bus, if it has one.
+    pub fn bus(&self) -> Option<&Arc<Bus>> {
+        self.bus.get()
+    }
+
+    pub(crate) fn set_bus(&self, bus: Arc<Bus>) {
+        assert!(self.bus.set(bus).is_ok(), "a node has at most one bus");
     }
 }

@@ -5,6 +5,7 @@
 //! out to the subscribed gateways. This crate does not know about sessions or the Web API.
 
 pub mod bridge_service;
+pub mod bus;
 pub mod channel;
 mod compat;
 pub mod config;

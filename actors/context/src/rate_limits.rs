@@ -1,6 +1,7 @@
-//! Web API rate limits: Slack's tiers multiplied by a configurable factor. Each node counts separately, and evicts the
-//! least recently active callers first.
+//! Web API rate limits: Slack's tiers multiplied by a configurable factor. Each node counts on its own, and evicts the
+//! least recently active callers first. With a bus, a call must also pass the count of all nodes.
 
+use actors_channel::bus::Bus;
 use actors_model::limits::TokenBucket;
 use actors_model::login::Login;
 use actors_slack::failure::Failure;
@@ -61,6 +62,7 @@ type BucketKey = (WorkspaceId, UserId, &'static str, Option<Arc<str>>);
 struct Buckets {
     newer: BTreeMap<BucketKey, TokenBucket>,
     older: BTreeMap<BucketKey, TokenBucket>,
+    bus: Option<Arc<Bus>>,
 }
 
 /// A node's rate limiter. Cheap to clone.
@@ -77,6 +79,11 @@ impl RateLimiter {
     /// limiting.
     pub fn new(host: Host, factor: u32, buckets_max: usize) -> Self {
         Self { host, factor: factor.into(), buckets_max, buckets: Arc::default() }
+    }
+
+    /// Counts calls together with the other nodes of this bus from now on.
+    pub fn count_on(&self, bus: Arc<Bus>) {
+        self.buckets.lock().bus = Some(bus);
     }
 
     /// Counts a call. Over the limit, fails with `ratelimited` and a retry delay.
@@ -125,13 +132,22 @@ impl RateLimiter {
         let now = self.host.monotonic();
         let key = (login.workspace.clone(), login.user.clone(), method, channel);
         let mut buckets = self.buckets.lock();
-        let Buckets { newer, older } = &mut *buckets;
+        let Buckets { newer, older, bus } = &mut *buckets;
+        let shared = bus.as_ref().map(|bus| {
+            let (workspace, user, _, channel) = &key;
+            (bus, format!("api/{workspace}/{user}/{method}/{channel:?}"))
+        });
         if newer.len() >= self.buckets_max / 2 && !newer.contains_key(&key) {
             *older = std::mem::take(newer);
         }
-        let full_bucket = || TokenBucket::per_minute(per_minute.saturating_mul(self.factor), now);
+        let per_minute = per_minute.saturating_mul(self.factor);
+        let full_bucket = || TokenBucket::per_minute(per_minute, now);
         let bucket = newer.entry(key).or_insert_with_key(|key| older.remove(key).unwrap_or_else(full_bucket));
-        bucket.take(now).map_err(|retry_after_ms| {
+        let taken = bucket.take(now).and_then(|()| match shared {
+            Some((bus, name)) => bus.take_token(&name, per_minute).inspect_err(|_| bucket.give_back()),
+            None => Ok(()),
+        });
+        taken.map_err(|retry_after_ms| {
             metrics::counter!("waggle_api_rate_limited_total", "method" => method).increment(1);
             Refusal::Busy { retry_after_ms }.into()
         })

@@ -79,6 +79,8 @@ impl Relay {
         shards: Vec<mpsc::Sender<ShardMessage>>,
     ) -> Self {
         let sink = GatewaySink::new(name, myself.clone());
+        // A bus, which starts later, delivers to this sink.
+        router.extensions().insert(sink.clone());
         let watches = PresenceWatches::new(router.clone(), sink.clone());
         Self {
             host,
@@ -110,6 +112,11 @@ impl Relay {
             RelayMessage::Beacon(tails) => {
                 for (log, tail) in tails {
                     if let Some(upstream) = self.logs.get_mut(&log) {
+                        if let Some(bus) = self.router.extensions().bus()
+                            && tail > upstream.order.last()
+                        {
+                            bus.leave_lagging(&log);
+                        }
                         let arrived = upstream.order.tail(tail);
                         self.forward_and_repair(&log, arrived).await;
                     }
@@ -140,7 +147,7 @@ impl Relay {
         let log = first.log.clone();
         let Some(upstream) = self.logs.get_mut(&log) else {
             // The unsubscription was lost or has not reached the owner yet.
-            return self.router.unsubscribe(&log, self.name.clone());
+            return self.unsubscribe(&log);
         };
         let arrived = upstream.order.arrive(events);
         self.forward_and_repair(&log, arrived).await;
@@ -230,12 +237,12 @@ impl Relay {
 
     async fn subscribed(&mut self, log: &LogId, tail: Option<u64>) {
         let Some(upstream) = self.logs.get_mut(log) else {
-            return self.router.unsubscribe(log, self.name.clone());
+            return self.unsubscribe(log);
         };
         let Some(tail) = tail else {
             self.remove(log);
             // The owner may have registered this gateway even though its response did not arrive.
-            return self.router.unsubscribe(log, self.name.clone());
+            return self.unsubscribe(log);
         };
         upstream.ready = true;
         upstream.order.start(tail);
@@ -263,7 +270,7 @@ impl Relay {
     /// Handles the result of a renewal. Events appended while the subscription was lost now show up as a gap.
     async fn renewed(&mut self, log: LogId, generation: u64, tail: Option<u64>) {
         let Some(upstream) = self.logs.get_mut(&log) else {
-            return self.router.unsubscribe(&log, self.name.clone());
+            return self.unsubscribe(&log);
         };
         match tail {
             Some(tail) => {
@@ -275,6 +282,13 @@ impl Relay {
             None if upstream.generation != generation => {}
             None => self.renew(log, generation),
         }
+    }
+
+    fn unsubscribe(&self, log: &LogId) {
+        if let Some(bus) = self.router.extensions().bus() {
+            bus.leave(log);
+        }
+        self.router.unsubscribe(log, self.name.clone());
     }
 
     fn remove(&mut self, log: &LogId) {
@@ -290,7 +304,7 @@ impl Relay {
         if upstream.shards.is_empty() && upstream.waiting.is_empty() {
             self.remove(log);
             if !cluster::planted!(NeverUnsubscribes) {
-                self.router.unsubscribe(log, self.name.clone());
+                self.unsubscribe(log);
             }
         }
     }

@@ -51,6 +51,8 @@ pub struct Config {
     pub files: cells_files::blobs::Config,
     /// The event stream on Kafka.
     pub events: cells_kafka::Config,
+    /// The bus on Valkey or Redis.
+    pub bus: cells_bus::Config,
     /// The search index.
     pub search: cells_search::Config,
     /// Outbound HTTP requests to apps: the section `outbound`.
@@ -355,6 +357,7 @@ impl Config {
         if self.cassandra.is_enabled() {
             self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
         }
+        self.bus.check().map_err(ConfigError::Senseless)?;
         self.traces.check().map_err(ConfigError::Senseless)?;
         let actors = &self.actors;
         for (name, url) in [("public_url", &actors.public_url), ("gateway_url", &actors.gateway_url)] {

@@ -11,6 +11,7 @@ const SECTIONS: &[(&str, &str, &str)] = &[
     ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),
     ("files", include_str!("../../files/src/blobs.rs"), "Config"),
     ("events", include_str!("../../kafka/src/lib.rs"), "Config"),
+    ("bus", include_str!("../../bus/src/lib.rs"), "Config"),
     ("search", include_str!("../../search/src/config.rs"), "Config"),
     ("outbound", include_str!("../../outbound/src/http_client.rs"), "Config"),
     ("previews", include_str!("../../outbound/src/previews.rs"), "Config"),

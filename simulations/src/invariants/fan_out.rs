@@ -42,6 +42,16 @@ pub fn one_per_cell(
     })
 }
 
+/// Checks how often `events` events were published, received from the bus and sent on links, against the numbers that
+/// are expected for each event.
+pub(crate) fn one_path_each(events: u64, copies: [u64; 3], each: [usize; 3]) -> Result<(), Violation> {
+    INVARIANT.check(copies == each.map(|each| each as u64 * events), || {
+        format!(
+            "{events} events were published, received and sent {copies:?} times, instead of {each:?} each"
+        )
+    })
+}
+
 /// Checks that messages posted after all clients left were not copied.
 pub fn none_without_subscribers(copies: u64) -> Result<(), Violation> {
     INVARIANT.check(copies == 0, || format!("{copies} copies were made of messages that had no subscribers"))

@@ -14,6 +14,8 @@ pub(super) mod administration;
 mod administration_credentials;
 mod administration_deletions;
 mod bridge;
+pub(super) mod bus;
+mod bus_server;
 pub mod cassandra;
 mod cassandra_migration;
 mod cassandra_reader;

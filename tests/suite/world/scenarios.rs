@@ -154,6 +154,13 @@ fn channels_move_by_order_and_automatically_without_a_lost_post() {
 }
 
 #[test]
+fn wide_channel_survives_a_bus_that_loses_fails_or_lags() {
+    let lines = printed(start(&simulator_path(), "bus", "", "15..17", &[]));
+    let passed = lines.iter().filter(|line| line.contains("\"ok\":true") && line.contains("bus.copies"));
+    assert_eq!(passed.count(), 3, "{lines:?}");
+}
+
+#[test]
 fn posts_in_flight_are_neither_announced_nor_refused_as_not_applied() {
     let lines = printed(start(&simulator_path(), "in-flight", "", "1..1", &[]));
     assert!(lines[0].contains("\"ok\":true") && lines[0].contains("\"messages\":31"), "{lines:?}");

@@ -4,7 +4,9 @@
 
 mod activity;
 mod bridge;
+pub(crate) mod topics;
 
+use crate::bus::Bus;
 use crate::peer_client::Peer;
 use crate::peer_protocol::{PeerNotice, deliver_bytes};
 use crate::relay_message::RelayMessage;
@@ -205,8 +207,19 @@ impl Subscribers {
     }
     /// Sends one copy of the events to each gateway, and returns the number of gateways (invariant I9).
     pub fn fan_out(&self, log: &LogId, events: &Arc<[Arc<Delivery>]>, tail: u64) -> usize {
+        self.fan_out_with(None, log, events, tail)
+    }
+    /// Like [`Self::fan_out`], but leaves the copies of a wide conversation to the bus, if there is one.
+    pub(crate) fn fan_out_with(
+        &self,
+        bus: Option<&Arc<Bus>>,
+        log: &LogId,
+        events: &Arc<[Arc<Delivery>]>,
+        tail: u64,
+    ) -> usize {
         let (sinks, batch) = (self.sinks(), EncodedBatch { events, bytes: OnceCell::new() });
-        bridge::fan_out(&sinks, log, &batch, tail);
+        let direct = bus.and_then(|bus| topics::publish(bus, &sinks, log, &batch, tail));
+        bridge::fan_out(direct.as_deref().unwrap_or(sinks.as_slice()), log, &batch, tail);
         metrics::counter!("waggle_fanout_copies_total").increment((sinks.len() * events.len()) as u64);
         sinks.len()
     }

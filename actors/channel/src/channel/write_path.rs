@@ -359,7 +359,8 @@ impl ChannelState {
         cache_recent(&mut self.recent, &events, &redacts);
         if !cluster::planted!(DeliverBeforeCommit) {
             let events: Arc<[_]> = events.into();
-            let copies = self.args.audience.fan_out(&self.args.id, &events, durable);
+            let bus = self.args.router.extensions().bus();
+            let copies = self.args.audience.fan_out_with(bus, &self.args.id, &events, durable);
             record_fan_out(hot.aggregate.size(), copies, events.len());
             let appended = TraceSpan::for_events(&events, TraceStage::Durable, now_us, copies);
             self.args.router.trace_buffer().record(&self.args.id, ordered.into_iter().chain(appended));

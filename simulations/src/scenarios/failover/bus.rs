@@ -1,0 +1,188 @@
+//! The bus scenario. Each node has one subscriber, which checks the order of what it receives.
+//!
+//! The slot owners form the home cell. One of them has no bus, like a node of an earlier release. The gateway-only
+//! nodes are in another region. Consecutive seeds try each fault of the server, first for all nodes and then for one.
+
+use super::bus_server::{Fault, Server, SimBus};
+use super::fixture::FailoverCluster;
+use super::{SharedHistory, check_logs, post, subscriber};
+use crate::invariants::{convergence, fan_out};
+use crate::scenarios::Settings;
+use crate::world::machine::{Crash, Hardware};
+use crate::world::{World, report::Violation};
+use actors::node::Node;
+use actors_channel::config::Config;
+use actors_channel::router::Router;
+use actors_store::LogId;
+use actors_store::identity::StoreIdentity;
+use cluster::host::Entropy;
+use parking_lot::Mutex;
+use std::sync::Arc;
+use std::time::Duration;
+
+const OWNERS: usize = 5;
+const GATEWAYS_MIN: usize = 2;
+const FAULTS: [Fault; 5] = [Fault::Loss, Fault::Down, Fault::Lag, Fault::Frozen, Fault::Corruption];
+/// Time within which an event arrives on a healthy path.
+const ARRIVES_WITHIN: Duration = Duration::from_millis(100);
+/// Time within which a channel's last event arrives although the bus has lost it: twice the grace, and a beacon.
+const REPAIRED_WITHIN: Duration = Duration::from_millis(1600);
+/// Time within which slots have owners and sessions have subscribed.
+const SETTLED_WITHIN: Duration = Duration::from_secs(3);
+/// Time within which a node reconnects to the server, or a gateway is offered a topic again.
+const RETRIED_WITHIN: Duration = Duration::from_secs(6);
+/// Time within which a gateway releases the subscriptions of a client that has left.
+const RELEASED_WITHIN: Duration = Duration::from_secs(120);
+
+struct Episode {
+    world: World,
+    fixture: Arc<FailoverCluster>,
+    history: SharedHistory,
+    server: Arc<Mutex<Server>>,
+    rng: Entropy,
+    log: LogId,
+    /// The nodes whose subscribers must receive each post.
+    readers: Vec<usize>,
+}
+
+/// Runs the scenario.
+pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+    let fixture =
+        Arc::new(FailoverCluster::in_regions(&world, (OWNERS, 1), &["home", "away"], Config::default()));
+    let clients = world.boot(world.machine("people", Hardware::default()));
+    for number in 0..fixture.node_count() {
+        let fixture = fixture.clone();
+        clients.spawn("boots", async move { fixture.keep_up(number).await });
+    }
+    let log = fixture.populate(fixture.node_count()).await.remove(0);
+    world.sleep(SETTLED_WITHIN).await;
+    let (history, server) = Default::default();
+    let (rng, readers) = (world.entropy("bus"), (0..fixture.node_count()).collect());
+    let mut episode = Episode { world, fixture, history, server, rng, log, readers };
+    let owns = |number: &usize| episode.node(*number).context.router.is_local(Router::slot(&episode.log));
+    let owner = (0..OWNERS).find(owns).expect("the cluster has settled");
+    let [without_bus, gateway] = [1, 2].map(|steps| episode.fixture.next(owner, steps));
+    for number in 0..episode.fixture.node_count() {
+        let (fixture, history) = (episode.fixture.clone(), episode.history.clone());
+        let (incarnation, node) = fixture.node(number).expect("no fault has ended this node");
+        if number != without_bus {
+            let (world, host) = (episode.world.clone(), node.context.host.clone());
+            // The remote nodes count like those of another installation.
+            node.context.router.extensions().insert(StoreIdentity::new(u64::from(number < OWNERS), false));
+            node.use_bus(SimBus { world, host, node: number, server: episode.server.clone() }, GATEWAYS_MIN);
+        }
+        clients.spawn("listens", async move {
+            subscriber::run_session(&fixture, &history, number, incarnation, &node).await;
+        });
+    }
+    episode.world.sleep(SETTLED_WITHIN).await;
+    episode.check_rate_limit([owner, gateway]).await?;
+    Box::pin(episode.survive_fault([owner, gateway])).await?;
+    Box::pin(episode.lose_listener(gateway)).await?;
+    Box::pin(episode.lose_owner(owner)).await
+}
+
+impl Episode {
+    fn node(&self, number: usize) -> Node {
+        self.fixture.node(number).expect("no fault has ended this node").1
+    }
+
+    async fn post(&self) -> u64 {
+        let text = format!("{:?}", self.world.now());
+        let seq = Box::pin(post(&self.fixture, &self.log, 0, &text, &self.rng)).await.seq;
+        self.history.lock().acked.insert(text, (self.log.clone(), seq));
+        self.world.count("messages", 1);
+        seq
+    }
+
+    async fn expect(&self, seq: u64, limit: Duration, when: &str) -> Result<(), Violation> {
+        self.world.sleep(limit).await;
+        let late =
+            self.readers.iter().find(|reader| self.history.lock().last_delivered(**reader, &self.log) != seq);
+        convergence::INVARIANT
+            .check(late.is_none(), || format!("node {late:?} lacks seq {seq} after {limit:?}, {when}"))
+    }
+
+    /// Posts for this long. Each post must arrive without waiting for a repair.
+    async fn post_for(&self, span: Duration, when: &str) -> Result<(), Violation> {
+        let until = self.world.now() + span;
+        while self.world.now() < until {
+            self.expect(self.post().await, ARRIVES_WITHIN, when).await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that the bus serves this many gateways, and that each gateway gets one copy.
+    async fn check_copies(&self, on_bus: usize) -> Result<(), Violation> {
+        self.post_for(5 * ARRIVES_WITHIN, "while gateways join the bus").await?;
+        let names = ["events", "bus_published", "bus_received", "cell_event_copies", "relay_gaps"];
+        let counts = || names.map(|name| self.world.metrics().sum(&format!("waggle_{name}_total")));
+        let before = counts();
+        self.post_for(REPAIRED_WITHIN, "on a healthy bus").await?;
+        let after = counts();
+        let [events, published, received, direct, repairs] = std::array::from_fn(|at| after[at] - before[at]);
+        let on_links = self.readers.len() - 1 - on_bus;
+        fan_out::one_path_each(events, [published, received, direct], [1, on_bus, on_links])?;
+        self.world.count("bus.copies", received);
+        fan_out::INVARIANT.check(repairs == 0, || format!("{repairs} repairs on a healthy bus"))
+    }
+
+    async fn survive_fault(&self, pair: [usize; 2]) -> Result<(), Violation> {
+        let seed = self.world.seed() as usize;
+        let fault = FAULTS[seed % FAULTS.len()];
+        let affected = match (seed / FAULTS.len()) % 3 {
+            0 => self.readers.clone(),
+            one => vec![pair[one - 1]],
+        };
+        self.world.count_of("episode", &format!("{fault:?}"));
+        self.check_copies(OWNERS - 2).await?;
+        self.world.sleep(Duration::from_millis(self.rng.below(1000))).await;
+        self.server.lock().faults = affected.into_iter().map(|node| (node, fault)).collect();
+        self.expect(self.post().await, REPAIRED_WITHIN, "when the bus has lost the last event").await?;
+        self.post_for(2 * RETRIED_WITHIN, "while the bus is faulty").await?;
+        self.server.lock().faults.clear();
+        self.post_for(3 * RETRIED_WITHIN, "while the bus recovers").await?;
+        self.check_copies(OWNERS - 2).await?;
+        check_logs(&self.fixture, &self.history, std::slice::from_ref(&self.log)).await
+    }
+
+    /// A gateway whose last listener has left ends its subscription.
+    async fn lose_listener(&mut self, gateway: usize) -> Result<(), Violation> {
+        self.history.lock().leaves = Some(gateway);
+        self.readers.retain(|reader| *reader != gateway);
+        self.post().await;
+        let until = self.world.now() + RELEASED_WITHIN;
+        while self.server.lock().subscriptions(gateway) > 0 {
+            fan_out::INVARIANT
+                .check(self.world.now() < until, || "a gateway without listeners uses the bus".into())?;
+            self.world.sleep(ARRIVES_WITHIN).await;
+        }
+        self.check_copies(OWNERS - 3).await
+    }
+
+    /// The bus loses an event, and the owner crashes before it announces the tail.
+    async fn lose_owner(&mut self, owner: usize) -> Result<(), Violation> {
+        self.server.lock().faults = (0..OWNERS).map(|node| (node, Fault::Loss)).collect();
+        let seq = self.post().await;
+        self.world.crash(self.fixture.machine(owner), Crash::Process);
+        self.readers.retain(|reader| *reader != owner);
+        self.server.lock().faults.clear();
+        self.expect(seq, 2 * SETTLED_WITHIN, "after its owner has crashed").await?;
+        self.post_for(REPAIRED_WITHIN, "from the new owner").await
+    }
+
+    /// Two nodes share a limit. A node of another installation does not.
+    async fn check_rate_limit(&self, [one, other]: [usize; 2]) -> Result<(), Violation> {
+        let mut allowed = [0; 3];
+        for (allowed, number) in allowed.iter_mut().zip([one, other, OWNERS]) {
+            let bus = self.node(number).context.router.extensions().bus().cloned().expect("it has a bus");
+            for _ in 0..15 {
+                *allowed += u32::from(bus.take_token("caller", 20).is_ok());
+                self.world.sleep(Duration::from_millis(10)).await;
+            }
+        }
+        Violation::unless(allowed == [15, 5, 15], "bus", || {
+            format!("a limit of 20 allowed {allowed:?} calls")
+        })
+    }
+}

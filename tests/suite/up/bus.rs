@@ -1,0 +1,213 @@
+//! The bus on a real Valkey server, with TLS and a restricted user.
+
+use super::processes;
+use crate::native::fixture::{self, NodeFixture, WORKSPACE, connected};
+use anyhow::{Context, Result};
+use serde_json::json;
+use std::process::Stdio;
+use tests::client::{Client, ClientOptions, KeyGenerator};
+use tests::harness::port::stable_port;
+use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, http, step};
+use tokio::process::{Child, Command};
+
+const NODES: usize = 3;
+const PASSWORD: &str = "secret-of-the-bus";
+/// The rights that the manual names.
+const RIGHTS: &str = "~waggle:* &waggle:* +ping +publish +subscribe +unsubscribe +eval +pttl +set";
+/// The number of posts in flight at once.
+const BURST: usize = 10;
+
+struct Valkey {
+    folder: ScratchDir,
+    port: u16,
+}
+
+impl Valkey {
+    fn prepare() -> Result<Self> {
+        let (folder, key) = (ScratchDir::new()?, rcgen::KeyPair::generate()?);
+        let certificate = rcgen::CertificateParams::new(["127.0.0.1".to_owned()])?.self_signed(&key)?;
+        for (name, content) in [
+            ("server.pem", certificate.pem()),
+            ("server.key", key.serialize_pem()),
+            ("password", format!("{PASSWORD}\n")),
+            ("users", format!("user default off\nuser waggle on >{PASSWORD} {RIGHTS}\n")),
+        ] {
+            std::fs::write(folder.root().join(name), content)?;
+        }
+        Ok(Self { folder, port: stable_port()? })
+    }
+
+    fn start(&self) -> Result<Child> {
+        Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/servers/valkey"))
+            .args(["run", "--port", "0", "--tls-port", &self.port.to_string(), "--tls-auth-clients", "no"])
+            .args(["--tls-cert-file", "server.pem", "--tls-key-file", "server.key", "--aclfile", "users"])
+            .current_dir(self.folder.root())
+            .stdout(Stdio::null())
+            .kill_on_drop(true)
+            .spawn()
+            .context("starting Valkey")
+    }
+
+    /// Starts a cluster that uses this server, and returns it with the URLs of its gateways.
+    async fn cluster(&self) -> Result<(NodeFixture, Vec<String>)> {
+        let file = |name: &str| self.folder.root().join(name).display().to_string();
+        let options = fixture::serve_options(&[
+            ("WAGGLE_BUS__URL", format!("rediss://127.0.0.1:{}", self.port).as_str()),
+            ("WAGGLE_BUS__GATEWAYS_MIN", "2"),
+            ("WAGGLE_BUS__USERNAME", "waggle"),
+            ("WAGGLE_BUS__PASSWORD_FILE", file("password").as_str()),
+            ("WAGGLE_BUS__CA_FILE", file("server.pem").as_str()),
+            ("WAGGLE_ACTORS__API_RATE_FACTOR", "1"),
+        ]);
+        let fixture = NodeFixture::open(ServeOptions { launch: LaunchMode::Up(NODES), ..options }).await?;
+        let gateways = processes(&fixture.node)?.into_iter().filter(|(name, ..)| name != "store");
+        Ok((fixture, gateways.map(|(_, _, url)| url).collect()))
+    }
+}
+
+/// Returns the sum of a metric over the nodes.
+async fn total(urls: &[String], name: &str) -> Result<usize> {
+    let mut total = 0;
+    for url in urls {
+        total += Box::pin(fixture::metric(url, name)).await? as usize;
+    }
+    Ok(total)
+}
+
+async fn until_total(urls: &[String], name: &str, wanted: usize) -> Result<()> {
+    let reached = async {
+        while total(urls, name).await? != wanted {}
+        anyhow::Ok(())
+    };
+    step(&format!("{name} to be {wanted}"), reached).await?
+}
+
+/// A channel with a client at each gateway.
+struct Load {
+    urls: Vec<String>,
+    channel: String,
+    clients: Vec<Client>,
+    keys: KeyGenerator,
+    acked: Vec<u64>,
+}
+
+impl Load {
+    /// Posts a burst, and waits until all clients have it. `meanwhile` runs after the first acknowledgement.
+    async fn burst(&mut self, meanwhile: impl FnOnce() -> Result<()>) -> Result<()> {
+        let keys: Vec<_> = (0..BURST).map(|_| self.keys.make()).collect();
+        let posts = keys.iter().zip(self.clients.iter().cycle());
+        let posts = posts.map(|(key, client)| Box::pin(client.post(&self.channel, "tea?", key)));
+        let (first, _, others) = step("the first ack", futures::future::select_all(posts)).await?;
+        meanwhile()?;
+        let others = step("the other acks", futures::future::try_join_all(others)).await??;
+        self.acked.extend(others.iter().map(|ack| ack.seq).chain([first?.seq]));
+        self.acked.sort_unstable();
+        let last = *self.acked.last().context("an ack")?;
+        for client in &self.clients {
+            step("a client to receive the burst", client.applied(&self.channel, last)).await??;
+        }
+        Ok(())
+    }
+
+    /// Posts until the metric shows that a whole burst has reached the other gateways on its path, without a repair.
+    async fn until_copied_by(&mut self, metric: &str) -> Result<()> {
+        let posting = async {
+            loop {
+                let copies = total(&self.urls, metric).await?;
+                let gaps = total(&self.urls, "waggle_relay_gaps_total").await?;
+                self.burst(|| Ok(())).await?;
+                if total(&self.urls, metric).await? == copies + BURST * (NODES - 1)
+                    && total(&self.urls, "waggle_relay_gaps_total").await? == gaps
+                {
+                    return anyhow::Ok(());
+                }
+            }
+        };
+        step(metric, Box::pin(posting)).await?
+    }
+}
+
+#[tokio::test]
+async fn every_post_arrives_once_when_the_server_is_killed_under_load() -> Result<()> {
+    let valkey = Valkey::prepare()?;
+    let mut server = valkey.start()?;
+    let (fixture, urls) = Box::pin(valkey.cluster()).await?;
+    let ann = fixture.person("ann").await?;
+    let (channel, mut clients) = (fixture.channel("tea", &[&ann]).await?, Vec::new());
+    for url in &urls {
+        let client =
+            connected(ClientOptions::new(http::socket_url(url, "connect"), ann.token.clone())).await?;
+        step("a client to subscribe to the channel", client.following(1)).await??;
+        clients.push(client);
+    }
+    let mut load = Load { urls, channel, clients, keys: KeyGenerator::default(), acked: Vec::new() };
+    load.until_copied_by("waggle_bus_copies_total").await?;
+
+    load.burst(|| Ok(server.start_kill()?)).await?;
+    step("Valkey to exit", server.wait()).await??;
+    load.until_copied_by("waggle_cell_event_copies_total").await?;
+    until_total(&load.urls, "waggle_bus_subscriptions", 0).await?;
+
+    let _server = valkey.start()?;
+    until_total(&load.urls, "waggle_bus_connected", NODES).await?;
+    load.until_copied_by("waggle_bus_copies_total").await?;
+    for client in &load.clients {
+        let seqs = client.events(&load.channel).into_iter().map(|event| event.seq);
+        assert_eq!(seqs.filter(|seq| *seq >= load.acked[0]).collect::<Vec<_>>(), load.acked);
+    }
+    let log = fixture.node.data.log_tail(1 << 24);
+    assert!(log.contains("cannot use the bus") && !log.contains(PASSWORD), "{log}");
+    Ok(())
+}
+
+/// Returns a number that grows when a node's report is answered, or is lost with a connection that has timed out.
+async fn reports(url: &str) -> Result<usize> {
+    let node = [url.to_owned()];
+    Ok(total(&node, "waggle_bus_counts_total").await? + total(&node, "waggle_bus_fallbacks_total").await?)
+}
+
+/// Repeats a request at each node in turn until it is refused there. Returns how many each node has accepted.
+async fn accepted(urls: &[String], path: &str, token: &str, body: String) -> Result<Vec<usize>> {
+    let (bearer, mut counts) = (format!("Bearer {token}"), Vec::new());
+    for url in urls {
+        let origin = url.trim_end_matches('/');
+        let headers =
+            [("content-type", "application/json"), ("authorization", bearer.as_str()), ("origin", origin)];
+        let (mut count, route) = (0, format!("{url}{path}"));
+        loop {
+            let before = reports(url).await?;
+            until_total(std::slice::from_ref(url), "waggle_bus_connected", 1).await?;
+            if Box::pin(http::send("POST", &route, &headers, body.clone().into())).await?.status == 429 {
+                break;
+            }
+            count += 1;
+            while reports(url).await? == before {}
+        }
+        counts.push(count);
+    }
+    Ok(counts)
+}
+
+#[tokio::test]
+async fn nodes_count_api_calls_and_wrong_passwords_together() -> Result<()> {
+    let valkey = Valkey::prepare()?;
+    let _server = valkey.start()?;
+    let (fixture, urls) = Box::pin(valkey.cluster()).await?;
+    let ann = fixture.person("ann").await?;
+    let guess = json!({ "workspace": WORKSPACE, "name": "ann", "password": "not her password" });
+    for (path, body, limit) in [("api/emoji.list", json!({}), 20), ("web/signin", guess, 5)] {
+        let counts = step(path, Box::pin(accepted(&urls, path, &ann.token, body.to_string()))).await??;
+        // On its own, each node would accept the whole limit.
+        assert!(counts[0] >= limit && counts[1..].iter().all(|count| *count < limit), "{path}: {counts:?}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_password_in_the_url_is_refused_and_not_repeated() -> Result<()> {
+    let url = format!("redis://:{PASSWORD}@127.0.0.1:{}", stable_port()?);
+    let started = Node::serve(fixture::serve_options(&[("WAGGLE_BUS__URL", url.as_str())])).await;
+    let error = started.err().context("the node must not start")?.to_string();
+    assert!(error.contains("bus.password_file") && !error.contains(PASSWORD), "{error}");
+    Ok(())
+}
