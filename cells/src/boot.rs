@@ -379,6 +379,9 @@ async fn wait_for_store_link(host: &Host, handles: &ClusterMembership, store: &s
     // Start at 1 to skip the first warning, because a link always takes a moment to come up.
     let mut attempts = StartupRetry { host, attempts: 1 };
     while !handles.rpc.peers().contains_key(&store) {
+        if let Some(links) = handles.rpc.on_demand() {
+            links.connect(&store);
+        }
         let why = || tracing::warn!(%store, "not connected to the store node yet; retrying");
         attempts.wait(why).await;
     }

@@ -14,10 +14,13 @@ mod health;
 mod injected_bugs;
 mod layout_sync;
 mod link_quality;
+mod mesh;
 pub mod moves;
 mod observation;
 pub mod peer_report;
 mod plan_cache;
+mod record_sender;
+mod records;
 mod regions;
 mod stuck_members;
 mod table_poller;
@@ -44,6 +47,7 @@ use futures::future::{Either, select};
 use health::HealthMonitor;
 use layout_sync::LayoutSync;
 use link_quality::LinkQuality;
+use mesh::SparseMesh;
 use moves::MoveHistory;
 use peer_report::{CELL_SERVICE, PeerReport, PeerReportService};
 use plan_cache::PlanCache;
@@ -111,6 +115,8 @@ pub struct Charm {
     /// Peers that were seen with the store role.
     stores: BTreeSet<NodeId>,
     endpoint: AdvertisedEndpoint,
+    /// Present once links connect on demand.
+    mesh: Option<SparseMesh>,
 }
 
 /// A table and a cluster view that need no repair. Planning is skipped until one of them changes.
@@ -218,6 +224,7 @@ impl Charm {
             ever_linked: BTreeSet::new(),
             stores: BTreeSet::new(),
             endpoint: door,
+            mesh: None,
         }
     }
 
@@ -272,6 +279,7 @@ impl Charm {
             self.view.store(view.clone());
             self.has_ticked.store(true, Ordering::Release);
             self.send_layout(&view);
+            self.publish_record(&report, &view);
             self.send_report(report);
             match self.is_leaving {
                 true => self.hand_over(&view).await,
@@ -313,7 +321,7 @@ impl Charm {
         }
     }
 
-    /// Sends this node's report to all peers.
+    /// Sends this node's report to the peers that do not read its record.
     fn send_report(&mut self, report: PeerReport) {
         let now = self.host.monotonic();
         let is_known =
@@ -321,7 +329,7 @@ impl Charm {
         if is_known && now.saturating_sub(self.last_report.at) < REPORT_INTERVAL {
             return;
         }
-        self.broadcast(report.encode());
+        self.notify(&self.report_recipients(), &report.encode());
         let link_ups = self.rpc.link_up_count();
         if link_ups != self.last_report.link_ups && !crate::planted!(NewsOfSlotsKept) {
             // A peer that was disconnected may have missed that slots were taken from it.
@@ -333,8 +341,13 @@ impl Charm {
             LastReport { report, at: now, link_ups, layout_version: self.last_report.layout_version };
     }
 
+    /// Sends a notice to the peers that have a connection. The members among them inform the others.
     fn broadcast(&self, notice: bytes::Bytes) {
-        for peer in self.rpc.peers().keys() {
+        self.notify(&self.connected(), &notice);
+    }
+
+    fn notify(&self, peers: &BTreeSet<NodeId>, notice: &bytes::Bytes) {
+        for peer in peers {
             // A failing link is reported through link events, and a later tick sends the report again.
             let _ = self.rpc.notify(peer, Priority::Urgent, CELL_SERVICE, notice.clone());
         }
@@ -354,9 +367,10 @@ impl Charm {
         }
         // A node that lags now may be on time at the next tick, with the same inputs.
         let is_late = wanted.denied.iter().any(|(_, denied)| matches!(denied, ClaimDenied::LoopLag { .. }));
+        let is_postponed = self.postpone_takeovers(&mut wanted.claims, &table, view).await;
         wanted.yielded.truncate(if view.layout().drains().is_empty() { HANDOVER_BATCH } else { DRAIN_BATCH });
         let mut claims = wanted.claims.into_iter().chain(wanted.yielded).peekable();
-        let is_quiet = claims.peek().is_none() && !is_late;
+        let is_quiet = claims.peek().is_none() && !is_late && !is_postponed;
         self.settled = is_quiet.then(|| SettledState { table, view: view.clone() });
         while claims.peek().is_some() {
             let slots = self.claim(claims.by_ref().take(CLAIMS_PER_CALL).collect()).await;
@@ -410,9 +424,14 @@ impl Charm {
         }
         let changed = self.routes.table().apply(&updates).len();
         if changed > 0 && !crate::planted!(NewsOfSlotsKept) {
-            updates
-                .chunks(SLOTS_PER_UPDATE)
-                .for_each(|some| self.broadcast(peer_report::encode_slot_updates(some)));
+            // Posts wait until the new owner knows, so it is told even if it has no connection.
+            let mut peers = self.connected();
+            peers.extend(
+                updates.iter().map(|(_, owner)| &owner.node.id).filter(|id| **id != self.me.id).cloned(),
+            );
+            for some in updates.chunks(SLOTS_PER_UPDATE) {
+                self.notify(&peers, &peer_report::encode_slot_updates(some));
+            }
         }
         changed
     }

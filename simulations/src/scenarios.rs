@@ -21,6 +21,8 @@ pub use crate::compat::scenarios::*;
 
 /// Maximum number of nodes in a cluster.
 pub const NODES_MAX: usize = 12;
+/// The same for the mesh scenario.
+pub const MESH_NODES_MAX: usize = 600;
 
 /// Maximum length of a run, in virtual hours.
 pub const HOURS_MAX: f64 = 10_000.0;
@@ -199,6 +201,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "overload",
         about: "three times the store's capacity: the shedding order, fair shares, goodput and recovery",
         run: |world, settings| Box::pin(fairness::overload::run(world, settings)),
+    },
+    Scenario {
+        name: "mesh",
+        about: "a large cluster that connects on demand; measures idle traffic, connections and failover times",
+        run: |world, settings| Box::pin(failover::mesh::run(world, settings)),
     },
     Scenario {
         name: "membership",

@@ -23,6 +23,7 @@ mod read_caches;
 pub(crate) mod readiness;
 mod regions;
 mod scheduled;
+mod sparse_mesh;
 mod spread;
 mod store_identity;
 mod store_outage;

@@ -1,5 +1,6 @@
 //! Tests of the program `waggle-sim`.
 
+mod mesh;
 mod scenarios;
 mod timeline;
 

@@ -2,6 +2,7 @@
 
 use super::{Node, ROLES};
 use ::cluster::node::NodeId;
+use ::cluster::transport::link::on_demand::FULL_MESH_NODES_MAX;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -31,6 +32,9 @@ pub struct Cluster {
     pub next_regions: Vec<String>,
     /// Host and port at which nodes of other regions reach this one. Empty: the advertised address.
     pub advertise_remote: String,
+    /// The largest cluster in which all nodes stay connected to each other. A node that has seen more
+    /// nodes connects on demand until it restarts, and keeps only a few idle connections.
+    pub full_mesh_nodes_max: usize,
 }
 
 impl Default for Cluster {
@@ -45,6 +49,7 @@ impl Default for Cluster {
             home_region: String::new(),
             next_regions: Vec::new(),
             advertise_remote: String::new(),
+            full_mesh_nodes_max: FULL_MESH_NODES_MAX,
         }
     }
 }

@@ -18,7 +18,7 @@ use cluster::node::{BootId, CellId, Node, NodeId};
 use cluster::region::directory::Directory;
 use cluster::region::{RegionSettings, RegionTracker};
 use cluster::transport::link::LinkConfig;
-use cluster::transport::link::roles::Roles;
+use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::Rpc;
 use futures::future::join_all;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
@@ -170,6 +170,9 @@ async fn join(
     let links =
         Arc::new(StreamLinks::start_in_region(host, me.clone(), location, LinkConfig::default(), transport));
     store.iter().for_each(|store| links.set_store(store.id));
+    if roles.has(Role::Gateway) || roles.has(Role::Channels) {
+        links.limit_full_mesh(config.full_mesh_nodes_max);
+    }
     let others: Vec<String> =
         config.seeds.iter().filter(|seed| **seed != *address.as_str()).cloned().collect();
     check_name_and_store(host, me, &links, store, &others).await?;

@@ -1,7 +1,7 @@
 //! Links to other nodes: runs the cluster's link state, codec and inbox over byte streams. The transport is TCP with
 //! mutual TLS in production ([`tls`]) and the simulated network in `simulations`.
 //!
-//! Owns: the connections of one node incarnation, one per peer. Of two nodes, the one with the lower name dials.
+//! Owns: the connections of one node incarnation, at most one per peer. The node with the lower name dials.
 //! Promises: the guarantees of [`cluster::transport::link`], and that each connected peer is the node that the
 //! transport authenticated.
 //! May lose: in-flight data when a connection ends; both sides are notified.
@@ -10,6 +10,7 @@
 mod connection;
 mod duplicate_name;
 mod handshake_error;
+mod on_demand;
 pub mod operators;
 mod peers;
 mod regions;
@@ -19,20 +20,27 @@ pub mod udp;
 
 use bytes::Bytes;
 use cluster::host::Host;
-use cluster::node::{CellId, Node, NodeId};
+use cluster::node::{BootId, CellId, Node, NodeId};
 use cluster::region::Location;
 use cluster::transport::link::hello::Incarnation;
 use cluster::transport::link::inbox::LinkInbox;
+use cluster::transport::link::on_demand::OnDemand;
 use cluster::transport::link::roles::Roles;
 use cluster::transport::link::state::LinkState;
 use cluster::transport::link::{DownReason, LinkConfig, LinkError, LinkEvent, Links, Priority, hello};
-use connection::{Connection, exchange_hellos, run_connection};
+use connection::{Connection, LinkEnd, exchange_hellos, run_connection};
 use futures::future::BoxFuture;
 pub use handshake_error::{HandshakeError, PeerAuthError};
+use on_demand::Phase;
 use parking_lot::{Mutex, MutexGuard};
 use peers::Peer;
 use proto::{ts::Micros, v1::LinkHello};
-use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    fmt,
+    sync::{Arc, Weak},
+    time::Duration,
+};
 use store_identity::{Stores, is_other_store};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
@@ -88,6 +96,7 @@ pub struct StreamLinks<T: Transport>(Arc<Shared<T>>);
 
 /// The state shared by a node's link tasks.
 struct Shared<T: Transport> {
+    this: Weak<Self>,
     transport: T,
     host: Host,
     node: Node,
@@ -107,6 +116,11 @@ struct State<A> {
     peers: BTreeMap<NodeId, Peer<A>>,
     connections_made: u64,
     stores: Stores,
+    full_mesh_nodes_max: usize,
+    /// Set for good once the node has known more nodes than that.
+    is_on_demand: bool,
+    /// The peers whose links have gone down and not come up again, each with the incarnation.
+    lost: BTreeMap<NodeId, BootId>,
 }
 
 impl<T: Transport> StreamLinks<T> {
@@ -129,8 +143,12 @@ impl<T: Transport> StreamLinks<T> {
             peers: BTreeMap::new(),
             connections_made: 0,
             stores: Stores::default(),
+            full_mesh_nodes_max: usize::MAX,
+            is_on_demand: false,
+            lost: BTreeMap::new(),
         };
-        let shared = Arc::new(Shared {
+        let shared = Arc::new_cyclic(|this| Shared {
+            this: this.clone(),
             transport,
             host: host.clone(),
             node,
@@ -227,7 +245,8 @@ impl<T: Transport> Shared<T> {
 
     fn hello(&self) -> LinkHello {
         let hello = hello::with_location(hello::hello(&self.node, self.started_us), self.location.as_ref());
-        LinkHello { store: self.state().stores.own, ..hello }
+        let state = self.state();
+        LinkHello { store: state.stores.own, on_demand: state.is_on_demand, ..hello }
     }
 
     fn close(&self) {
@@ -237,31 +256,32 @@ impl<T: Transport> Shared<T> {
         self.events_ready.notify_one();
     }
 
-    /// Registers a connection to this incarnation of a peer. Returns the connection's number and its writer's wake-up
+    /// Brings up a new link to this incarnation of a peer. Returns the connection's number and its writer's wake-up
     /// signal.
     fn up(
         &self,
+        state: &mut State<T::Address>,
         peer: &NodeId,
-        incarnation: Incarnation,
-        cell: CellId,
-        location: Option<Location>,
-        roles: Roles,
-        store: u64,
+        end: LinkEnd,
+        phase: Phase,
     ) -> (u64, Arc<Notify>) {
-        let mut state = self.state();
         state.connections_made += 1;
         let (number, wake) = (state.connections_made, Arc::new(Notify::new()));
-        let lane = LinkState::new(self.config_for(location.as_ref()), self.now());
-        let connection = Connection { number, incarnation, cell, location, store, lane, wake: wake.clone() };
+        let (boot, roles) = (end.incarnation.boot, end.roles);
+        let mut lane = LinkState::new(self.config_for(end.location.as_ref()), self.now());
+        if let Some(known) = state.peers.get_mut(peer) {
+            known.forget_refusal();
+            if state.is_on_demand {
+                lane.allow_closing();
+            }
+        }
+        let connection = Connection { number, end, phase, lane, wake: wake.clone() };
         if let Some(replaced) = state.connections.insert(peer.clone(), connection) {
             replaced.wake.notify_one();
         }
-        state.inbox.up(peer, incarnation.boot, roles);
-        if let Some(known) = state.peers.get_mut(peer) {
-            known.forget_refusal();
-        }
-        drop(state);
-        tracing::info!(%peer, boot = %incarnation.boot, %roles, "link up");
+        state.lost.remove(peer);
+        state.inbox.up(peer, boot, roles);
+        tracing::info!(%peer, %boot, %roles, "link up");
         self.events_ready.notify_one();
         (number, wake)
     }
@@ -270,10 +290,15 @@ impl<T: Transport> Shared<T> {
     /// is not silent.
     fn other_incarnation(&self, node: &Node) -> Option<Incarnation> {
         let (state, now) = (self.state(), self.now());
-        let heard = || state.connections.get(&node.id).filter(|connection| !connection.lane.silent(now));
+        let heard = || {
+            state
+                .connections
+                .get(&node.id)
+                .filter(|link| link.phase != Phase::Connected || !link.lane.silent(now))
+        };
         let other = match node.id == self.node.id {
             true => Some(Incarnation { started_us: self.started_us, boot: self.node.boot }),
-            false => heard().map(|connection| connection.incarnation),
+            false => heard().map(|connection| connection.end.incarnation),
         };
         other.filter(|incarnation| incarnation.boot != node.boot)
     }
@@ -286,13 +311,16 @@ impl<T: Transport> Shared<T> {
         }
         if let Some(ended) = state.connections.remove(peer) {
             ended.wake.notify_one();
+            if state.peers.contains_key(peer) {
+                state.lost.insert(peer.clone(), ended.end.incarnation.boot);
+            }
         }
         metrics::counter!("waggle_links_down_total", "reason" => reason.metric_label()).increment(1);
         match reason {
             DownReason::Broken(_) => tracing::warn!(%peer, %reason, "link down"),
             _ => tracing::info!(%peer, %reason, "link down"),
         }
-        if reason == DownReason::Closed && !self.dials(peer) {
+        if (reason == DownReason::Closed || state.is_on_demand) && !self.dials(peer) {
             state.redial_now(peer);
         }
         state.inbox.down(peer, reason);
@@ -316,9 +344,15 @@ impl<T: Transport> Shared<T> {
 impl<T: Transport> Links for StreamLinks<T> {
     fn send(&self, peer: &NodeId, class: Priority, payload: Bytes) -> Result<(), LinkError> {
         let mut state = self.0.state();
-        let connection = state.connections.get_mut(peer).ok_or(LinkError::Down)?;
+        let Some(connection) = state.connections.get_mut(peer) else {
+            self.0.demand(&mut state, peer);
+            return Err(LinkError::Down);
+        };
         connection.lane.push(class, payload)?;
-        connection.wake.notify_one();
+        match connection.phase {
+            Phase::Connected => connection.wake.notify_one(),
+            _ => _ = self.0.demand(&mut state, peer),
+        }
         Ok(())
     }
 
@@ -349,11 +383,19 @@ impl<T: Transport> Links for StreamLinks<T> {
     }
 
     fn cells(&self, peer: &NodeId) -> Option<(CellId, CellId)> {
-        Some((self.0.node.cell.clone(), self.0.state().connections.get(peer)?.cell.clone()))
+        Some((self.0.node.cell.clone(), self.0.state().connections.get(peer)?.end.cell.clone()))
     }
 
     fn location(&self, peer: &NodeId) -> Option<(Location, CellId)> {
-        self.0.state().connections.get(peer).and_then(|to| Some((to.location.clone()?, to.cell.clone())))
+        self.0
+            .state()
+            .connections
+            .get(peer)
+            .and_then(|to| Some((to.end.location.clone()?, to.end.cell.clone())))
+    }
+
+    fn on_demand(&self) -> Option<&dyn OnDemand> {
+        if self.0.state().is_on_demand { Some(self) } else { None }
     }
 }
 

@@ -31,7 +31,7 @@ struct LinkHistory {
     up: Option<(BootId, Duration)>,
     /// The end of the link's probation.
     probation_ends: Duration,
-    /// The second in which the peer appeared with a new incarnation.
+    /// The second in which the peer appeared with a new incarnation, or last had no connection.
     restarted: Option<u64>,
 }
 
@@ -74,6 +74,12 @@ impl LinkQuality {
             .filter(|peer| now < self.peers[*peer].probation_ends || self.is_bad(peer, links))
             .cloned()
             .collect()
+    }
+
+    /// Leaves the links without a connection out of the comparison, like those of restarted peers. They cannot be late.
+    pub(super) fn compare_only(&mut self, connected: &BTreeSet<NodeId>) {
+        let idle = self.peers.iter_mut().filter(|(peer, _)| !connected.contains(*peer));
+        idle.for_each(|(_, history)| history.restarted = Some(self.last_tick.as_secs()));
     }
 
     fn late(&self, peer: &NodeId) -> usize {

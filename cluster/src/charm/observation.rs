@@ -18,30 +18,25 @@ impl Charm {
     /// Returns this node's view of the cluster, and the report to send to peers.
     pub(super) fn observe(&mut self, loop_lag: Duration) -> (ClusterView, PeerReport) {
         self.members = self.stored_members.load_full();
-        let (links, layout) = (self.rpc.peers(), self.layout.known.now());
+        let (mut links, layout) = (self.rpc.peers(), self.layout.known.now());
+        self.manage_connections(&mut links);
         let gateways = links.keys().filter(|peer| self.rpc.roles(peer).has(Role::Gateway));
         self.cell_map.update((&self.me, &self.members), gateways, (&self.gossip.view(), &layout));
         let regions = self.observe_regions();
         let (distant, near): (BTreeMap<_, _>, _) =
             links.clone().into_iter().partition(|(peer, _)| regions.is_distant(peer));
-        let reports_by = |roles| {
-            let mut reports = self.reports.reports_by(roles);
-            reports.retain(|speaker, _| links.contains_key(speaker));
-            reports
-        };
-        // A node that cannot own slots is trusted about itself, but only in a few cases about other nodes.
-        let (reports, by_all) = (reports_by(Roles::of(&[Role::Channels])), reports_by(Roles::ALL));
-        let by_gateways = reports_by(Roles::of(&[Role::Gateway]));
-        self.ever_linked.extend(links.keys().cloned());
-        let gone = self.dead_nodes(&links, &reports);
-        let leaving = by_all.iter().filter(|(_, report)| report.is_leaving).map(|(node, _)| node.clone());
-        let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
-        let store_takes = self.store_health.latency();
         let late = self.rpc.take_late();
         if !regions.is_remote(&self.me.id) {
             self.record_evidence(&late, loop_lag);
         }
         let bad = self.link_quality.tick(self.host.monotonic(), late, &near);
+        // A node that cannot own slots is trusted about itself, but only in a few cases about other nodes.
+        let [reports, by_gateways, by_all] = self.peer_reports(&links, &bad);
+        self.ever_linked.extend(links.keys().cloned());
+        let gone = self.dead_nodes(&links, &reports);
+        let leaving = by_all.iter().filter(|(_, report)| report.is_leaving).map(|(node, _)| node.clone());
+        let leaving = leaving.chain(self.is_leaving.then(|| self.me.id.clone())).collect();
+        let store_takes = self.store_health.latency();
         let mut good = health::healthy_links(&self.me.id, (&near, &bad), &by_all);
         good.extend(distant.into_iter().chain(self.excused_links(&links, &layout)));
         let storeless = self.store_health.unreachable_for(self.host.monotonic());
@@ -78,10 +73,21 @@ impl Charm {
         let missed = self.ever_linked.intersection(&gone).cloned().collect();
         let is_leaving = self.is_leaving;
         let view = self.view.load().next(Arc::new(cell), layout, self.cell_map.cells().clone());
-        (
-            view.with_regions(regions),
-            PeerReport { gone, missed, is_leaving, ailing, reaches, gateway, store_takes, storeless_since },
-        )
+        let report =
+            PeerReport { gone, missed, is_leaving, ailing, reaches, gateway, store_takes, storeless_since };
+        (view.with_regions(regions), report)
+    }
+
+    /// Returns the reports of the linked peers: of those that may own slots, of the gateways, and of all.
+    fn peer_reports(&self, links: &BTreeMap<NodeId, BootId>, bad: &BTreeSet<NodeId>) -> [PeerReports; 3] {
+        let recorded = self.mesh.as_ref().map(|_| self.reports.records().state().reports(&self.me.id, bad));
+        [Roles::of(&[Role::Channels]), Roles::of(&[Role::Gateway]), Roles::ALL].map(|roles| {
+            let mut reports = self.reports.reports_by(roles);
+            let of_role = recorded.iter().flatten().filter(|(_, own, _)| own.has_any(roles));
+            reports.append(&mut of_role.map(|(node, _, report)| (node.clone(), report.clone())).collect());
+            reports.retain(|speaker, _| links.contains_key(speaker));
+            reports
+        })
     }
 
     /// Returns the owners and members that this node declares dead, each with whether a second observer confirms it.
@@ -153,7 +159,7 @@ impl Charm {
     /// Records the state of the links to other members, as evidence about gray cells.
     fn record_evidence(&self, late: &BTreeSet<NodeId>, loop_lag: Duration) {
         let mut linked = self.rpc.traffic().cells();
-        linked.retain(|peer, _| self.members.contains(peer));
+        linked.retain(|peer, _| self.has_heartbeats(peer) && self.members.contains(peer));
         self.rpc.evidence().record_tick(&self.me.cell, linked, late, loop_lag);
     }
 

@@ -1,6 +1,7 @@
 //! The messages that the nodes of a cluster exchange: reports on the state of the cluster, and updates on slot owners.
 
 use super::layout_sync::SharedLayout;
+use super::records::Records;
 use crate::node::NodeId;
 use crate::ownership::claimant::DegradedReport;
 use crate::ownership::layout::Layout;
@@ -38,6 +39,7 @@ pub struct PeerReportService(Arc<Shared>);
 struct Shared {
     routes: Router,
     layout: SharedLayout,
+    records: Records,
     peers: Mutex<BTreeMap<NodeId, Peer>>,
 }
 
@@ -72,7 +74,9 @@ pub struct PeerReport {
 impl PeerReport {
     /// Encodes the report as a one-way message.
     pub fn encode(&self) -> Bytes {
-        let names = |nodes: &BTreeSet<NodeId>| nodes.iter().map(ToString::to_string).collect();
+        encoded(What::Sight(self.to_proto()))
+    }
+    pub(super) fn to_proto(&self) -> CellSight {
         let (gone, missed, reaches) = (names(&self.gone), names(&self.missed), names(&self.reaches));
         let degraded = self.ailing.iter();
         let degraded = degraded.map(|(node, DegradedReport { why, misses })| CellAilment {
@@ -84,7 +88,7 @@ impl PeerReport {
         let (leaving, gateway) = (self.is_leaving, self.gateway.to_string());
         let store_ms =
             self.store_takes.map_or(0, |takes| u32::try_from(takes.as_millis()).unwrap_or(u32::MAX));
-        encoded(What::Sight(CellSight {
+        CellSight {
             gone,
             leaving,
             ailing: degraded,
@@ -93,9 +97,9 @@ impl PeerReport {
             missed,
             store_ms,
             storeless_since_us: self.storeless_since.unwrap_or_default(),
-        }))
+        }
     }
-    fn from_proto(report: CellSight) -> Self {
+    pub(super) fn from_proto(report: CellSight) -> Self {
         let CellSight {
             gone,
             leaving,
@@ -106,15 +110,12 @@ impl PeerReport {
             store_ms,
             storeless_since_us,
         } = report;
-        let nodes = |names: Vec<String>| -> BTreeSet<NodeId> {
-            names.iter().filter_map(|name| NodeId::parse(name).ok()).collect()
-        };
         let ails = |CellAilment { node, ails: why, misses }| {
-            Some((NodeId::parse(&node).ok()?, DegradedReport { why, misses: nodes(misses) }))
+            Some((NodeId::parse(&node).ok()?, DegradedReport { why, misses: nodes(&misses) }))
         };
         let degraded = degraded.into_iter().filter_map(ails).collect();
         let gateway = if is_url(&gateway) { gateway.into() } else { Arc::default() };
-        let (gone, missed, reaches) = (nodes(gone), nodes(missed), nodes(reaches));
+        let (gone, missed, reaches) = (nodes(&gone), nodes(&missed), nodes(&reaches));
         let store_takes = (store_ms > 0).then(|| Duration::from_millis(store_ms.into()));
         let storeless_since = (storeless_since_us > 0).then_some(storeless_since_us);
         Self {
@@ -128,6 +129,15 @@ impl PeerReport {
             storeless_since,
         }
     }
+}
+
+pub(super) fn names(nodes: &BTreeSet<NodeId>) -> Vec<String> {
+    nodes.iter().map(ToString::to_string).collect()
+}
+
+/// Parses node names, and leaves out invalid ones.
+pub(super) fn nodes(names: &[String]) -> BTreeSet<NodeId> {
+    names.iter().filter_map(|name| NodeId::parse(name).ok()).collect()
 }
 
 /// Returns the nodes that get no response from the store, and since when. `own` is this node, if it is one of them.
@@ -174,14 +184,23 @@ pub(super) fn encode_layout(layout: &Layout) -> Bytes {
     encoded(What::Layout(layout.to_row()))
 }
 
-fn encoded(what: What) -> Bytes {
+pub(super) fn encoded(what: What) -> Bytes {
     CellNotice { what: Some(what) }.encode_to_vec().into()
 }
 
 impl PeerReportService {
     /// Creates a service without reports. Slot updates are applied to the table of `routes`.
     pub fn new(routes: Router) -> Self {
-        Self(Arc::new(Shared { routes, layout: SharedLayout::default(), peers: Mutex::default() }))
+        Self(Arc::new(Shared {
+            routes,
+            layout: SharedLayout::default(),
+            records: Records::default(),
+            peers: Mutex::default(),
+        }))
+    }
+    /// Returns the records of the nodes that connect on demand.
+    pub(super) fn records(&self) -> &Records {
+        &self.0.records
     }
     /// Returns the layout that members' copies update.
     pub(super) fn layout(&self) -> &SharedLayout {
@@ -199,11 +218,20 @@ impl PeerReportService {
     }
 
     fn apply_slot_updates(&self, slots: Vec<CellSlot>) {
+        let known = self.0.routes.table().now().clone();
         let updates = slots.into_iter().filter_map(|CellSlot { slot, epoch, node, boot, cell }| {
             let slot = Slot::new(u16::try_from(slot).ok()?)?;
+            // Each neighbour forwards the same rows, and applying any copies the table.
+            if known.owner(slot).is_some_and(|owner| owner.epoch == epoch) {
+                return None;
+            }
             Some((slot, Owner::from_row(slot, &SlotRow { epoch, node, boot, cell }).ok()??))
         });
-        self.0.routes.table().apply(&updates.collect::<Vec<_>>());
+        let updates: Vec<_> = updates.collect();
+        if !updates.is_empty() {
+            self.0.routes.table().apply(&updates);
+            self.0.records.wake();
+        }
     }
 }
 
@@ -231,12 +259,14 @@ impl Service for PeerReportService {
                     self.0.layout.learn(Layout::from_row(&row));
                 }
             }
+            Ok(Some(What::Mesh(update))) => self.0.records.receive(from, update),
             Ok(None) => tracing::debug!(peer = %from, "ignored a CHARM message from a newer build"),
             Err(error) => tracing::warn!(peer = %from, %error, "cannot decode a CHARM message"),
         }
     }
 
     fn peer(&self, peer: &NodeId, up: Option<LinkedPeer>) {
+        self.0.records.set_link(peer, up);
         // A report from an earlier incarnation or connection is stale.
         let mut peers = self.peers();
         match up {

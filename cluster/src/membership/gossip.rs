@@ -82,7 +82,11 @@ pub struct Gossip {
     view: watch::Receiver<Arc<MembershipView>>,
     seal: SharedSeal,
     shutdown: Arc<Shutdown>,
+    introduced: Introduced,
 }
+
+/// The members that the task has yet to add to its view.
+type Introduced = Arc<Mutex<BTreeMap<NodeId, Identity>>>;
 
 /// The datagram encryption, shared so that its keys can be replaced from outside the task.
 #[derive(Clone)]
@@ -107,7 +111,9 @@ impl Gossip {
         let (shown, view) = watch::channel(Arc::new(MembershipView::of(&swim, 0, None)));
         let seal = SharedSeal(Arc::new(Mutex::new(Seal::new(keys, swim.me().boot))));
         let (alarms, ends) = (BTreeMap::new(), Arc::<Shutdown>::default());
+        let introduced = Introduced::default();
         let part = GossipTask {
+            introduced: introduced.clone(),
             host: host.clone(),
             swim,
             seal: seal.clone(),
@@ -122,7 +128,12 @@ impl Gossip {
             shutdown: ends.clone(),
         };
         host.spawn_critical("gossip", part.run());
-        Self { view, seal, shutdown: ends }
+        Self { view, seal, shutdown: ends, introduced }
+    }
+    /// Adds a running member to the view. A datagram lists only a few members, so gossip alone is slow to tell a new
+    /// node about hundreds.
+    pub(crate) fn introduce(&self, member: &Identity) {
+        self.introduced.lock().insert(member.node.clone(), member.clone());
     }
     /// Replaces the keys. The first one encrypts, and all of them decrypt. `keys` must not be empty.
     pub fn rekey(&self, keys: &[Key]) {
@@ -149,6 +160,7 @@ impl Gossip {
 
 /// The task that runs the protocol.
 struct GossipTask {
+    introduced: Introduced,
     host: Host,
     swim: Swim,
     seal: SharedSeal,
@@ -187,6 +199,11 @@ impl GossipTask {
                 }
             };
             self.apply_effects(effects);
+            let introduced = std::mem::take(&mut *self.introduced.lock());
+            if !introduced.is_empty() {
+                let effects = self.swim.introduce(introduced.into_values().collect());
+                self.apply_effects(effects);
+            }
             self.fire_timers();
             self.publish_view();
         }

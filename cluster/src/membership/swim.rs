@@ -234,6 +234,13 @@ impl Swim {
         }
     }
 
+    /// Adds members that this node has learned of elsewhere. What gossip says about the same identity prevails.
+    pub(super) fn introduce(&mut self, members: Vec<Identity>) -> Vec<SwimEffect> {
+        self.step(|foca, effects| {
+            foca.apply_many(members.into_iter().map(foca::Member::alive), false, effects)
+        })
+    }
+
     /// Notifies some members that this node is leaving. The view is meaningless afterwards.
     pub fn leave(&mut self) -> Vec<SwimEffect> {
         self.step(|foca, effects| foca.leave_cluster(effects))

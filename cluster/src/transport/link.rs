@@ -14,6 +14,7 @@ pub mod contract;
 pub mod hello;
 pub mod inbox;
 pub mod memory;
+pub mod on_demand;
 pub mod roles;
 mod rtt;
 pub mod state;
@@ -22,6 +23,7 @@ use crate::node::{BootId, CellId, NodeId};
 use crate::region::Location;
 use bytes::Bytes;
 use futures::future::BoxFuture;
+use on_demand::OnDemand;
 use roles::Roles;
 use std::{fmt, time::Duration};
 
@@ -223,6 +225,10 @@ pub trait Links: Send + Sync + 'static {
     }
     /// Returns the location and cell of a connected peer. `None` if the peer has named no region.
     fn location(&self, _peer: &NodeId) -> Option<(Location, CellId)> {
+        None
+    }
+    /// Returns the control over connections if they are made on demand. Once they are, that never changes.
+    fn on_demand(&self) -> Option<&dyn OnDemand> {
         None
     }
 }

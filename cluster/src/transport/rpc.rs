@@ -14,6 +14,7 @@ use crate::gray::evidence::EvidenceRecorder;
 use crate::host::Host;
 use crate::node::{BootId, NodeId};
 use crate::region::RegionTracker;
+use crate::transport::link::on_demand::OnDemand;
 use crate::transport::link::roles::Roles;
 use crate::transport::link::{LinkError, LinkEvent, Links, Priority};
 use breaker::Breakers;
@@ -204,6 +205,11 @@ impl Rpc {
     /// See [`Links::refuses`].
     pub fn refuses(&self, peer: &NodeId) -> bool {
         self.0.links.refuses(peer)
+    }
+
+    /// See [`Links::on_demand`].
+    pub fn on_demand(&self) -> Option<&dyn OnDemand> {
+        self.0.links.on_demand()
     }
 
     /// See [`Links::on_other_stores`].

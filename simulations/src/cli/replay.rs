@@ -66,11 +66,13 @@ impl Replay {
         let mut report = World::simulate(self.seed, telling, |world| {
             recorded = self.html.as_ref().map(|_| world.clone());
             recorded.iter().for_each(World::record_timeline);
+            self.what.full_mesh_nodes_max.into_iter().for_each(|nodes| world.limit_full_mesh(nodes));
             (scenario.run)(world, settings)
         });
-        // The memory limit does not apply when the user chose the number of clients.
+        // The memory limit does not apply when the user chose the number of clients, or a large cluster.
+        let is_large = self.what.nodes.is_some_and(|nodes| nodes > simulations::scenarios::NODES_MAX);
         let is_plain = telling == TraceLevel::Silent && self.html.is_none();
-        if report.violation.is_none() && is_plain && self.what.clients.is_none() {
+        if report.violation.is_none() && is_plain && !is_large && self.what.clients.is_none() {
             report.violation = bounds::memory(overrides::peak_memory()).err();
         }
         let took = overrides::real_time() - began;

@@ -25,9 +25,12 @@ pub struct RunArgs {
     #[arg(long, value_parser = name_in(names::WORKLOADS))]
     pub workload: Option<String>,
     /// Number of nodes. Chaos scenario: the size of the first deployment, where 2 or more make every seed clustered.
-    /// Failover scenario: the nodes that own slots, at least 4.
+    /// Failover scenario: the nodes that own slots, at least 4. Mesh scenario: all nodes, at least 12.
     #[arg(long)]
     pub nodes: Option<usize>,
+    /// The setting `cluster.full_mesh_nodes_max` of all nodes. With 0, clusters of any size connect on demand.
+    #[arg(long)]
+    pub full_mesh_nodes_max: Option<usize>,
     /// Kind of fault to inject into the first deployment in every chaos run; see `list` for the names.
     #[arg(long, value_parser = name_in(names::FAULTS))]
     pub fault: Option<String>,
@@ -104,8 +107,10 @@ impl RunArgs {
                 Some(plan.with_context(|| format!("{} is not a valid plan for this build", file.display()))?)
             }
         };
-        if self.nodes.is_some_and(|nodes| !(1..=scenarios::NODES_MAX).contains(&nodes)) {
-            bail!("--nodes must be between 1 and {}", scenarios::NODES_MAX);
+        let nodes_max =
+            if self.scenario == "mesh" { scenarios::MESH_NODES_MAX } else { scenarios::NODES_MAX };
+        if self.nodes.is_some_and(|nodes| !(1..=nodes_max).contains(&nodes)) {
+            bail!("--nodes must be between 1 and {nodes_max}");
         }
         if self.clients.is_some_and(|clients| !(1..=reconnect_storm::CLIENTS_MAX).contains(&clients)) {
             bail!("--clients must be between 1 and {}", reconnect_storm::CLIENTS_MAX);
@@ -133,6 +138,7 @@ impl RunArgs {
         add("--hours", self.hours.map(|hours| hours.to_string()));
         add("--workload", self.workload.clone());
         add("--nodes", self.nodes.map(|nodes| nodes.to_string()));
+        add("--full-mesh-nodes-max", self.full_mesh_nodes_max.map(|nodes| nodes.to_string()));
         add("--fault", self.fault.clone());
         add("--clients", self.clients.map(|clients| clients.to_string()));
         add("--plan", self.plan.as_ref().map(|plan| plan.display().to_string()));

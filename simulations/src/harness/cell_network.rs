@@ -29,6 +29,8 @@ use std::{
 };
 
 const GOSSIP_PORT: u16 = 7001;
+/// The maximum number of members that serve as seeds.
+const SEEDS_MAX: usize = 16;
 /// The cluster's key.
 const KEY: [u8; 32] = [7; 32];
 /// Delay before a node retries a failed start.
@@ -174,6 +176,9 @@ impl CellNetwork {
         let regions = self.regions.get(&me.id);
         let located = (me.clone(), regions.map(RegionSettings::location));
         let links = links::join_in_region(&self.world, machine, host, located, config, all);
+        if me.id != self.store {
+            links.limit_full_mesh(self.world.full_mesh_nodes_max());
+        }
         Rpc::start_in_region(
             host,
             Arc::new(links),
@@ -258,6 +263,6 @@ impl CellNetwork {
         // A remote node has no seeds, and so stays out of gossip.
         let seeds =
             self.members.iter().filter(|_| !self.is_remote(&me.id)).map(|member| self.machine(member));
-        gossip(&self.world, (self.machine(&me.id), host, me), seeds, SwimConfig::default())
+        gossip(&self.world, (self.machine(&me.id), host, me), seeds.take(SEEDS_MAX), SwimConfig::default())
     }
 }

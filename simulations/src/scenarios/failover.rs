@@ -37,6 +37,7 @@ mod gray_cells;
 pub mod in_flight;
 mod inbox;
 pub(super) mod jobs;
+pub(super) mod mesh;
 mod nemesis;
 pub mod notifications;
 mod owners;

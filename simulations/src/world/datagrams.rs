@@ -55,6 +55,7 @@ impl SimDatagrams {
     fn transmit(&self, to: &Address, datagram: Bytes) {
         let Some((machine, port)) = parse_address(to) else { return };
         let (world, from) = (&self.world, self.incarnation.machine);
+        world.count_sent(from, machine, datagram.len());
         let is_delivered = world.reaches(from, machine) && !world.blocks_datagrams(machine);
         let Some(delay) = is_delivered.then(|| world.datagram_latency(from, machine, &self.rng)).flatten()
         else {

@@ -10,6 +10,7 @@ use crate::world::{World, clock};
 use bytes::Bytes;
 use cluster::host::Entropy;
 use cluster::membership::swim::Address;
+use cluster::transport::link::on_demand::FULL_MESH_NODES_MAX;
 use parking_lot::MutexGuard;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -54,6 +55,9 @@ pub(crate) struct Network {
     /// Machines that no datagram reaches.
     datagrams_blocked: BTreeSet<MachineId>,
     stalled: BTreeMap<Path, Vec<StalledDelivery>>,
+    /// The payload bytes that were sent on each path, in streams and datagrams.
+    pub(crate) sent_bytes: BTreeMap<Path, u64>,
+    full_mesh_nodes_max: Option<usize>,
 }
 
 /// The queue for a socket's incoming datagrams.
@@ -73,6 +77,19 @@ impl Listener {
 }
 
 impl World {
+    /// Sets `cluster.full_mesh_nodes_max` for the nodes that start from now on.
+    pub fn limit_full_mesh(&self, nodes_max: usize) {
+        self.network().full_mesh_nodes_max = Some(nodes_max);
+    }
+
+    pub(crate) fn full_mesh_nodes_max(&self) -> usize {
+        self.network().full_mesh_nodes_max.unwrap_or(FULL_MESH_NODES_MAX)
+    }
+
+    pub(crate) fn count_sent(&self, from: MachineId, to: MachineId, bytes: usize) {
+        *self.network().sent_bytes.entry((from, to)).or_default() += bytes as u64;
+    }
+
     /// Listens on a port of a running machine until it goes down.
     pub fn listen(&self, machine: MachineId, port: u16) -> Listener {
         let incarnation = self.incarnation(machine).expect("only a running machine listens");

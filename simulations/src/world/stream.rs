@@ -212,6 +212,7 @@ impl AsyncWrite for SimStream {
         };
         let taken = self.write_size(bytes.len().min(window));
         if taken > 0 {
+            self.world.count_sent(self.connection.ends[self.side].machine, self.peer().machine, taken);
             let segment = Segment::Data(Bytes::copy_from_slice(&bytes[..taken]));
             self.connection.send(&self.world, self.side, segment);
         }

@@ -1,5 +1,6 @@
 //! One connection between two nodes, from the hello exchange until it closes.
 
+use super::on_demand::Phase;
 use super::{HandshakeError, PeerIdentity, PeerStream, Shared, Transport};
 use cluster::node::{CellId, Node, NodeId};
 use cluster::region::Location;
@@ -9,7 +10,7 @@ use cluster::transport::link::roles::Roles;
 use cluster::transport::link::state::{LinkState, ProtocolViolation};
 use cluster::transport::link::{DownReason, LinkConfig, hello};
 use futures::future::{Either, select};
-use proto::v1::{LinkBatch, LinkHello};
+use proto::v1::{LinkBatch, LinkHello, LinkHistory};
 use std::{io, pin::pin, sync::Arc};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf, split},
@@ -21,14 +22,22 @@ use tokio::{
 const READ_BYTES: usize = 64 * 1024;
 const SPARE_CAPACITY_MIN: usize = 16 * 1024;
 
-/// The local state of a connection.
-pub(super) struct Connection {
-    pub(super) number: u64,
+/// The peer's end of a link.
+pub(super) struct LinkEnd {
+    pub(super) roles: Roles,
     pub(super) incarnation: Incarnation,
     pub(super) cell: CellId,
     pub(super) location: Option<Location>,
     /// The identity of the peer's store, or 0 if the peer did not know it.
     pub(super) store: u64,
+}
+
+/// The local state of a link that is up, and of its connection.
+pub(super) struct Connection {
+    /// Changes whenever a connection begins or ends.
+    pub(super) number: u64,
+    pub(super) end: LinkEnd,
+    pub(super) phase: Phase,
     pub(super) lane: LinkState,
     pub(super) wake: Arc<Notify>,
 }
@@ -45,11 +54,9 @@ impl Connection {
 /// A connection whose hello exchange has succeeded.
 pub(super) struct EstablishedStream<S> {
     peer: NodeId,
-    incarnation: Incarnation,
-    cell: CellId,
-    location: Option<Location>,
-    roles: Roles,
-    store: u64,
+    end: LinkEnd,
+    /// The history of the link on which both sides agree.
+    history: LinkHistory,
     stream: S,
     decoder: Decoder,
 }
@@ -62,8 +69,9 @@ pub(super) async fn exchange_hellos<T: Transport>(
     expected: Option<&NodeId>,
 ) -> Result<Option<EstablishedStream<T::Stream>>, HandshakeError> {
     let (mut stream, mut decoder) = (met.stream, Decoder::new(&shared.config));
+    let own_hello = shared.hello();
     let hellos = async {
-        send_hello(&mut stream, &shared.hello()).await?;
+        send_hello(&mut stream, &own_hello).await?;
         receive_hello(&mut stream, &mut decoder).await
     };
     let remote_hello = shared.host.timeout(shared.config_for(None).silence_max(), hellos).await;
@@ -91,23 +99,26 @@ pub(super) async fn exchange_hellos<T: Transport>(
     }
     shared.check_store(&peer.id, remote_hello.store)?;
     let location = hello::location(&remote_hello);
-    Ok(Some(EstablishedStream {
-        peer: peer.id,
-        incarnation,
-        cell: peer.cell,
-        location,
-        roles,
-        store: remote_hello.store,
-        stream,
-        decoder,
-    }))
+    let end = LinkEnd { roles, incarnation, cell: peer.cell, location, store: remote_hello.store };
+    let mut history = LinkHistory::Unknown;
+    if own_hello.on_demand && remote_hello.on_demand {
+        let own = shared.state().history(&peer.id, &end);
+        send_hello(&mut stream, &LinkHello { history: own.into(), ..LinkHello::default() }).await?;
+        if receive_hello(&mut stream, &mut decoder).await?.history() == own {
+            history = own;
+        }
+    }
+    Ok(Some(EstablishedStream { peer: peer.id, end, history, stream, decoder }))
 }
 
 /// Sends and receives batches until the connection ends.
 pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: EstablishedStream<T::Stream>) {
-    let EstablishedStream { peer, incarnation, cell, location, roles, store, stream, decoder } = greeted;
-    let (config, is_distant) = (shared.config_for(location.as_ref()), shared.is_distant(location.as_ref()));
-    let (number, wake) = shared.up(&peer, incarnation, cell, location, roles, store);
+    let EstablishedStream { peer, end, history, stream, decoder } = greeted;
+    let (config, is_distant) =
+        (shared.config_for(end.location.as_ref()), shared.is_distant(end.location.as_ref()));
+    let Some((number, wake)) = shared.attach(&peer, end, history) else { return };
+    metrics::counter!("waggle_link_connections_total").increment(1);
+    metrics::gauge!("waggle_link_connections").increment(1.0);
     // This node may have learnt its store's identity since the hellos.
     shared.close_links_to_other_stores();
     let (read, write) = split(stream);
@@ -121,6 +132,7 @@ pub(super) async fn run_connection<T: Transport>(shared: &Shared<T>, greeted: Es
 impl<T: Transport> Drop for ConnectionDriver<'_, T> {
     /// Marks the link as down if the task is cancelled.
     fn drop(&mut self) {
+        metrics::gauge!("waggle_link_connections").decrement(1.0);
         self.shared.down(self.peer, self.number, DownReason::Closed);
     }
 }
@@ -182,8 +194,16 @@ impl<T: Transport> ConnectionDriver<'_, T> {
         loop {
             match decoder.batch() {
                 Ok(Some(batch)) => {
+                    let is_last = batch.is_last;
                     if let Some(reason) = self.take(batch) {
                         return reason;
+                    }
+                    if is_last
+                        && self.shared.with(self.peer, self.number, |link, _| link.lane.has_received_last())
+                            == Some(true)
+                    {
+                        // The end of the stream is no failure now. The writer closes the connection.
+                        return std::future::pending().await;
                     }
                 }
                 Ok(None) => match fill(&mut stream, &mut decoder).await {
@@ -205,6 +225,8 @@ impl<T: Transport> ConnectionDriver<'_, T> {
             frames.into_iter().for_each(|(class, payload)| inbox.frame(self.peer, class, payload));
             if is_late {
                 inbox.late(self.peer);
+                // A bad link is recognised only while it has heartbeats.
+                connection.lane.mark_used(now);
             }
             // The batch may have granted flow-control credit.
             connection.wake_writer();
@@ -224,14 +246,20 @@ impl<T: Transport> ConnectionDriver<'_, T> {
         let (host, config, mut is_tick) = (&self.shared.host, &self.config, false);
         loop {
             let now = self.shared.now();
+            let mut is_closed = false;
             let next = self.shared.with(self.peer, self.number, |connection, _| {
                 if std::mem::take(&mut is_tick) {
                     connection.lane.request_heartbeat();
                 }
+                is_closed = connection.lane.is_closed();
                 (connection.lane.silent(now), connection.lane.fill(now), connection.lane.wake_at())
             });
             match next {
                 None => return DownReason::Replaced,
+                Some(_) if is_closed => {
+                    self.shared.detach(self.peer, self.number);
+                    return DownReason::Closed;
+                }
                 Some((true, ..)) => return DownReason::Silent,
                 Some((_, Some(batch), _)) => {
                     let bytes = encode(&batch);

@@ -2,12 +2,14 @@
 //!
 //! The node with the lower name dials until a link is up. The other node probes, when the peer is added and when their
 //! connection closes. A probe reveals whether the peer's port refuses connections, and makes the dialler skip the rest
-//! of its backoff.
+//! of its backoff. When connections are made on demand, both act only while the link needs one.
 
 use super::connection::{exchange_hellos, run_connection};
+use super::on_demand::Phase;
 use super::{HandshakeError, Shared, State, StreamLinks, Transport, record_handshake_failure};
 use cluster::node::NodeId;
 use cluster::transport::link::DownReason;
+use cluster::transport::link::on_demand::INTRODUCED_WITHIN;
 use std::{io::ErrorKind, sync::Arc, time::Duration};
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
@@ -28,6 +30,8 @@ pub(super) struct Peer<A> {
     wake: Arc<Notify>,
     /// The time of the last refused connection. Cleared when a link comes up.
     refused_at: Option<Duration>,
+    /// The time until which a node that connects on demand waits for the peer to be introduced.
+    pub(super) awaited_until: Duration,
 }
 
 impl<A> Peer<A> {
@@ -66,11 +70,18 @@ impl<T: Transport> StreamLinks<T> {
             return;
         }
         let (cancel, wake) = (self.0.closing.child_token(), Arc::new(Notify::new()));
-        let met =
-            Peer { address: address.clone(), cancel: cancel.clone(), wake: wake.clone(), refused_at: None };
+        let awaited_until = self.0.now() + INTRODUCED_WITHIN;
+        let met = Peer {
+            address: address.clone(),
+            cancel: cancel.clone(),
+            wake: wake.clone(),
+            refused_at: None,
+            awaited_until,
+        };
         if let Some(earlier) = state.peers.insert(peer.clone(), met) {
             earlier.cancel.cancel();
         }
+        state.apply_full_mesh_limit();
         drop(state);
         let connector = PeerConnector { shared: self.0.clone(), peer: peer.clone(), address, wake };
         self.0.host.spawn_critical("links peer", async move {
@@ -87,6 +98,7 @@ impl<T: Transport> StreamLinks<T> {
         if let Some(forgotten) = state.peers.remove(peer) {
             forgotten.cancel.cancel();
         }
+        state.lost.remove(peer);
         let number = state.connections.get(peer).map(|connection| connection.number);
         drop(state);
         if let Some(number) = number {
@@ -103,8 +115,10 @@ impl<T: Transport> Shared<T> {
 
     /// Handles a query from a peer. The query shows that the peer is up, so this node dials it without further backoff.
     pub(super) fn on_query_from(&self, peer: &NodeId) {
+        let mut state = self.state();
+        self.demand(&mut state, peer);
         if self.dials(peer) {
-            self.state().redial_now(peer);
+            state.redial_now(peer);
         }
     }
 }
@@ -118,11 +132,36 @@ struct PeerConnector<T: Transport> {
 }
 
 impl<T: Transport> PeerConnector<T> {
+    /// Waits until the link needs a connection. Returns whether it had to wait. In a full mesh, it never does.
+    async fn wait_for_demand(&self) -> bool {
+        let mut has_waited = false;
+        loop {
+            match self.time_until_demand() {
+                Some(Duration::ZERO) => return has_waited,
+                Some(wait) => _ = self.shared.host.timeout(wait, self.wake.notified()).await,
+                None => self.wake.notified().await,
+            }
+            has_waited = true;
+        }
+    }
+
+    fn time_until_demand(&self) -> Option<Duration> {
+        let state = self.shared.state();
+        match state.connections.get(&self.peer) {
+            _ if !state.is_on_demand || state.lost.contains_key(&self.peer) => Some(Duration::ZERO),
+            Some(link) => matches!(link.phase, Phase::Connecting { .. }).then_some(Duration::ZERO),
+            None => Some(state.peers.get(&self.peer)?.awaited_until.saturating_sub(self.shared.now())),
+        }
+    }
+
     /// Keeps one connection up, reconnecting with exponential backoff.
     async fn dial(&self) {
         let Self { shared, peer, address, wake } = self;
         let mut backoff = shared.config.reconnect_min;
         loop {
+            if self.wait_for_demand().await {
+                backoff = shared.config.reconnect_min;
+            }
             let greeting =
                 async { exchange_hellos(shared, shared.transport.connect(address).await?, Some(peer)).await };
             let greeted = shared.host.timeout(shared.config.reconnect_max, greeting).await;
@@ -145,7 +184,7 @@ impl<T: Transport> PeerConnector<T> {
     /// Probes a peer that should dial this node but has not.
     async fn probe(&self) {
         let Self { shared, peer, address, wake } = self;
-        loop {
+        while !shared.state().is_on_demand {
             for _ in 0..PROBES_MAX {
                 shared.host.sleep(shared.config.reconnect_min).await;
                 if shared.state().connections.contains_key(peer) {
@@ -163,6 +202,18 @@ impl<T: Transport> PeerConnector<T> {
             }
             wake.notified().await;
         }
+        // The peer dials only when it knows of the demand, so each probe is repeated until it has.
+        let mut backoff = shared.config.reconnect_min;
+        loop {
+            if self.wait_for_demand().await {
+                backoff = shared.config.reconnect_min;
+            }
+            if let Err(error) = shared.query_name_holder(address).await {
+                self.record_refusal(&error);
+            }
+            let _ = shared.host.timeout(backoff, wake.notified()).await;
+            backoff = (backoff * 2).min(shared.config.reconnect_max);
+        }
     }
 
     /// Records the error if it is a refused connection, and returns whether it is.
@@ -171,6 +222,9 @@ impl<T: Transport> PeerConnector<T> {
             matches!(error, HandshakeError::Io(why) if why.kind() == ErrorKind::ConnectionRefused);
         if is_refusal && let Some(peer) = self.shared.state().peers.get_mut(&self.peer) {
             peer.refused_at = Some(self.shared.now());
+        }
+        if is_refusal {
+            self.shared.stop_connecting(&self.peer, DownReason::Closed);
         }
         is_refusal
     }

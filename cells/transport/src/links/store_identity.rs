@@ -74,7 +74,7 @@ impl<T: Transport> Shared<T> {
 
     pub(super) fn close_links_to_other_stores(&self) {
         let state = self.state();
-        let others = state.connections.iter().filter(|(_, link)| state.stores.conflicts_with(link.store));
+        let others = state.connections.iter().filter(|(_, link)| state.stores.conflicts_with(link.end.store));
         let others: Vec<(NodeId, u64)> = others.map(|(peer, link)| (peer.clone(), link.number)).collect();
         drop(state);
         others.iter().for_each(|(peer, number)| self.down(peer, *number, DownReason::Closed));

@@ -92,7 +92,8 @@ mod tests {
         let here = Location { region: RegionId::parse(&name).unwrap(), is_remote: true };
         let sent = hello(&Node { id, boot: BootId(u64::MAX), cell }, u64::MAX);
         let holder = Incarnation { started_us: u64::MAX, boot: BootId(u64::MAX) };
-        let first = LinkHello { asks: true, store: u64::MAX, ..with_location(sent, Some(&here)) };
+        let first =
+            LinkHello { asks: true, on_demand: true, store: u64::MAX, ..with_location(sent, Some(&here)) };
         for sent in [with_holder(first.clone(), Some(holder)), first] {
             assert!(prost::Message::encoded_len(&sent) <= crate::transport::link::codec::HELLO_BYTES_MAX);
             assert_eq!(location(&sent).as_ref(), Some(&here));

@@ -2,9 +2,10 @@
 //!
 //! Whenever the transport can write, it calls [`LinkState::fill`]. It passes received batches to [`LinkState::take`],
 //! and reports frames that the node has read to [`LinkState::consumed`]. It closes the connection on a
-//! [`ProtocolViolation`], or when [`LinkState::silent`] returns true. Every connection starts with fresh state on both
-//! sides.
+//! [`ProtocolViolation`], or when [`LinkState::silent`] returns true. Every link starts with fresh state on both sides.
+//! The state outlives a connection that both sides close because they are idle.
 
+use crate::transport::link::on_demand::IDLE_AFTER;
 use crate::transport::link::rtt::RttTracker;
 use crate::transport::link::{FRAME_CREDITS, LinkConfig, LinkError, Priority};
 use bytes::Bytes;
@@ -58,6 +59,14 @@ struct Inbound {
     granted: u64,
 }
 
+/// The progress of closing an idle connection. Each side sends a last batch and reads the peer's, so nothing is lost.
+#[derive(Debug, Default)]
+struct Closing {
+    is_peer_idle: bool,
+    has_sent_last: bool,
+    has_received_last: bool,
+}
+
 /// One side of a connection.
 #[derive(Debug)]
 pub struct LinkState {
@@ -70,6 +79,9 @@ pub struct LinkState {
     is_heartbeat_requested: bool,
     last_received: Duration,
     rtt: RttTracker,
+    may_close: bool,
+    last_used: Duration,
+    closing: Closing,
 }
 
 impl LinkState {
@@ -89,6 +101,9 @@ impl LinkState {
             is_heartbeat_requested: false,
             last_received: now,
             rtt: rounds,
+            may_close: false,
+            last_used: now,
+            closing: Closing::default(),
         }
     }
     /// Queues a frame.
@@ -110,8 +125,15 @@ impl LinkState {
     /// peer's windows (urgent ones first), if half a window of credit can be returned, or if it is time for a
     /// heartbeat.
     pub fn fill(&mut self, now: Duration) -> Option<LinkBatch> {
+        if self.closing.has_sent_last {
+            return None;
+        }
         let envelopes = self.pick();
+        if !envelopes.is_empty() || self.has_queued() {
+            self.mark_used(now);
+        }
         let beat = std::mem::take(&mut self.is_heartbeat_requested)
+            || self.closing.has_received_last
             || now.saturating_sub(self.last_sent) >= self.config.heartbeat;
         if envelopes.is_empty() && !beat && !self.owes_credit() {
             return None;
@@ -123,7 +145,44 @@ impl LinkState {
         let held = self.rtt.sent(self.seq_out, now);
         let held_ms = u32::try_from(held.as_millis()).unwrap_or(u32::MAX);
         let (seq, acked_seq) = (self.seq_out, self.seq_in);
-        Some(LinkBatch { seq, envelopes, urgent_credit, normal_credit, heard: acked_seq, held_ms })
+        let is_idle = self.may_close && now.saturating_sub(self.last_used) >= IDLE_AFTER;
+        let is_last = self.closing.has_received_last || (is_idle && self.closing.is_peer_idle);
+        self.closing.has_sent_last = is_last;
+        Some(LinkBatch {
+            seq,
+            envelopes,
+            urgent_credit,
+            normal_credit,
+            heard: acked_seq,
+            held_ms,
+            is_idle,
+            is_last,
+        })
+    }
+    /// Lets the connection close when both sides are idle.
+    pub fn allow_closing(&mut self) {
+        self.may_close = true;
+    }
+    /// Keeps this side from being idle for another [`IDLE_AFTER`].
+    pub fn mark_used(&mut self, now: Duration) {
+        self.last_used = now;
+    }
+    /// Returns whether the peer sends nothing more on this connection.
+    pub fn has_received_last(&self) -> bool {
+        self.closing.has_received_last
+    }
+    /// Returns whether both sides have sent their last batch, so that the connection can end without loss.
+    pub fn is_closed(&self) -> bool {
+        self.closing.has_sent_last && self.closing.has_received_last
+    }
+    /// Continues on a new connection.
+    pub fn resume(&mut self, now: Duration) {
+        (self.closing, self.rtt) = Default::default();
+        (self.last_sent, self.last_received, self.last_used) = (now, now, now);
+    }
+    /// Returns whether any frame waits to be sent.
+    pub fn has_queued(&self) -> bool {
+        self.out.iter().any(|out| !out.queue.is_empty())
     }
     /// Makes the next [`LinkState::fill`] return a batch, even if a heartbeat is not due yet.
     pub fn request_heartbeat(&mut self) {
@@ -151,7 +210,9 @@ impl LinkState {
     }
     /// Returns whether there is something to send other than a heartbeat. If so, a waiting writer must be woken.
     pub fn is_ready(&self) -> bool {
-        self.owes_credit() || self.out.iter().any(|out| out.next(self.config.window_credits).is_some())
+        self.closing.has_received_last
+            || self.owes_credit()
+            || self.out.iter().any(|out| out.next(self.config.window_credits).is_some())
     }
     /// Processes a received batch and returns its frames in order.
     pub fn take(
@@ -183,6 +244,11 @@ impl LinkState {
             frames.push((class, envelope.payload));
         }
         (self.seq_in, self.last_received) = (expected, now);
+        if !frames.is_empty() {
+            self.mark_used(now);
+        }
+        self.closing.is_peer_idle = batch.is_idle;
+        self.closing.has_received_last = batch.is_last && self.may_close;
         self.rtt.received(batch.heard, Duration::from_millis(batch.held_ms.into()), now);
         Ok(frames)
     }
@@ -202,7 +268,12 @@ impl LinkState {
     }
     /// Returns when to call [`LinkState::fill`] and [`LinkState::silent`] again if nothing else happens.
     pub fn wake_at(&self) -> Duration {
-        (self.last_sent + self.config.heartbeat).min(self.last_received + self.config.silence_max())
+        let silent_at = self.last_received + self.config.silence_max();
+        if self.closing.has_sent_last {
+            silent_at
+        } else {
+            silent_at.min(self.last_sent + self.config.heartbeat)
+        }
     }
     /// Returns the number of queued frames of one priority.
     pub fn queued(&self, class: Priority) -> usize {

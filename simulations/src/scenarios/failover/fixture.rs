@@ -142,6 +142,14 @@ impl FailoverCluster {
         cluster
     }
 
+    /// Like [`Self::in_cells`], with any number of gateway-only nodes.
+    pub(super) fn large(world: &World, (nodes, gateways): (usize, usize), cells: usize) -> Self {
+        let mut cluster = Self::with_gateways(world, (nodes, gateways), true, Config::default());
+        cluster.network = cluster.network.in_cells(cells);
+        cluster.network.serve_store(&world.boot(cluster.store_machine), cluster.store.clone());
+        cluster
+    }
+
     fn without_store(world: &World, nodes: usize, members_take_users: bool, config: Config) -> Self {
         Self::with_gateways(world, (nodes, GATEWAYS), members_take_users, config)
     }

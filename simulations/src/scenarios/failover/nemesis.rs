@@ -99,6 +99,9 @@ impl FailoverFault {
         rng: &Entropy,
     ) -> Result<(), Violation> {
         let (world, machine) = (&fixture.world, fixture.machine(node));
+        if matches!(self, Self::CutFromOne | Self::CutInRing | Self::CutFromGateways | Self::BadLink) {
+            partitions::use_all_links(fixture).await;
+        }
         match self {
             Self::Killed => world.crash(machine, Crash::Process),
             Self::Unpowered => world.crash(machine, Crash::Power),

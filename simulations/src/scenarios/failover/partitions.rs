@@ -14,6 +14,14 @@ const LOST_WITHIN: Duration = Duration::from_secs(12);
 /// Time after an even split during which no slot of a healthy node may be reassigned.
 const HALVES_FOR: Duration = Duration::from_secs(9);
 
+/// Makes all nodes call each other if they connect on demand. A cut between two nodes that exchange nothing has no
+/// effect, and no node steps down for it.
+pub(super) async fn use_all_links(fixture: &FailoverCluster) {
+    if fixture.machines().count() > fixture.world.full_mesh_nodes_max() {
+        Box::pin(fixture.degraded()).await;
+    }
+}
+
 /// Partitions two nodes that all others still reach. The one whose name sorts later must give up its slots. If
 /// datagrams to it are dropped too, a node without a link to it considers it dead.
 pub(super) async fn from_one(fixture: &FailoverCluster, node: usize, rng: &Entropy) -> Result<(), Violation> {

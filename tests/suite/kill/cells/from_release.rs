@@ -39,13 +39,23 @@ async fn configure(cells: &CellsFixture, name: &str, cell: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[allow(clippy::disallowed_methods, reason = "the released binary is named in the environment")]
 async fn released_cell_is_upgraded_node_by_node_and_gains_two_cells() -> Result<()> {
+    Box::pin(upgrade_and_grow(&[DRAIN_WINDOW])).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn released_nodes_work_with_nodes_that_connect_on_demand() -> Result<()> {
+    Box::pin(upgrade_and_grow(&[DRAIN_WINDOW, ("WAGGLE_CLUSTER__FULL_MESH_NODES_MAX", "0")])).await
+}
+
+/// Runs the upgrade. The nodes of this build get `settings`.
+#[allow(clippy::disallowed_methods, reason = "the released binary is named in the environment")]
+async fn upgrade_and_grow(settings: &[(&str, &str)]) -> Result<()> {
     let program =
         std::env::var("WAGGLE_RELEASED").context("WAGGLE_RELEASED must name the released binary")?;
     let plain = fixture::serve_options(&[DRAIN_WINDOW]);
     let serve = ServeOptions { launch: LaunchMode::Up(NODES), program: Some(program.into()), ..plain };
-    let env = serve.env.clone();
+    let env = fixture::serve_options(settings).env;
     let mut cells = CellsFixture::around(NodeFixture::open(serve).await?, env);
     // A released node keeps the text from before an edit, which the final check forbids.
     let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;

@@ -20,6 +20,7 @@ fn batches() -> impl Strategy<Value = Vec<LinkBatch>> {
             normal_credit,
             heard: acked_seq,
             held_ms,
+            ..LinkBatch::default()
         },
     );
     prop::collection::vec(batch, 0..6)
@@ -121,7 +122,15 @@ fn decodes_the_largest_legal_batch() {
     envelopes.push(payload(config.payload_bytes_max));
     let most = u64::MAX;
     let credits = LinkBatch { urgent_credit: most, normal_credit: most, ..LinkBatch::default() };
-    let batch = LinkBatch { seq: most, envelopes, heard: most, held_ms: u32::MAX, ..credits };
+    let batch = LinkBatch {
+        seq: most,
+        envelopes,
+        heard: most,
+        held_ms: u32::MAX,
+        is_idle: true,
+        is_last: true,
+        ..credits
+    };
     let bytes = encode(&batch);
     assert!(bytes.len() <= LENGTH_BYTES + config.wire_bytes_max());
     assert_eq!(read(&bytes, 50), (vec![batch], None));
