@@ -1,10 +1,13 @@
 //! The search index on OpenSearch. All nodes share it, and each writes the conversations that it owns.
 //!
-//! Messages and cursors are documents of one index, routed by workspace. A message's external version is the seq of its
-//! last change, so OpenSearch itself rejects changes that arrive late.
+//! Cursors are documents of the main index, and messages of one index per quarter. All are routed by workspace. A
+//! message's external version is the seq of its last change, so OpenSearch itself rejects changes that arrive late.
 //!
 //! Each format has its own index and alias, so nodes of different releases never write to the same index.
 
+mod quarters;
+
+use std::collections::BTreeMap;
 use actors_channel::consumer::{ConsumerError, SinkFuture};
 use actors_search::condition::Condition;
 use actors_search::index::{Change, FORMAT, Hit, Hits, Index, Order, Request, TOMBSTONE_LIFETIME};
@@ -121,7 +124,18 @@ impl OpenSearchIndex {
         Ok((status, body.map_err(|_| self.error(format!("the response ({status}) is not JSON")))?))
     }
 
-    /// Calls an endpoint of the index.
+    fn main(&self) -> String {
+        format!("{}-{FORMAT}", self.name)
+    }
+
+    /// Calls an endpoint of all indexes. It names each one, so that a missing one is an error.
+    async fn call_all(&self, endpoint: &str, body: String) -> Result<Value, ConsumerError> {
+        let mut names = Box::pin(self.quarters(&[])).await?.names();
+        names.push(self.alias.clone());
+        self.check(self.send(Method::POST, &format!("{}/{endpoint}", names.join(",")), body).await?).await
+    }
+
+    /// Calls an endpoint of the main index.
     async fn call(&self, endpoint: &str, body: String) -> Result<Value, ConsumerError> {
         self.check(self.send(Method::POST, &format!("{}/{endpoint}", self.alias), body).await?).await
     }
@@ -147,18 +161,19 @@ impl OpenSearchIndex {
         if error["type"] != "index_not_found_exception" {
             return self.error(format!("{}: {}", error["type"], error["reason"]));
         }
-        match self.create().await {
+        match Box::pin(self.replace_missing(error["index"].as_str().unwrap_or_default())).await {
             Ok(()) => self.error("the index was missing and is being rebuilt"),
             Err(error) => error,
         }
     }
 
-    /// Creates the index and its alias, or whichever is missing.
-    async fn create(&self) -> Result<(), ConsumerError> {
-        let mut error = self.try_create().await?;
+    /// Creates an index and its alias, or whichever is missing.
+    async fn create(&self, index: &str) -> Result<(), ConsumerError> {
+        let alias = format!("{index}.alias");
+        let mut error = self.try_create(index, &alias).await?;
         if error["type"] == "invalid_alias_name_exception" {
-            self.remove_plain_index().await?;
-            error = self.try_create().await?;
+            self.remove_plain_index(&alias).await?;
+            error = self.try_create(index, &alias).await?;
         }
         match error {
             Value::Null => Ok(()),
@@ -169,28 +184,26 @@ impl OpenSearchIndex {
     }
 
     /// Returns the server's error, or null.
-    async fn try_create(&self) -> Result<Value, ConsumerError> {
+    async fn try_create(&self, path: &str, alias: &str) -> Result<Value, ConsumerError> {
         let (keyword, long) = (json!({ "type": "keyword" }), json!({ "type": "long" }));
         let words = json!({ "type": "text", "analyzer": "whitespace" });
         let properties = json!({ "workspace": keyword, "tags": keyword, "words": words, "us": long });
         let index = json!({
-            "aliases": { &self.alias: {} },
+            "aliases": { alias: {} },
             "settings": { "gc_deletes": format!("{}s", TOMBSTONE_LIFETIME.as_secs()) },
             "mappings": { "dynamic": false, "properties": properties },
         });
-        let path = format!("{}-{FORMAT}", self.name);
-        let (mut status, mut body) = self.send(Method::PUT, &path, index.to_string()).await?;
+        let (mut status, mut body) = self.send(Method::PUT, path, index.to_string()).await?;
         if body["error"]["type"] == "resource_already_exists_exception" {
             (status, body) =
-                self.send(Method::PUT, &format!("{path}/_alias/{}", self.alias), String::new()).await?;
+                self.send(Method::PUT, &format!("{path}/_alias/{alias}"), String::new()).await?;
         }
         let error = || body.get("error").cloned().unwrap_or_else(|| status.to_string().into());
         Ok(if status.is_success() { Value::Null } else { error() })
     }
 
     /// Removes an index that has the alias's name, if it has never held a field. A stray deletion creates one.
-    async fn remove_plain_index(&self) -> Result<(), ConsumerError> {
-        let name = &self.alias;
+    async fn remove_plain_index(&self, name: &str) -> Result<(), ConsumerError> {
         let (_, found) = self.send(Method::GET, &format!("{name}/_mapping"), String::new()).await?;
         match &found[name]["mappings"] {
             // Another node has removed it.
@@ -202,10 +215,10 @@ impl OpenSearchIndex {
         }
     }
 
-    /// Deletes the index of a format, if it exists.
-    async fn delete(&self, format: &str) -> Result<(), ConsumerError> {
+    /// Deletes an index, if it exists.
+    async fn delete(&self, index: &str) -> Result<(), ConsumerError> {
         let (status, body) =
-            self.send(Method::DELETE, &format!("{}-{format}", self.name), String::new()).await?;
+            self.send(Method::DELETE, index, String::new()).await?;
         if !status.is_success() && status != StatusCode::NOT_FOUND {
             return Err(self.error(format!("cannot delete the index: {}", body["error"]["reason"])));
         }
@@ -213,9 +226,9 @@ impl OpenSearchIndex {
     }
 
     /// Runs operations, each given as its lines. A version conflict means that a newer write exists, and is no error.
-    async fn bulk(&self, mut operations: &[String], refresh: bool) -> Result<(), ConsumerError> {
+    async fn bulk(&self, alias: &str, mut operations: &[String], refresh: bool) -> Result<(), ConsumerError> {
         // Requiring the alias stops the server from creating a missing index without our mapping.
-        let path = format!("{}/_bulk?require_alias=true&refresh={refresh}", self.alias);
+        let path = format!("{alias}/_bulk?require_alias=true&refresh={refresh}");
         while !operations.is_empty() {
             let (chunk, rest) = split_request(operations, self.bulk_bytes_max.load(Ordering::Relaxed));
             let mut body = chunk.concat();
@@ -344,13 +357,27 @@ impl Index for OpenSearchIndex {
 
     fn apply(&self, changes: Vec<Change>, cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
         async move {
-            self.bulk(&changes.iter().map(change_operation).collect::<Vec<_>>(), true).await?;
+            let times: Vec<u64> = changes.iter().map(|change| change.us).collect();
+            let quarters = Box::pin(self.quarters(&times)).await?;
+            let mut by_quarter: BTreeMap<Option<u32>, Vec<String>> = BTreeMap::new();
+            for change in &changes {
+                by_quarter.entry(quarters.of(change.us)).or_default().push(change_operation(change));
+            }
+            for (quarter, operations) in by_quarter {
+                let index = quarter.map_or_else(|| self.main(), |quarter| quarters.name(quarter));
+                self.bulk(&format!("{index}.alias"), &operations, true).await?;
+            }
+            // A new main index would accept a move from 0, although it lacks these changes.
+            let starts_at_zero = cursors.iter().any(|(_, from, _)| *from == 0);
+            if starts_at_zero && self.read_quarters().await?.is_none_or(|now| now.prefix != quarters.prefix) {
+                return Err(self.error("the index was replaced and is being rebuilt"));
+            }
             let logs: Vec<LogId> = cursors.iter().map(|(log, ..)| log.clone()).collect();
             let current = self.cursor_documents(&logs).await?;
             let unmoved =
                 cursors.iter().zip(&current).filter(|((_, from, _), current)| seq_of(current) == *from);
             let moves = unmoved.map(|((log, _, to), current)| cursor_operation(log, current, *to));
-            self.bulk(&moves.collect::<Vec<_>>(), false).await
+            self.bulk(&self.alias, &moves.collect::<Vec<_>>(), false).await
         }
         .boxed()
     }
@@ -358,7 +385,7 @@ impl Index for OpenSearchIndex {
     fn remove(&self, workspace: WorkspaceId, condition: Condition) -> SinkFuture<'_, ()> {
         async move {
             let endpoint = format!("_delete_by_query?refresh=true&conflicts=proceed&routing={workspace}");
-            self.call(&endpoint, json!({ "query": query(&workspace, &condition) }).to_string())
+            self.call_all(&endpoint, json!({ "query": query(&workspace, &condition) }).to_string())
                 .await
                 .map(drop)
         }
@@ -376,8 +403,10 @@ impl Index for OpenSearchIndex {
             let body = json!({
                 "query": query, "sort": sort, "size": limit, "track_total_hits": true, "_source": fields,
             });
-            let found =
-                self.call(&format!("_search?routing={workspace}"), body.to_string()).await?["hits"].take();
+            // Scores are comparable between indexes only with their combined term frequencies.
+            let kind = if order == Order::Relevance { "dfs_query_then_fetch" } else { "query_then_fetch" };
+            let endpoint = format!("_search?routing={workspace}&search_type={kind}");
+            let found = self.call_all(&endpoint, body.to_string()).await?["hits"].take();
             let hits = found["hits"].as_array().and_then(|hits| hits.iter().map(read_hit).collect());
             let found = found["total"]["value"].as_u64().zip(hits);
             found
@@ -389,8 +418,9 @@ impl Index for OpenSearchIndex {
 
     fn clear(&self) -> SinkFuture<'_, ()> {
         async move {
-            self.delete(FORMAT).await?;
-            self.create().await
+            self.delete(&self.main()).await?;
+            self.create(&self.main()).await?;
+            Box::pin(self.quarters(&[])).await.map(drop)
         }
         .boxed()
     }
@@ -407,13 +437,13 @@ impl Index for OpenSearchIndex {
     }
 
     fn remove_previous_format(&self) -> SinkFuture<'_, ()> {
-        self.delete(PREVIOUS_FORMAT).boxed()
+        async move { self.delete(&format!("{}-{PREVIOUS_FORMAT}", self.name)).await }.boxed()
     }
 
     fn count(&self) -> SinkFuture<'_, u64> {
         async move {
             let messages = json!({ "query": { "exists": { "field": "workspace" } } });
-            self.call("_count", messages.to_string()).await?["count"]
+            self.call_all("_count", messages.to_string()).await?["count"]
                 .as_u64()
                 .ok_or_else(|| self.error("invalid count"))
         }

@@ -3,7 +3,9 @@
 use super::analysis;
 use super::contract::change;
 use crate::stored_data::eventually;
-use actors_search::index::Index;
+use actors_search::index::{Index, Order, Request};
+use actors_search::condition::Condition;
+use actors_store::LogId;
 use anyhow::Result;
 use cells_search::opensearch::OpenSearchIndex;
 use serde_json::json;
@@ -18,6 +20,56 @@ pub(super) async fn large_batches_are_split(url: &str) -> Result<()> {
     assert_eq!(index.count().await?, 20);
     let error = index.apply(vec![change(21, 1, Some(&text(5000)))], Vec::new()).await.expect_err("too large");
     assert!(error.0.contains("http.max_content_length"), "{error}");
+    Ok(())
+}
+
+/// Starts with a main index that holds a message and no list of quarters.
+pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
+    let send = async |method: &str, path: &str, body: String| {
+        let headers = [("content-type", "application/json")];
+        http::send(method, &format!("{url}/{path}"), &headers, body.into()).await?.json()
+    };
+    let quarters = async || {
+        let found = send("GET", "rolled-2.q*", String::new()).await?;
+        anyhow::Ok(Vec::from_iter(found.as_object().into_iter().flat_map(|all| all.keys().cloned())))
+    };
+    // The last second of March 2024, the first of April, and the first of 2025.
+    let times = [1_711_929_599u64, 1_711_929_600, 1_735_689_600].map(|seconds| seconds * 1_000_000);
+    let (index, old) = (OpenSearchIndex::new(url, "rolled", None)?, change(times[0], 1, None));
+    index.clear().await?;
+    send("DELETE", "rolled-2/_doc/quarters", String::new()).await?;
+    let channel = old.channel.as_str();
+    let source = json!({ "workspace": "T1", "channel": channel, "us": old.us, "thread_us": 0, "words": "tea" });
+    let path = format!("rolled-2/_doc/T1%2F{channel}%2F{}?routing=T1&refresh=true", old.us);
+    send("PUT", &path, source.to_string()).await?;
+
+    let write = async |times: &[u64], version: u64, text: Option<&str>| {
+        index.apply(times.iter().map(|us| change(*us, version, text)).collect(), Vec::new()).await
+    };
+    let found = async |word: &str| {
+        let (workspace, condition) = (old.workspace.clone(), Condition::Phrase(vec![word.to_owned()]));
+        let found = index.search(Request { workspace, condition, order: Order::Oldest, limit: 10 }).await?;
+        anyhow::Ok(Vec::from_iter(found.hits.iter().map(|hit| hit.us)))
+    };
+    write(&times[1..], 1, Some("tea")).await?;
+    assert_eq!(found("tea").await?, times);
+    let names = quarters().await?;
+    assert!(names.len() == 2 && ["2024q2", "2025q1"].iter().all(|end| names.concat().contains(end)), "{names:?}");
+    write(&times, 2, Some("coffee")).await?;
+    assert_eq!((found("coffee").await?, index.count().await?), (times.to_vec(), 3));
+    write(&times[..2], 3, None).await?;
+    write(&times, 2, Some("coffee")).await?;
+    assert_eq!(found("coffee").await?, times[2..]);
+    write(&times, 4, Some("milk")).await?;
+    index.remove(old.workspace.clone(), Condition::All(Vec::new())).await?;
+    assert_eq!(index.count().await?, 0);
+
+    let log = LogId::of_conversation(&old.workspace, &old.channel);
+    index.apply(Vec::new(), vec![(log.clone(), 0, 4)]).await?;
+    send("DELETE", &names[0], String::new()).await?;
+    assert!(found("milk").await.is_err(), "a lost quarter is not taken for an empty one");
+    assert_eq!((index.cursors(vec![log]).await?, index.count().await?), (vec![0], 0));
+    assert_eq!(quarters().await?, Vec::<String>::new());
     Ok(())
 }
 

@@ -97,6 +97,7 @@ async fn opensearch_meets_the_contract_and_survives_outages() -> Result<()> {
     let env = [("WAGGLE_SEARCH__URL", url.as_str()), ("WAGGLE_SEARCH__INDEX", "restored")];
     Box::pin(Setup { launch: LaunchMode::Up(2), env: &env, store: "store", nodes: 2 }.check()).await?;
     Box::pin(opensearch::large_batches_are_split(&url)).await?;
+    Box::pin(opensearch::indexes_roll_over(&url)).await?;
     Box::pin(opensearch::the_alias_is_kept_or_repaired(&url)).await?;
 
     // The contract has a runtime of its own.
