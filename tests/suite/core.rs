@@ -5,6 +5,7 @@ mod ahead_of_tail;
 mod audit_log;
 mod balancing;
 mod batcher;
+mod consumer_cursors;
 mod damaged_consumer;
 mod deactivated_timers;
 mod follow_ups;

@@ -2,16 +2,21 @@
 //!
 //! Owns: one purpose's backlog of logs that may have unread events.
 //! Promises: passes every event to its sink at least once, in log order; never delays a post or another consumer.
-//! May lose: its backlog. The sink keeps the cursors, and a sweep of the logs' heads restores the backlog.
+//! May lose: its backlog. The sink keeps the cursors, and a check from each slot's cursor restores the backlog.
 //! Never does: read the live fan-out, or keep a cursor of its own.
 
 mod backlog;
 pub mod broker;
 pub mod changes;
+mod check;
+pub(crate) mod fresh;
+mod slot_cursor;
+pub mod stored;
 mod sweep;
 
 use crate::router::Router;
 use cluster::jobs::{Job, JobError, Next, Work};
+use cluster::ownership::slots::Slot;
 
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 pub use backlog::Backlog;
@@ -105,6 +110,28 @@ pub trait Sink: Send + Sync + 'static {
     fn deliver_undamaged(&self, batches: Vec<Batch>) -> SinkFuture<'_, Vec<(LogId, ConsumerError)>> {
         Box::pin(self.deliver(batches).map_ok(|()| Vec::new()))
     }
+    /// Returns the number last stored for each slot, or 0, in the order given. A sink that loses its work must lose
+    /// these too. A sink that stores none has all its logs compared at every check.
+    fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
+        Box::pin(std::future::ready(Ok(vec![0; slots.len()])))
+    }
+    /// Moves each slot's cursor from the first number to the second. A cursor that is elsewhere stays.
+    fn move_slot_cursors(&self, _moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+    /// Returns whether the slot cursors are [`stored::StoredCursors`], which cost appends and are never lost.
+    fn appends_slot_cursors(&self) -> bool {
+        false
+    }
+    /// Of workspaces whose own logs have changed, returns those that the sink needs again from the start. Each comes
+    /// with the generation of its cursors that was completed last, and the current one.
+    fn restarts(&self, _workspaces: Vec<WorkspaceId>) -> SinkFuture<'_, Vec<(WorkspaceId, u64, u64)>> {
+        Box::pin(std::future::ready(Ok(Vec::new())))
+    }
+    /// Records that the result of [`Self::restarts`] has been delivered.
+    fn finish_restarts(&self, _restarts: Vec<(WorkspaceId, u64, u64)>) -> SinkFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
 }
 
 /// The logs that a node's consumer follows.
@@ -123,7 +150,7 @@ pub struct Status {
     pub logs_behind: usize,
     /// The time for which the oldest of them has waited.
     pub lag: Duration,
-    /// Whether a sweep for further such logs is due or running.
+    /// Whether a check for further such logs is due or running.
     pub is_sweeping: bool,
     /// Whether an operator has paused the consumer.
     pub is_paused: bool,
@@ -204,7 +231,7 @@ impl Consumer {
             error,
         }));
         this.job("consumer").spawn(&host, Rounds(this.clone()));
-        sweep::start(&this);
+        check::start(&this);
         this
     }
 
@@ -215,7 +242,8 @@ impl Consumer {
 
     /// Adds those of a workspace's logs to the backlog that are ahead of their cursors.
     pub async fn sweep_workspace(&self, workspace: &WorkspaceId) -> Result<(), ConsumerError> {
-        sweep::sweep_workspace(self, workspace).await
+        let slots: BTreeSet<Slot> = Slot::all().filter(|slot| self.follows(*slot)).collect();
+        sweep::sweep_workspace(self, workspace, Some(&slots)).await.map(drop)
     }
 
     /// Pauses or resumes deliveries. Returns when no delivery is running.
@@ -255,8 +283,8 @@ impl Consumer {
         }
     }
 
-    fn follows(&self, log: &LogId) -> bool {
-        self.0.scope == Scope::All || self.0.router.is_local(Router::slot(log))
+    fn follows(&self, slot: Slot) -> bool {
+        self.0.scope == Scope::All || self.0.router.is_local(slot)
     }
 
     /// Describes one of the consumer's jobs.
@@ -270,23 +298,26 @@ impl Consumer {
         if result.is_err() {
             metrics::counter!("waggle_consumer_failures_total", "consumer" => self.0.purpose).increment(1);
             // The sink may have lost its cursors.
-            self.0.backlog.request_sweep();
+            self.0.backlog.request_check([]);
         }
         self.publish_gauges();
         result
     }
 
-    /// Passes batches to the sink. `source` labels the metric.
-    async fn deliver(&self, batches: Vec<Batch>, source: &'static str) -> Result<(), ConsumerError> {
-        let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
+    /// Passes batches to the sink.
+    async fn deliver(&self, batches: Vec<Batch>) -> Result<(), ConsumerError> {
+        self.0.backlog.touch(batches.iter().map(|batch| Router::slot(&batch.log)));
         if !batches.is_empty() {
             for (log, damage) in self.0.sink.deliver_undamaged(batches).await? {
                 self.0.backlog.skip(&log, damage);
             }
         }
+        Ok(())
+    }
+
+    fn count_events(&self, source: &'static str, events: usize) {
         metrics::counter!("waggle_consumer_events_total", "consumer" => self.0.purpose, "source" => source)
             .increment(events as u64);
-        Ok(())
     }
 
     /// Delivers the most urgent logs' next events. Returns the time until the next round.
@@ -300,24 +331,33 @@ impl Consumer {
         let logs = backlog.begin(ROUND_LOGS_MAX);
         let (is_full, mut has_more) = (logs.len() == ROUND_LOGS_MAX, false);
         let ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
-        let is_needed = |log: &LogId| (has_broker || self.follows(log)) && !ignored.contains(&log.workspace);
+        let is_needed = |log: &LogId| {
+            (has_broker || self.follows(Router::slot(log)) || backlog.is_required(log))
+                && !ignored.contains(&log.workspace)
+        };
         let (logs, skipped): (Vec<_>, Vec<_>) = logs.into_iter().partition(is_needed);
         skipped.iter().for_each(|log| backlog.finish(log, false));
         let (cursors, pages) = (sink.cursors(logs.clone()).await?, (ROUND_PAGES / logs.len().max(1)).max(1));
+        let asks_owners = &AtomicBool::new(true);
         let read = |(log, after): (LogId, u64)| async move {
-            (Batch::read(&**store, log.clone(), after, pages).await, log)
+            let fresh = fresh::read(self, &log, after, asks_owners).await;
+            match fresh {
+                Some(batch) => (Ok(batch), log, true),
+                None => (Batch::read(&**store, log.clone(), after, pages).await, log, false),
+            }
         };
         let mut reads = stream::iter(logs.into_iter().zip(cursors)).map(read).buffered(READS_MAX);
-        let (mut batches, mut bytes) = (Vec::new(), 0);
-        while let Some((batch, log)) = reads.next().await {
+        let (mut batches, mut bytes, mut events) = (Vec::new(), 0, [0, 0]);
+        while let Some((batch, log, is_fresh)) = reads.next().await {
             match batch {
                 Ok(batch) if batch.has_gap || !batch.events.is_empty() => {
                     bytes += batch.events.iter().map(Message::encoded_len).sum::<usize>();
+                    events[usize::from(is_fresh)] += batch.events.len();
                     batches.push(batch);
                 }
                 Ok(_) => backlog.finish(&log, false),
                 Err(error @ StoreError::Damaged(_)) => {
-                    tracing::error!(purpose, ?log, %error, "a log consumer skips a damaged log until the next sweep");
+                    tracing::error!(purpose, ?log, %error, "a log consumer skips a damaged log until the next check");
                     backlog.skip(&log, error.into());
                 }
                 Err(error) => return Err(error.into()),
@@ -330,7 +370,9 @@ impl Consumer {
         drop(reads);
         let ends: Vec<_> =
             batches.iter().map(|batch| (batch.log.clone(), batch.end() < batch.tail)).collect();
-        self.deliver(batches, "store").await?;
+        self.deliver(batches).await?;
+        self.count_events("store", events[0]);
+        self.count_events("memory", events[1]);
         ends.iter().for_each(|(log, is_unfinished)| backlog.finish(log, *is_unfinished));
         if has_more || ends.iter().any(|(_, is_unfinished)| *is_unfinished) {
             return Ok(Duration::ZERO);

@@ -1,14 +1,17 @@
 //! The consumer's cursors and cached directories.
 //!
 //! Cursors move in memory, and are stored at intervals. After a failover, the next owner repeats the events since then,
-//! which the queues recognise by their idempotency keys. Entries that are unused for an interval are freed.
+//! which the queues recognise by their idempotency keys. Unused entries are freed.
 
 use super::directory::Directory;
 use super::{logs, run_all};
+use actors_channel::channel::replay::NO_EVENTS;
 use actors_channel::consumer::Batch;
+use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{BUCKET_ROWS, LogId, StoreError};
 use futures::FutureExt;
+use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
@@ -19,6 +22,10 @@ use std::time::Duration;
 
 /// Minimum interval between writes of a log's cursor.
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
+/// Number of those intervals for which an unused cursor stays in memory. It covers the consumer's next checkpoint.
+const IDLE_INTERVALS_MAX: u8 = 20;
+/// Time after which a directory's tail is read from the store instead of its owner's memory.
+const OWNER_TIMEOUT: Duration = Duration::from_millis(250);
 /// Maximum number of cursors in memory, and of directories. An evicted one is read from the store again.
 const ENTRIES_MAX: usize = 100_000;
 /// Number of a log's newest buckets in which its first recent event is looked for.
@@ -29,6 +36,7 @@ struct Cursor {
     seq: u64,
     /// The seq that this node has stored last.
     saved: u64,
+    idle_intervals: u8,
     /// Whether the conversation is a direct one, once that is known.
     is_direct: Option<bool>,
 }
@@ -84,28 +92,46 @@ impl Cursors {
         let cursor = state.cursors.entry(batch.log.clone()).or_default();
         cursor.seq = if batch.has_gap { batch.end() } else { cursor.seq.max(batch.end()) };
         cursor.is_direct = is_direct.or(cursor.is_direct);
+        cursor.idle_intervals = 0;
         self.start_saver(&mut state);
     }
 
-    /// Returns the current directories of these workspaces. That takes one read if none has changed.
+    /// Asks the owner of a directory that is in use for its tail. For any other, reading the head is cheaper.
+    async fn tail_at_owner(&self, workspace: WorkspaceId) -> Option<u64> {
+        if !self.lock().directories.contains_key(&workspace) {
+            return None;
+        }
+        let log = logs::listeners(&workspace);
+        let read = Box::pin(self.context.router.read(&log, NO_EVENTS, 1));
+        let replay = self.context.host.timeout(OWNER_TIMEOUT, read).await.ok()?.ok()?;
+        replay.stale_since.is_none().then_some(replay.tail)
+    }
+
+    /// Returns the current directories of these workspaces. That takes at most one read if none has changed.
     pub(super) async fn directories(
         &self,
         workspaces: BTreeSet<WorkspaceId>,
     ) -> Result<BTreeMap<WorkspaceId, Arc<Directory>>, StoreError> {
-        let listener_logs: Vec<LogId> = workspaces.iter().map(logs::listeners).collect();
-        let heads = self.context.store.heads(listener_logs).await?;
-        let mut directories = BTreeMap::new();
-        for (workspace, head) in workspaces.into_iter().zip(heads) {
-            let tail = head.map_or(0, |head| head.tail);
+        let asked: Vec<_> =
+            workspaces.iter().map(|workspace| self.tail_at_owner(workspace.clone())).collect();
+        let tails = join_all(asked).await;
+        let unknown: Vec<LogId> = workspaces
+            .iter()
+            .zip(&tails)
+            .filter(|(_, tail)| tail.is_none())
+            .map(|(id, _)| logs::listeners(id))
+            .collect();
+        let heads = if unknown.is_empty() { Vec::new() } else { self.context.store.heads(unknown).await? };
+        let (mut heads, mut directories) = (heads.into_iter(), BTreeMap::new());
+        for (workspace, tail) in workspaces.into_iter().zip(tails) {
+            let tail = tail.unwrap_or_else(|| heads.next().flatten().map_or(0, |head| head.tail));
             let cached = self.lock().directories.get(&workspace).map(|(directory, _)| directory.clone());
             let directory = match cached {
                 _ if tail == 0 => Arc::default(),
                 Some(directory) if directory.tail == tail => directory,
                 _ => Arc::new(Directory::read(&self.context, &workspace, tail).await?),
             };
-            if tail != 0 {
-                self.cache(&workspace, &directory);
-            }
+            self.cache(&workspace, &directory);
             directories.insert(workspace, directory);
         }
         Ok(directories)
@@ -143,10 +169,21 @@ impl Cursors {
     /// Frees the unused entries, and returns the cursors to store. Returns `None` if nothing is left.
     fn end_interval(&self) -> Option<Vec<(LogId, u64)>> {
         let mut state = self.lock();
-        state.cursors.retain(|_, cursor| cursor.seq != cursor.saved);
+        // With many cursors, the stored ones make room, so that no other one is evicted.
+        let idle_max = if state.cursors.len() < ENTRIES_MAX / 2 { IDLE_INTERVALS_MAX } else { 0 };
+        state.cursors.retain(|log, cursor| {
+            cursor.idle_intervals = cursor.idle_intervals.saturating_add(1);
+            cursor.seq != cursor.saved
+                || (cursor.idle_intervals <= idle_max && self.context.router.is_local(Router::slot(log)))
+        });
         state.directories.retain(|_, (_, is_used)| std::mem::take(is_used));
         state.is_saver_running = !state.cursors.is_empty() || !state.directories.is_empty();
-        let moved = state.cursors.iter().map(|(log, cursor)| (log.clone(), cursor.seq)).collect();
+        let moved = state
+            .cursors
+            .iter()
+            .filter(|(_, cursor)| cursor.seq != cursor.saved)
+            .map(|(log, cursor)| (log.clone(), cursor.seq))
+            .collect();
         state.is_saver_running.then_some(moved)
     }
 

@@ -7,12 +7,14 @@ use super::inbox::record::Recorder;
 use super::prefs::Prefs;
 use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
 use actors_channel::channel::load;
+use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::Command;
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
@@ -35,6 +37,7 @@ const LOOKUPS_MAX: usize = 8;
 pub(super) struct NotificationSink {
     notifier: Notifier,
     cursors: Cursors,
+    slots: StoredCursors,
     started_us: Micros,
     /// The time at which the first node with a mail server started.
     mail_since_us: OnceCell<Micros>,
@@ -49,6 +52,23 @@ struct Round<'a> {
 }
 
 impl Sink for NotificationSink {
+    fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
+        async move {
+            // The first check thereby stores the time from which messages are mailed.
+            self.mail_since_us().await.map_err(consumer_error)?;
+            self.slots.of_slots(slots).await
+        }
+        .boxed()
+    }
+
+    fn move_slot_cursors(&self, moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
+        self.slots.save_slots(moves).boxed()
+    }
+
+    fn appends_slot_cursors(&self) -> bool {
+        true
+    }
+
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         async move { self.read_cursors(logs).await.map_err(consumer_error) }.boxed()
     }
@@ -65,7 +85,9 @@ fn consumer_error(refusal: Refusal) -> ConsumerError {
 impl NotificationSink {
     pub(super) fn new(notifier: Notifier) -> Self {
         let (cursors, started_us) = (Cursors::new(&notifier.0.context), notifier.0.context.host.now_us());
-        Self { notifier, cursors, started_us, mail_since_us: OnceCell::new() }
+        let Context { router, store, .. } = &notifier.0.context;
+        let slots = StoredCursors::new(router.clone(), store.clone(), "notifications");
+        Self { notifier, cursors, slots, started_us, mail_since_us: OnceCell::new() }
     }
 
     fn context(&self) -> &Context {
@@ -97,8 +119,6 @@ impl NotificationSink {
 
     /// A log without a recent event counts as processed, so old history is never read.
     async fn read_cursors(&self, logs: Vec<LogId>) -> Result<Vec<u64>, Refusal> {
-        // The first sweep thereby stores the time from which messages are mailed.
-        self.mail_since_us().await?;
         let mut cursors: Vec<Option<u64>> = logs.iter().map(|log| self.cursors.cached(log)).collect();
         let unknown: Vec<usize> = (0..logs.len()).filter(|at| cursors[*at].is_none()).collect();
         if !unknown.is_empty() {

@@ -65,7 +65,7 @@ impl Control {
         nodes
     }
 
-    /// Tells all nodes that a workspace's language has changed. A node that misses this finds out in its next sweep.
+    /// Tells all nodes that a workspace's language has changed. A node that misses this finds out in its next check.
     pub(crate) async fn announce_language(self, workspace: WorkspaceId) {
         self.on_all_nodes(&format!("{LANGUAGE_STEP}{workspace}")).await;
     }

@@ -5,7 +5,8 @@ use crate::document::{Document, tag};
 use crate::index::{Change, Index};
 use actors_channel::channel::load;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
-use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError};
+use actors_store::{LogId, MessageRange, READ_ROWS_MAX, Store, StoreError, audit_log};
+use cluster::ownership::slots::Slot;
 use futures::stream::{self, BoxStream};
 use futures::{FutureExt, StreamExt, TryFutureExt};
 use proto::id::ConversationId;
@@ -28,7 +29,22 @@ pub struct Indexer {
     pub index: Arc<dyn Index>,
 }
 
+/// Returns the name under which an index keeps a slot's cursor: that of a log which is never indexed.
+fn slot_key(slot: Slot) -> LogId {
+    let conversation = ConversationId::parse(&format!("CSLOT{slot}")).expect("digits are valid in an id");
+    LogId::new(audit_log::log_id().workspace, conversation)
+}
+
 impl Sink for Indexer {
+    fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
+        self.index.cursors(slots.into_iter().map(slot_key).collect())
+    }
+
+    fn move_slot_cursors(&self, moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
+        self.index
+            .apply(Vec::new(), moves.into_iter().map(|(slot, from, to)| (slot_key(slot), from, to)).collect())
+    }
+
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         self.index.cursors(logs)
     }

@@ -91,9 +91,9 @@ impl Search {
     /// Starts to index a workspace whose language has changed.
     pub(crate) fn follow_language(&self, workspace: WorkspaceId) {
         if let Some((indexing, indexer)) =
-            self.0.clone().filter(|(indexing, _)| !indexing.index.is_forwarded())
+            self.0.as_ref().filter(|(indexing, _)| !indexing.index.is_forwarded())
         {
-            indexer.follow_change(indexing.consumer, workspace);
+            indexer.follow_change(&indexing.consumer, &workspace);
         }
     }
 
@@ -128,7 +128,7 @@ impl Search {
                 Err(error) => {
                     tracing::warn!(%error, "the search index failed; searching the store instead");
                     // The index may have lost its data.
-                    indexing.consumer.backlog().request_sweep();
+                    indexing.consumer.backlog().request_check([]);
                 }
             }
         }

@@ -20,8 +20,9 @@ impl Node {
     /// index searches the store.
     pub fn start_search(&self, index: Option<Arc<dyn Index>>) {
         let (router, rpc) = (&self.context.router, self.cluster.as_ref().map(|access| access.rpc.clone()));
-        rpc.iter().for_each(|rpc| router.changes().share(rpc));
         let shared = index.clone().filter(|index| index.is_shared() && !index.is_forwarded());
+        // With a shared index, no gateway follows other nodes' logs.
+        rpc.iter().filter(|_| shared.is_none()).for_each(|rpc| router.changes().share(rpc));
         let own = index.clone().filter(|index| !index.is_forwarded()).zip(router.extensions().get());
         let checked = own.map(|(index, store)| Arc::new(CheckedIndex::new(index, store)));
         let index = checked.clone().map(|checked| checked as Arc<dyn Index>).or(index);

@@ -41,7 +41,6 @@ pub(super) async fn claim_at_start(
 /// Starts the recovery of newly acquired slots: the previous owners' unfinished work, and the logs' schedules.
 pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: bool) {
     context.host.spawn(ACTIVATION_TASK, recover_channels(context.clone(), slots.clone(), exclusive));
-    context.router.changes().record_takeover();
     context.host.spawn("due", super::timers::take_over_slots(context.clone(), slots, exclusive));
 }
 
@@ -52,6 +51,8 @@ pub(super) fn take_over(context: &Context, slots: BTreeSet<Slot>, exclusive: boo
 /// written to the log.
 async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bool) {
     let active = last_active(&context, &slots).await;
+    // Consumers check after that read, and learn of later appends below.
+    context.router.changes().record_takeover_of(&slots);
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
     context.router.activate_all(seed_tails_and_select_pending(&context, active)).await;
     // Reading a head may complete an unfinished append, whose schedule was not visible before.
@@ -64,6 +65,7 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
         let mut moved = last_active(&context, &slots).await;
         moved.retain(|(log, head)| tails.insert(log.clone(), head.tail) != Some(head.tail));
         moved.iter().for_each(|(log, head)| context.router.tail_seen(log, head.tail));
+        moved.iter().for_each(|(log, _)| context.router.changes().record(log));
         context.router.timers().request_load(moved.iter().map(|(log, _)| Router::slot(log)));
         // The follow-ups must run even if the channel has no subscribers.
         context.router.activate_all(seed_tails_and_select_pending(&context, moved)).await;
@@ -73,7 +75,6 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
 /// Returns the channels that need an actor. The tails of the others are cached in their slots, so that a burst of
 /// subscribers needs no store reads.
 fn seed_tails_and_select_pending(context: &Context, active: Vec<(LogId, Head)>) -> Vec<LogId> {
-    active.iter().for_each(|(log, _)| context.router.changes().record(log));
     let (settled, unsettled): (Vec<_>, Vec<_>) =
         active.into_iter().partition(|(log, head)| load::is_settled(log, head));
     settled.iter().for_each(|(log, head)| context.router.seed_tail(log, head.tail));

@@ -3,6 +3,7 @@
 mod context;
 mod cursors;
 mod group;
+mod positions;
 mod progress;
 mod publisher;
 mod security;
@@ -11,13 +12,16 @@ mod topics;
 use crate::Config;
 use actors::node::Node;
 use actors_channel::consumer::broker;
+use actors_channel::consumer::stored::StoredCursors;
 use std::sync::Arc;
 
 pub(super) fn connect(node: &Node, config: &Config) -> Result<(), String> {
     let (context, security) = (&node.context, security::settings(config)?);
     let topics =
         topics::Topics::start(context.host.clone(), config.clone(), security, node.me.id.to_string());
-    let publisher = Arc::new(publisher::Publisher::start(topics.clone()));
+    let name = format!("kafka/{}", config.topic);
+    let stored = StoredCursors::new(context.router.clone(), context.store.clone(), &name);
+    let publisher = Arc::new(publisher::Publisher::start(topics.clone(), stored));
     broker::connect(&context.router, context.store.clone(), publisher, Arc::new(topics));
     Ok(())
 }

@@ -106,7 +106,7 @@ impl Index for EmbeddedIndex {
         false
     }
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
-        self.run(move |folder| Ok(folder.cursors(&logs)))
+        self.run(move |folder| folder.cursors(&logs))
     }
     fn apply(&self, changes: Vec<Change>, cursors: Vec<(LogId, u64, u64)>) -> SinkFuture<'_, ()> {
         let now_us = self.host.now_us();

@@ -7,7 +7,6 @@
 
 mod quarters;
 
-use std::collections::BTreeMap;
 use actors_channel::consumer::{ConsumerError, SinkFuture};
 use actors_search::condition::Condition;
 use actors_search::index::{Change, FORMAT, Hit, Hits, Index, Order, Request, TOMBSTONE_LIFETIME};
@@ -18,6 +17,7 @@ use futures::FutureExt;
 use proto::id::{ConversationId, WorkspaceId};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use url::Url;
@@ -195,8 +195,7 @@ impl OpenSearchIndex {
         });
         let (mut status, mut body) = self.send(Method::PUT, path, index.to_string()).await?;
         if body["error"]["type"] == "resource_already_exists_exception" {
-            (status, body) =
-                self.send(Method::PUT, &format!("{path}/_alias/{alias}"), String::new()).await?;
+            (status, body) = self.send(Method::PUT, &format!("{path}/_alias/{alias}"), String::new()).await?;
         }
         let error = || body.get("error").cloned().unwrap_or_else(|| status.to_string().into());
         Ok(if status.is_success() { Value::Null } else { error() })
@@ -217,8 +216,7 @@ impl OpenSearchIndex {
 
     /// Deletes an index, if it exists.
     async fn delete(&self, index: &str) -> Result<(), ConsumerError> {
-        let (status, body) =
-            self.send(Method::DELETE, index, String::new()).await?;
+        let (status, body) = self.send(Method::DELETE, index, String::new()).await?;
         if !status.is_success() && status != StatusCode::NOT_FOUND {
             return Err(self.error(format!("cannot delete the index: {}", body["error"]["reason"])));
         }

@@ -2,6 +2,7 @@
 //! checks on its broker.
 
 use super::SearchFixture;
+use super::recovery::restart;
 use crate::native::fixture::NodeFixture;
 use crate::stored_data::eventually;
 use anyhow::{Context, Result};
@@ -97,6 +98,7 @@ impl Broker {
             Box::pin(self.every_codec_is_read_and_damage_is_reported()),
             Box::pin(self.a_member_that_cannot_join_is_not_current()),
             Box::pin(self.a_refused_connection_is_explained()),
+            Box::pin(self.the_store_has_the_cursors_that_the_topic_lacks()),
         )?;
         Ok(())
     }
@@ -144,6 +146,42 @@ impl Broker {
             Ok(stuck.server.metric(lag).await? >= 3.0)
         })
         .await
+    }
+
+    async fn the_store_has_the_cursors_that_the_topic_lacks(&self) -> Result<()> {
+        // Under a new name, the node need not wait until its group has dropped the killed member.
+        let settings = |name: &str| self.settings(&[(TOPIC, "resumed"), ("WAGGLE_NODE__NAME", name)]);
+        let mut fixture = self.node(&[(TOPIC, "resumed")]).await?;
+        // With this many conversations, the check at the next start stores its cursors at once.
+        for number in 0..32 {
+            fixture
+                .call(
+                    &fixture.ann,
+                    "conversations.create",
+                    serde_json::json!({ "name": format!("c{number}") }),
+                )
+                .await?;
+        }
+        let published = async |fixture: &SearchFixture| {
+            let series =
+                |source| format!("waggle_consumer_events_total{{consumer=\"kafka\",source=\"{source}\"}}");
+            anyhow::Ok(
+                fixture.server.metric(&series("store")).await?
+                    + fixture.server.metric(&series("memory")).await?,
+            )
+        };
+        fixture.until_indexed(1, 0).await?;
+        fixture = Box::pin(restart(fixture, &env(&settings("node-2")), |same| same)).await?;
+        fixture.until_indexed(1, 0).await?;
+        assert_eq!(published(&fixture).await?, 0.0, "the topic has the cursors");
+
+        let admin: AdminClient<_> = self.client().create()?;
+        assert!(admin.delete_topics(&["resumed-cursors"], &AdminOptions::new()).await?[0].is_ok());
+        fixture = Box::pin(restart(fixture, &env(&settings("node-3")), |same| same)).await?;
+        fixture.post(&fixture.ann, &fixture.tea, "hello").await?;
+        fixture.until_indexed(1, 1).await?;
+        assert_eq!(published(&fixture).await?, 1.0, "the store has the cursors");
+        Ok(())
     }
 
     async fn a_member_that_cannot_join_is_not_current(&self) -> Result<()> {

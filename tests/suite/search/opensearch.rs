@@ -3,8 +3,8 @@
 use super::analysis;
 use super::contract::change;
 use crate::stored_data::eventually;
-use actors_search::index::{Index, Order, Request};
 use actors_search::condition::Condition;
+use actors_search::index::{Index, Order, Request};
 use actors_store::LogId;
 use anyhow::Result;
 use cells_search::opensearch::OpenSearchIndex;
@@ -39,7 +39,8 @@ pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
     index.clear().await?;
     send("DELETE", "rolled-2/_doc/quarters", String::new()).await?;
     let channel = old.channel.as_str();
-    let source = json!({ "workspace": "T1", "channel": channel, "us": old.us, "thread_us": 0, "words": "tea" });
+    let source =
+        json!({ "workspace": "T1", "channel": channel, "us": old.us, "thread_us": 0, "words": "tea" });
     let path = format!("rolled-2/_doc/T1%2F{channel}%2F{}?routing=T1&refresh=true", old.us);
     send("PUT", &path, source.to_string()).await?;
 
@@ -54,7 +55,10 @@ pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
     write(&times[1..], 1, Some("tea")).await?;
     assert_eq!(found("tea").await?, times);
     let names = quarters().await?;
-    assert!(names.len() == 2 && ["2024q2", "2025q1"].iter().all(|end| names.concat().contains(end)), "{names:?}");
+    assert!(
+        names.len() == 2 && ["2024q2", "2025q1"].iter().all(|end| names.concat().contains(end)),
+        "{names:?}"
+    );
     write(&times, 2, Some("coffee")).await?;
     assert_eq!((found("coffee").await?, index.count().await?), (times.to_vec(), 3));
     write(&times[..2], 3, None).await?;

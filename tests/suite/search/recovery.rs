@@ -2,6 +2,7 @@
 
 use super::{SearchFixture, texts};
 use crate::native::fixture::{NodeFixture, serve_options};
+use crate::stored_data::eventually;
 use anyhow::Result;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -15,7 +16,11 @@ const INDEXED_EVENTS: &str = "waggle_consumer_events_total{consumer=\"search\",s
 type Damage = fn(Vec<u8>) -> Vec<u8>;
 
 /// Kills the node, lets `between` change its index's files, and starts it again with these settings.
-async fn restart(fixture: SearchFixture, env: &[(&str, &str)], between: Damage) -> Result<SearchFixture> {
+pub(super) async fn restart(
+    fixture: SearchFixture,
+    env: &[(&str, &str)],
+    between: Damage,
+) -> Result<SearchFixture> {
     let data = fixture.server.node.kill().await?;
     for file in fs::read_dir(data.path().join("search/2")).into_iter().flatten() {
         let path = file?.path();
@@ -52,6 +57,37 @@ async fn old_data_is_indexed_and_a_damaged_index_is_rebuilt() -> Result<()> {
     }
     fixture.control("reindex").await?;
     fixture.until_indexed(1, 30).await
+}
+
+#[tokio::test]
+async fn a_killed_node_finds_unindexed_posts_without_a_sweep() -> Result<()> {
+    let swept = "waggle_consumer_swept_slots_total{consumer=\"search\"}";
+    let mut fixture = SearchFixture::of(NodeFixture::with(&[]).await?).await?;
+    let mut posted = 0;
+    eventually("both consumers to take a post from memory", async || {
+        fixture.post(&fixture.ann, &fixture.tea, "early").await?;
+        posted += 1;
+        fixture.until_indexed(1, posted).await?;
+        let series = |name| format!("waggle_consumer_events_total{{consumer=\"{name}\",source=\"memory\"}}");
+        Ok(fixture.server.metric(&series("search")).await? > 0.0
+            && fixture.server.metric(&series("notifications")).await? > 0.0)
+    })
+    .await?;
+    // A slot is swept once after its first append, which the audit of a command or a background job may make.
+    for _ in 0..5 {
+        fixture.control("resume").await?;
+        fixture.until_indexed(1, posted).await?;
+        fixture.control("pause").await?;
+        fixture.post(&fixture.ann, &fixture.tea, "late").await?;
+        posted += 1;
+        fixture = Box::pin(restart(fixture, &[], |same| same)).await?;
+        fixture.until_indexed(1, posted).await?;
+        assert_eq!(fixture.server.metric(INDEXED_EVENTS).await?, 1.0);
+        if fixture.server.metric(swept).await? == 0.0 {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("every start swept")
 }
 
 /// A cluster of three nodes in whose channels messages are posted and deleted.

@@ -58,7 +58,7 @@ fn a_link_opens_one_session_and_a_post_gets_one_trace() {
 #[test]
 fn indexes_end_up_with_exactly_the_existing_messages() {
     let runs = run_twice("consumers", "0.02", "1..4");
-    for name in ["crashes", "failed_requests", "records", "reindexed", "searches"] {
+    for name in ["crashes", "failed_requests", "records", "reindexed", "resumed", "searches"] {
         let is_counted =
             |run: &serde_json::Value| run["counts"][format!("consumers.{name}")].as_u64() > Some(0);
         assert!(runs.iter().any(is_counted), "no {name} in {runs:?}");

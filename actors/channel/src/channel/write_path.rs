@@ -8,6 +8,7 @@ use super::log::StagedEvent;
 use super::recent::RecentEvents;
 use super::reply_guard::ReplyGuard;
 use super::{ChannelArgs, ChannelMessage, ChannelState, HotState, injected_bugs, load};
+use crate::consumer::fresh::is_post;
 use crate::mailbox_limiter::PendingReply;
 use crate::presence;
 use crate::slot::SlotMessage;
@@ -287,6 +288,7 @@ impl ChannelState {
         }
         self.args.pilot.host.entropy().fill(&mut batch);
         let Some(append) = hot.log.take_batch(BatchId(batch)) else { return };
+        self.args.router.changes().before_append(&self.args.id, &append.events);
         self.spawn_append(append);
     }
 
@@ -327,6 +329,7 @@ impl ChannelState {
         let now = self.args.pilot.host.monotonic();
         let persist = persist_histograms();
         let mut redacts = Vec::new();
+        let has_only_posts = staged.iter().all(|staged| is_post(&staged.event));
         for StagedEvent { reply, event, aside, at, idle, redacts: gone, .. } in staged {
             redacts.extend(gone.into_iter().map(|seq| (event.seq, seq)));
             let took = now.saturating_sub(at);
@@ -344,6 +347,7 @@ impl ChannelState {
             self.outbox.extend(follow_ups.into_iter().map(|(log, up)| (event.seq, log, up)));
             let message = aside.message.clone();
             let event_for_reply = Arc::new(event.clone());
+            self.args.router.changes().record_event(&self.args.id, &event_for_reply, has_only_posts);
             let done = CommandResult {
                 seq: event.seq,
                 us: event.us,
@@ -365,7 +369,6 @@ impl ChannelState {
             let appended = TraceSpan::for_events(&events, TraceStage::Durable, now_us, copies);
             self.args.router.trace_buffer().record(&self.args.id, ordered.into_iter().chain(appended));
         }
-        self.args.router.changes().record(&self.args.id);
         hot.aggregate.mark_durable(durable);
         if self.outbox.is_empty() {
             hot.log.set_followed(durable);
@@ -426,9 +429,12 @@ fn cache_recent(recent: &mut RecentEvents, events: &[Arc<Delivery>], redacts: &[
     }
 }
 
-/// Counts the events, and notifies the slot of changes to a user's manual away status.
+/// Counts the events. Notifies consumers of a late append, and the slot of changes to a user's manual away status.
 fn report_events(args: &ChannelArgs, staged: &[StagedEvent]) {
     metrics::counter!("waggle_events_total").increment(staged.len() as u64);
+    if !args.router.is_local(args.slot) {
+        args.router.changes().record_late(&args.id);
+    }
     for is_away in staged.iter().filter_map(|staged| presence::manual_away_change(&staged.event)) {
         let _ = args.keeper.cast(SlotMessage::ByHand(args.id.clone(), is_away));
     }

@@ -1,22 +1,39 @@
 //! The logs that a consumer still has to read, in order of urgency.
 
 use super::ConsumerError;
+use crate::router::Router;
 use actors_store::LogId;
 use cluster::FastMap;
 use cluster::host::Host;
+use cluster::ownership::slots::Slot;
 use parking_lot::{Mutex, MutexGuard};
+use prost::Message;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
+use proto::v1::Event;
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Maximum number of logs in a backlog. Further ones are left to a sweep.
+/// Maximum number of logs in a backlog. Further ones are left to a check, which may add about half as many again.
 pub(super) const LOGS_MAX: usize = 50_000;
 /// Number of recent requests from which the workspaces' demand is computed.
 const DEMAND_WINDOW: usize = 1000;
+/// Maximum size of the posts in a backlog, in bytes. Further ones are read from the store.
+const POSTS_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// A need that only a read which begins afterwards can meet.
+#[derive(Clone, Copy, Default, PartialEq)]
+enum Need {
+    #[default]
+    None,
+    Due,
+    Reading,
+}
+
+#[derive(Default)]
 struct Entry {
     /// The time of the oldest change that may be unread.
     since: Duration,
@@ -24,45 +41,157 @@ struct Entry {
     last_us: Micros,
     /// The time of the first change after [`Backlog::begin`] returned the log, if any.
     changed_again: Option<Duration>,
+    /// The log's last events, as far as they are posts that this node has appended.
+    posts: Vec<Arc<Event>>,
+    /// Whether the log may have events that its owner does not know of.
+    store_read: Need,
+    /// Whether a check waits for the log. It is then read even if another node owns it.
+    required: Need,
+}
+
+impl Entry {
+    fn move_needs(&mut self, from: Need, to: Need) {
+        for need in [&mut self.store_read, &mut self.required] {
+            if *need == from {
+                *need = to;
+            }
+        }
+    }
+
+    fn begin_read(&mut self) {
+        self.changed_again = None;
+        self.move_needs(Need::Due, Need::Reading);
+    }
+}
+
+fn size(posts: &[Arc<Event>]) -> usize {
+    posts.iter().map(|post| size_of::<Event>() + post.encoded_len()).sum()
 }
 
 #[derive(Default)]
 struct State {
     logs: FastMap<LogId, Entry>,
     demand: VecDeque<WorkspaceId>,
-    is_sweep_due: bool,
-    is_sweep_running: bool,
-    /// The reason why a log was skipped since the last sweep began. The next sweep finds that log again.
-    damage: Option<ConsumerError>,
+    posts_bytes: usize,
+    /// The number of logs that a check waits for.
+    required: usize,
+    /// The slots of the next check, if one is due.
+    to_check: Option<BTreeSet<Slot>>,
+    is_check_running: bool,
+    /// The slots that have had events since the last checkpoint.
+    touched: BTreeSet<Slot>,
+    /// The logs that were skipped since the last check began, each with the reason. The next check tries them again.
+    damaged: BTreeMap<LogId, ConsumerError>,
 }
 
-/// A bounded set of logs that may have unread events. It holds no events.
+impl State {
+    fn take_posts(&mut self, log: &LogId) -> Vec<Arc<Event>> {
+        let posts = self.logs.get_mut(log).map(|entry| std::mem::take(&mut entry.posts)).unwrap_or_default();
+        self.posts_bytes -= size(&posts);
+        posts
+    }
+}
+
+/// A bounded set of logs that may have unread events, with their newest posts.
 pub struct Backlog {
     host: Host,
     state: Mutex<State>,
     added: Notify,
-    sweep_requested: Notify,
+    check_requested: Notify,
+    required_read: Notify,
 }
 
 impl Backlog {
     pub(super) fn new(host: Host) -> Self {
-        let state = Mutex::new(State { is_sweep_due: true, ..State::default() });
-        Self { host, state, added: Notify::new(), sweep_requested: Notify::new() }
+        let state = Mutex::new(State { to_check: Some(Slot::all().collect()), ..State::default() });
+        Self {
+            host,
+            state,
+            added: Notify::new(),
+            check_requested: Notify::new(),
+            required_read: Notify::new(),
+        }
+    }
+
+    /// Adds or updates a log's entry. If the backlog has `limit` other logs, requests a check instead.
+    fn enter<'a>(
+        &self,
+        state: &'a mut State,
+        log: &LogId,
+        last_us: Micros,
+        limit: usize,
+    ) -> Option<&'a mut Entry> {
+        let now = self.host.monotonic();
+        if !state.logs.contains_key(log) {
+            if state.logs.len() >= limit {
+                state.to_check.get_or_insert_default().insert(Router::slot(log));
+                self.check_requested.notify_one();
+                return None;
+            }
+            state.logs.insert(log.clone(), Entry { since: now, ..Entry::default() });
+            self.added.notify_one();
+        }
+        let entry = state.logs.get_mut(log)?;
+        entry.last_us = entry.last_us.max(last_us);
+        entry.changed_again.get_or_insert(now);
+        Some(entry)
     }
 
     /// Adds a log whose last event has the given time.
     pub fn add(&self, log: &LogId, last_us: Micros) {
-        let (now, mut state) = (self.host.monotonic(), self.lock());
-        if let Some(entry) = state.logs.get_mut(log) {
-            entry.last_us = entry.last_us.max(last_us);
-            entry.changed_again.get_or_insert(now);
-        } else if state.logs.len() < LOGS_MAX {
-            state.logs.insert(log.clone(), Entry { since: now, last_us, changed_again: None });
-            self.added.notify_one();
-        } else {
-            drop(state);
-            self.request_sweep();
+        if let Some(entry) = self.enter(&mut self.lock(), log, last_us, LOGS_MAX) {
+            entry.store_read = Need::Due;
         }
+    }
+
+    /// Adds a log that its owner has appended to, with the new event if that is a post.
+    pub(super) fn add_appended(&self, log: &LogId, last_us: Micros, post: Option<&Arc<Event>>) {
+        let state = &mut *self.lock();
+        let post = post.filter(|_| state.posts_bytes < POSTS_BYTES_MAX);
+        let Some(entry) = self.enter(state, log, last_us, LOGS_MAX) else { return };
+        match post.filter(|post| entry.posts.last().is_none_or(|last| last.seq + 1 == post.seq)) {
+            Some(post) => {
+                entry.posts.push(post.clone());
+                state.posts_bytes += size(std::slice::from_ref(post));
+            }
+            None => drop(state.take_posts(log)),
+        }
+    }
+
+    /// Adds a log that [`Self::wait_for_required`] waits for. The caller limits their number.
+    pub(super) fn require(&self, log: &LogId, last_us: Micros) {
+        let state = &mut *self.lock();
+        let Some(entry) = self.enter(state, log, last_us, usize::MAX) else { return };
+        let is_new = entry.required == Need::None;
+        (entry.required, entry.store_read) = (Need::Due, Need::Due);
+        state.required += usize::from(is_new);
+    }
+
+    pub(super) fn required(&self) -> usize {
+        self.lock().required
+    }
+
+    pub(super) fn is_required(&self, log: &LogId) -> bool {
+        self.lock().logs.get(log).is_some_and(|entry| entry.required != Need::None)
+    }
+
+    pub(super) async fn wait_for_required(&self) {
+        while self.required() > 0 {
+            self.required_read.notified().await;
+        }
+    }
+
+    pub(super) fn drop_posts(&self, log: &LogId) {
+        self.lock().take_posts(log);
+    }
+
+    /// Marks the start of a log's read, and removes its posts. Returns `None` if the store must be read.
+    pub(super) fn take_posts(&self, log: &LogId) -> Option<Vec<Arc<Event>>> {
+        let mut state = self.lock();
+        let posts = state.take_posts(log);
+        let entry = state.logs.get_mut(log)?;
+        entry.begin_read();
+        (entry.store_read == Need::None).then_some(posts)
     }
 
     /// Counts a request for a workspace's results. Workspaces with more requests are read first.
@@ -74,10 +203,24 @@ impl Backlog {
         state.demand.push_back(workspace.clone());
     }
 
-    /// Asks for all logs to be compared with the cursors, because changes may have been missed.
+    /// Asks for a check of all slots from their cursors, because changes may have been missed.
     pub fn request_sweep(&self) {
-        self.lock().is_sweep_due = true;
-        self.sweep_requested.notify_one();
+        self.request_check(Slot::all());
+    }
+
+    /// Asks for a check of these slots, and of all whose cursors the sink has lost.
+    pub fn request_check(&self, slots: impl IntoIterator<Item = Slot>) {
+        self.lock().to_check.get_or_insert_default().extend(slots);
+        self.check_requested.notify_one();
+    }
+
+    /// Includes slots in the next checkpoint.
+    pub(super) fn touch(&self, slots: impl IntoIterator<Item = Slot>) {
+        self.lock().touched.extend(slots);
+    }
+
+    pub(super) fn take_touched(&self) -> BTreeSet<Slot> {
+        std::mem::take(&mut self.lock().touched)
     }
 
     pub(super) async fn wait_for_logs(&self) {
@@ -86,25 +229,26 @@ impl Backlog {
         }
     }
 
-    pub(super) async fn wait_for_sweep_request(&self) {
-        while !self.lock().is_sweep_due {
-            self.sweep_requested.notified().await;
+    pub(super) async fn wait_for_check_request(&self) {
+        while self.lock().to_check.is_none() {
+            self.check_requested.notified().await;
         }
     }
 
-    /// Marks the start or end of a sweep. Returns whether one had been requested.
-    pub(super) fn set_sweep_running(&self, is_running: bool) -> bool {
+    /// Marks the start of a check. Returns its slots, if it was requested.
+    pub(super) fn begin_check(&self) -> Option<BTreeSet<Slot>> {
         let mut state = self.lock();
-        let was_due = state.is_sweep_due;
-        state.is_sweep_due &= !is_running;
-        state.is_sweep_running = is_running;
-        state.damage.take_if(|_| is_running);
-        was_due
+        state.is_check_running = true;
+        state.to_check.take()
+    }
+
+    pub(super) fn end_check(&self) {
+        self.lock().is_check_running = false;
     }
 
     pub(super) fn is_sweeping(&self) -> bool {
         let state = self.lock();
-        state.is_sweep_due || state.is_sweep_running
+        state.to_check.is_some() || state.is_check_running
     }
 
     /// Returns the most urgent logs, which are about to be read. They stay in the backlog until [`Self::finish`].
@@ -115,7 +259,7 @@ impl Backlog {
         state.demand.iter().for_each(|workspace| *demand.entry(workspace).or_insert(0usize) += 1);
         logs.sort_by_cached_key(|(log, entry)| Reverse((demand.get(&log.workspace).copied(), entry.last_us)));
         let take = |(log, entry): (&LogId, &mut Entry)| {
-            entry.changed_again = None;
+            entry.begin_read();
             log.clone()
         };
         logs.into_iter().take(limit).map(take).collect()
@@ -123,11 +267,18 @@ impl Backlog {
 
     /// Removes a log that was read, unless it has more events or has changed since [`Self::begin`].
     pub(super) fn finish(&self, log: &LogId, is_unfinished: bool) {
-        let mut state = self.lock();
-        match state.logs.get_mut(log) {
-            Some(_) if is_unfinished => {}
-            Some(Entry { since, changed_again: Some(at), .. }) => *since = *at,
-            _ => _ = state.logs.swap_remove(log),
+        let state = &mut *self.lock();
+        let Some(entry) = state.logs.get_mut(log).filter(|_| !is_unfinished) else { return };
+        if entry.required == Need::Reading {
+            state.required -= 1;
+            self.required_read.notify_one();
+        }
+        entry.move_needs(Need::Reading, Need::None);
+        if let Some(at) = entry.changed_again {
+            entry.since = at;
+        } else {
+            state.take_posts(log);
+            state.logs.swap_remove(log);
         }
         if state.logs.is_empty() {
             state.logs.shrink_to_fit();
@@ -136,12 +287,31 @@ impl Backlog {
 
     /// Removes a log that cannot be read.
     pub(super) fn skip(&self, log: &LogId, damage: ConsumerError) {
-        self.lock().damage = Some(damage);
+        let mut state = self.lock();
+        if state.damaged.len() < LOGS_MAX {
+            state.damaged.insert(log.clone(), damage);
+        }
+        drop(state);
         self.finish(log, false);
     }
 
     pub(super) fn damage(&self) -> Option<ConsumerError> {
-        self.lock().damage.clone()
+        self.lock().damaged.values().next().cloned()
+    }
+
+    /// Returns the slots whose cursors must stay, because a log may have been skipped.
+    pub(super) fn damaged_slots(&self) -> BTreeSet<Slot> {
+        let state = self.lock();
+        if state.damaged.len() < LOGS_MAX {
+            state.damaged.keys().map(Router::slot).collect()
+        } else {
+            Slot::all().collect()
+        }
+    }
+
+    pub(super) fn retry_damaged(&self) {
+        let damaged = std::mem::take(&mut self.lock().damaged);
+        damaged.keys().for_each(|log| self.require(log, 0));
     }
 
     pub(super) fn size_and_lag(&self) -> (usize, Duration) {

@@ -155,7 +155,9 @@ impl Consumer {
                 batches.push(Batch { log: log.clone(), after, events, has_gap: false, tail });
             }
         }
-        self.deliver(batches, "broker").await?;
+        let events: usize = batches.iter().map(|batch| batch.events.len()).sum();
+        self.deliver(batches).await?;
+        self.count_events("broker", events);
         Ok(true)
     }
 }

@@ -1,23 +1,26 @@
 //! Notifies consumers of the logs that have changed, so that they need not poll the store.
 //!
-//! Only names of logs are passed on. A lost one delays its consumer until the next change or sweep, and loses no event.
+//! A lost notice delays its consumer until the next change or check, and loses no event.
 
 use super::broker::Broker;
+use super::fresh::is_post;
 use super::{Backlog, Scope};
 use actors_store::{LogId, audit_log};
 use bytes::Bytes;
 use cluster::host::Host;
 use cluster::node::NodeId;
+use cluster::ownership::slots::Slot;
 use cluster::transport::link::Priority;
 use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
-use futures::future::{BoxFuture, ready};
+use futures::future::{BoxFuture, ready, select};
 use parking_lot::RwLock;
 use prost::Message;
 use proto::id::{ConversationId, WorkspaceId};
-use proto::v1::ChangedLogs;
+use proto::v1::{ChangedLogs, Event};
 use std::collections::BTreeSet;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -29,7 +32,17 @@ const ANNOUNCE_INTERVAL: Duration = Duration::from_millis(200);
 /// Maximum number of logs in one announcement.
 const ANNOUNCED_MAX: usize = 4096;
 
-type Subscriber = (Scope, Arc<Backlog>);
+struct Subscriber {
+    scope: Scope,
+    backlog: Arc<Backlog>,
+    /// Whether it reads from a broker, and needs to know only of takeovers.
+    has_broker: bool,
+}
+
+/// Returns whether consumers read this log.
+pub(super) fn is_consumed(log: &LogId) -> bool {
+    log.channel.conversation().is_some() && log.workspace.as_str() != audit_log::WORKSPACE
+}
 
 /// Distributes changes to a node's consumers. Cheap to clone.
 #[derive(Clone)]
@@ -46,13 +59,14 @@ impl ChangeFeed {
 
     pub(super) fn subscribe(&self, scope: Scope) -> Arc<Backlog> {
         let backlog = Arc::new(Backlog::new(self.host.clone()));
-        self.subscribers.write().push((scope, backlog.clone()));
+        self.subscribers.write().push(Subscriber { scope, backlog: backlog.clone(), has_broker: false });
         backlog
     }
 
     pub(super) fn unsubscribe(&self, backlog: &Arc<Backlog>) {
-        let mut subscribers = self.subscribers.write();
-        subscribers.retain(|(_, subscribed)| !Arc::ptr_eq(subscribed, backlog));
+        for subscriber in self.subscribers.write().iter_mut() {
+            subscriber.has_broker |= Arc::ptr_eq(&subscriber.backlog, backlog);
+        }
     }
 
     pub(super) fn set_broker(&self, broker: Arc<dyn Broker>) {
@@ -70,16 +84,46 @@ impl ChangeFeed {
         }
     }
 
-    /// Records that a log of this node has new events, or had some when this node took it over.
+    /// Records that a log of this node has new events, which must be read from the store.
     pub fn record(&self, log: &LogId) {
-        if log.channel.conversation().is_some() && log.workspace.as_str() != audit_log::WORKSPACE {
+        if is_consumed(log) {
             self.for_each(None, |backlog| backlog.add(log, self.host.now_us()));
         }
     }
 
-    /// Records that this node has acquired slots, whose logs a previous owner may have left unread.
+    /// Drops a log's posts from memory before an append that may erase their text is sent.
+    pub(crate) fn before_append(&self, log: &LogId, events: &[Event]) {
+        if is_consumed(log) && !events.iter().all(is_post) {
+            self.for_each(None, |backlog| backlog.drop_posts(log));
+        }
+    }
+
+    /// Records an event that this node has appended. `has_only_posts` refers to its whole batch.
+    pub(crate) fn record_event(&self, log: &LogId, event: &Arc<Event>, has_only_posts: bool) {
+        if is_consumed(log) {
+            self.for_each(None, |backlog| {
+                backlog.add_appended(log, event.us, has_only_posts.then_some(event))
+            });
+        }
+    }
+
+    /// Records an append that completed after the slot had moved. The new owner's check may have come too early for it.
+    pub(crate) fn record_late(&self, log: &LogId) {
+        if is_consumed(log) {
+            self.for_each(None, |backlog| backlog.require(log, self.host.now_us()));
+        }
+    }
+
+    /// Like [`Self::record_takeover_of`], for all slots.
     pub fn record_takeover(&self) {
-        self.for_each(Some(Scope::Owned), Backlog::request_sweep);
+        self.record_takeover_of(&Slot::all().collect());
+    }
+
+    /// Records that this node has acquired slots, whose logs a previous owner may have left unread.
+    pub fn record_takeover_of(&self, slots: &BTreeSet<Slot>) {
+        for subscriber in self.subscribers.read().iter() {
+            subscriber.backlog.request_check(slots.iter().copied());
+        }
     }
 
     /// Exchanges changes with the other nodes, for their consumers with [`Scope::All`]. Call it at most once.
@@ -95,25 +139,26 @@ impl ChangeFeed {
 
     fn for_each(&self, scope: Option<Scope>, visit: impl Fn(&Backlog)) {
         let subscribers = self.subscribers.read();
-        let in_scope = subscribers.iter().filter(|(own, _)| scope.is_none_or(|scope| scope == *own));
-        in_scope.for_each(|(_, backlog)| visit(backlog));
+        let in_scope =
+            subscribers.iter().filter(|own| !own.has_broker && scope.is_none_or(|scope| scope == own.scope));
+        in_scope.for_each(|own| visit(&own.backlog));
     }
 }
 
-/// Sends the names of changed logs to all gateways. One that misses an announcement is asked to sweep.
+/// Sends the names of changed logs to all gateways. After a takeover or a lost announcement, asks them to check.
 async fn announce(host: Host, rpc: Rpc, unannounced: Arc<Backlog>) {
     let mut missed = BTreeSet::new();
     loop {
         if missed.is_empty() {
-            unannounced.wait_for_logs().await;
+            select(pin!(unannounced.wait_for_logs()), pin!(unannounced.wait_for_check_request())).await;
         }
         let logs = unannounced.begin(ANNOUNCED_MAX);
-        let is_overflowing = unannounced.size_and_lag().0 >= super::backlog::LOGS_MAX;
+        let is_incomplete = unannounced.begin_check().is_some();
         logs.iter().for_each(|log| unannounced.finish(log, false));
         let names: Vec<String> = logs.iter().map(log_name).collect();
         let gateways = rpc.peers().into_keys().filter(|peer| rpc.roles(peer).has(Role::Gateway));
         let send = |peer: &NodeId| {
-            let notice = ChangedLogs { logs: names.clone(), sweep: is_overflowing || missed.contains(peer) };
+            let notice = ChangedLogs { logs: names.clone(), sweep: is_incomplete || missed.contains(peer) };
             rpc.notify(peer, Priority::Normal, CHANGES_SERVICE, notice.encode_to_vec().into())
         };
         missed = gateways.filter(|peer| send(peer).is_err()).collect();
@@ -143,7 +188,7 @@ impl Service for ChangeFeed {
         let logs: Vec<LogId> = notice.logs.iter().filter_map(|name| parse_log_name(name)).collect();
         let now_us = self.host.now_us();
         self.for_each(Some(Scope::All), |backlog| {
-            logs.iter().for_each(|log| backlog.add(log, now_us));
+            logs.iter().for_each(|log| backlog.add_appended(log, now_us, None));
             if notice.sweep {
                 backlog.request_sweep();
             }

@@ -1,91 +1,121 @@
-//! Finds the logs that a consumer has to read by comparing every conversation's head with its cursor. This covers data
-//! that predates the consumer, and changes whose notices were lost.
+//! Compares logs' heads with a sink's cursors. A sweep does so for every conversation of the slots without a cursor.
 
 use super::backlog::LOGS_MAX;
-use super::{BACKOFF_MAX, Consumer, ConsumerError};
+use super::{Consumer, ConsumerError, READS_MAX, ROUND_INTERVAL};
+use crate::router::Router;
 use actors_store::live::with_deleted;
-use actors_store::{LogId, READ_ROWS_MAX};
-use cluster::jobs::{JobError, Next, Work};
-use proto::id::WorkspaceId;
-use std::time::Duration;
+use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use cluster::ownership::slots::Slot;
+use futures::future::try_join_all;
+use proto::id::{Spread, WorkspaceId};
+use proto::v1::Head;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Interval between the sweeps that run without a request.
-const INTERVAL: Duration = Duration::from_secs(3600);
-/// Minimum pause between sweeps. After a long sweep, the pause is as long as the sweep.
-const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// Number of conversations that are compared at a time.
 const PAGE: usize = READ_ROWS_MAX / 4;
 
-/// Sweeps at the start, on request and periodically, for the lifetime of the node.
-pub(super) fn start(consumer: &Consumer) {
-    let job = consumer.job("sweep").backoff(PAUSE_MIN, BACKOFF_MAX);
-    job.spawn(consumer.0.router.host(), Sweep(consumer.clone()));
-}
+/// Each log's head, or `None` if one of them is damaged.
+type Heads = BTreeMap<LogId, Option<Head>>;
 
-struct Sweep(Consumer);
-
-impl Work for Sweep {
-    async fn wait_for_work(&mut self) {
-        let _ = self.0.0.router.host().timeout(INTERVAL, self.0.backlog().wait_for_sweep_request()).await;
-    }
-
-    async fn run(&mut self) -> Result<Next, JobError> {
-        let Self(consumer) = self;
-        let (host, backlog) = (consumer.0.router.host(), consumer.backlog());
-        backlog.set_sweep_running(true);
-        let started = host.monotonic();
-        let result = sweep(consumer).await;
-        if let Err(error) = &result {
-            consumer.0.error.send_replace(Some(error.clone()));
-            backlog.request_sweep();
-        } else if backlog.size_and_lag().0 == 0 {
-            consumer.0.error.send_replace(None);
-        }
-        backlog.set_sweep_running(false);
-        result?;
-        Ok(Next::After(host.monotonic().saturating_sub(started).max(PAUSE_MIN)))
-    }
-}
-
-async fn sweep(consumer: &Consumer) -> Result<(), ConsumerError> {
+/// Sweeps the next page of workspaces, and moves `after` past each completed one. Returns the number of workspaces and
+/// conversations, and whether more follow.
+pub(super) async fn next_page(
+    consumer: &Consumer,
+    slots: &BTreeSet<Slot>,
+    after: &mut Option<WorkspaceId>,
+) -> Result<(usize, bool), ConsumerError> {
     // A sink that missed a deletion learns of it from the deleted conversation's log.
-    for (workspace, _) in with_deleted(&*consumer.0.store).workspaces().await? {
-        sweep_workspace(consumer, &workspace).await?;
+    let page = with_deleted(&*consumer.0.store).workspace_page(after.clone(), READ_ROWS_MAX).await?;
+    let blocks: BTreeSet<u16> = slots.iter().map(|slot| slot.block()).collect();
+    let (mut own, mut concerned, mut items) = (Vec::new(), Vec::new(), page.rows.len());
+    for (workspace, _) in &page.rows {
+        let slot = Router::slot(&LogId::of_workspace(workspace));
+        own.extend(slots.contains(&slot).then(|| workspace.clone()));
+        if blocks.contains(&slot.block()) || matches!(workspace.spread(), Spread::Blocks(1..)) {
+            concerned.push(workspace.clone());
+        }
     }
-    Ok(())
+    complete_restarts(consumer, own).await?;
+    for workspaces in concerned.chunks(READS_MAX) {
+        let mut sweeps = Vec::new();
+        for workspace in workspaces {
+            sweeps.push(sweep_workspace(consumer, workspace, Some(slots)));
+        }
+        items += try_join_all(sweeps).await?.into_iter().sum::<usize>();
+        *after = workspaces.last().cloned();
+    }
+    *after = page.rows.last().map(|(workspace, _)| workspace.clone());
+    Ok((items, page.more && after.is_some()))
 }
 
+/// Compares a workspace's conversations in some slots, or in all. Returns the number of its conversations.
 pub(super) async fn sweep_workspace(
     consumer: &Consumer,
     workspace: &WorkspaceId,
-) -> Result<(), ConsumerError> {
-    let (shared, mut after) = (&consumer.0, None);
+    slots: Option<&BTreeSet<Slot>>,
+) -> Result<usize, ConsumerError> {
+    let (mut after, mut count) = (None, 0);
     loop {
-        while shared.backlog.size_and_lag().0 > LOGS_MAX / 2 {
-            shared.router.host().sleep(PAUSE_MIN).await;
-        }
-        let page = with_deleted(&*shared.store).conversations(workspace, after, PAGE).await?;
-        let logs = page.rows.iter().map(|(channel, _)| LogId::of_conversation(workspace, channel));
-        let logs: Vec<LogId> = logs.filter(|log| consumer.follows(log)).collect();
-        let cursors = shared.sink.cursors(logs.clone()).await?;
-        match shared.store.heads(logs.clone()).await {
-            Ok(heads) => {
-                for ((log, cursor), head) in logs.iter().zip(cursors).zip(heads) {
-                    let head = head.unwrap_or_default();
-                    if head.tail != cursor {
-                        shared.backlog.add(log, head.last_us);
-                    }
-                }
-            }
-            // Reading each log by itself isolates the damaged one.
-            Err(actors_store::StoreError::Damaged(_)) => {
-                logs.iter().for_each(|log| shared.backlog.add(log, 0))
-            }
-            Err(error) => return Err(error.into()),
-        }
+        let page = with_deleted(&*consumer.0.store).conversations(workspace, after, PAGE).await?;
+        let mut logs: Vec<LogId> =
+            page.rows.iter().map(|(channel, _)| LogId::of_conversation(workspace, channel)).collect();
+        logs.retain(|log| slots.is_none_or(|slots| slots.contains(&Router::slot(log))));
+        compare(consumer, heads(consumer, logs).await?).await?;
+        count += page.rows.len();
         after = page.rows.into_iter().next_back().map(|(channel, _)| channel);
         if !page.more || after.is_none() {
-            return Ok(());
+            return Ok(count);
         }
     }
+}
+
+/// Delivers all conversations of those workspaces whose cursors the sink has reset.
+pub(super) async fn complete_restarts(
+    consumer: &Consumer,
+    workspaces: Vec<WorkspaceId>,
+) -> Result<(), ConsumerError> {
+    if workspaces.is_empty() {
+        return Ok(());
+    }
+    let restarts = consumer.0.sink.restarts(workspaces).await?;
+    if restarts.is_empty() {
+        return Ok(());
+    }
+    for (workspace, ..) in &restarts {
+        sweep_workspace(consumer, workspace, None).await?;
+    }
+    consumer.backlog().wait_for_required().await;
+    consumer.0.sink.finish_restarts(restarts).await
+}
+
+pub(super) async fn heads(consumer: &Consumer, logs: Vec<LogId>) -> Result<Heads, ConsumerError> {
+    if logs.is_empty() {
+        return Ok(Heads::new());
+    }
+    match consumer.0.store.heads(logs.clone()).await {
+        Ok(heads) => {
+            Ok(logs.into_iter().zip(heads).map(|(log, head)| (log, Some(head.unwrap_or_default()))).collect())
+        }
+        // Reading each log by itself isolates the damaged one.
+        Err(StoreError::Damaged(_)) => Ok(logs.into_iter().map(|log| (log, None)).collect()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Adds the logs whose tails differ from the sink's cursors to the backlog.
+pub(super) async fn compare(consumer: &Consumer, heads: Heads) -> Result<(), ConsumerError> {
+    let (shared, heads) = (&*consumer.0, Vec::from_iter(heads));
+    for page in heads.chunks(READ_ROWS_MAX) {
+        while shared.backlog.required() > LOGS_MAX / 2 {
+            shared.router.host().sleep(ROUND_INTERVAL).await;
+        }
+        let logs: Vec<LogId> = page.iter().map(|(log, _)| log.clone()).collect();
+        let cursors = shared.sink.cursors(logs).await?;
+        for ((log, head), cursor) in page.iter().zip(cursors) {
+            if head.as_ref().is_none_or(|head| head.tail != cursor) {
+                shared.backlog.require(log, head.as_ref().map_or(0, |head| head.last_us));
+            }
+        }
+    }
+    Ok(())
 }

@@ -6,9 +6,11 @@ use crate::index::{Change, Hits, Index, Request};
 use crate::indexer::Indexer;
 use crate::stems::Stems;
 use actors_channel::consumer::{Batch, Consumer, ConsumerError, Sink, SinkFuture};
+use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{LogId, Store, StoreError};
 use cluster::host::Host;
+use cluster::ownership::slots::Slot;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
@@ -54,18 +56,23 @@ impl StemmingIndexer {
         newest
     }
 
-    /// Starts to index a workspace whose language has changed.
-    pub(crate) fn follow_change(self: Arc<Self>, consumer: Consumer, workspace: WorkspaceId) {
-        self.host.clone().spawn("search language", async move {
-            let read =
-                Generation::read(&*self.store, &workspace).await.map(|read| self.learn(&workspace, read));
-            if read.is_err() || consumer.sweep_workspace(&workspace).await.is_err() {
-                self.check_all(&consumer);
-            }
-        });
+    /// Starts to index a workspace whose language has changed. Its own log has the change, so a check finds it.
+    pub(crate) fn follow_change(&self, consumer: &Consumer, workspace: &WorkspaceId) {
+        self.expire(workspace);
+        consumer.backlog().request_check([Router::slot(&LogId::of_workspace(workspace))]);
     }
 
-    /// Makes a sweep read each workspace's language again.
+    fn expire(&self, workspace: &WorkspaceId) {
+        if let Some((_, until)) = self.known.lock().get_mut(workspace) {
+            *until = Duration::ZERO;
+        }
+    }
+
+    fn plain(&self) -> Indexer {
+        Indexer { store: self.store.clone(), index: self.index.clone() }
+    }
+
+    /// Looks for changes of language that this node was not told of.
     pub(crate) fn check_all(&self, consumer: &Consumer) {
         self.known.lock().clear();
         consumer.backlog().request_sweep();
@@ -100,6 +107,39 @@ impl StemmingIndexer {
 }
 
 impl Sink for StemmingIndexer {
+    fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
+        let indexer = self.plain();
+        async move { indexer.slot_cursors(slots).await }.boxed()
+    }
+
+    fn move_slot_cursors(&self, moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
+        let indexer = self.plain();
+        async move { indexer.move_slot_cursors(moves).await }.boxed()
+    }
+
+    /// The index keeps the last completed generation as the cursor of the workspace's own log.
+    fn restarts(&self, workspaces: Vec<WorkspaceId>) -> SinkFuture<'_, Vec<(WorkspaceId, u64, u64)>> {
+        workspaces.iter().for_each(|workspace| self.expire(workspace));
+        let logs: Vec<LogId> = workspaces.iter().map(LogId::of_workspace).collect();
+        async move {
+            let numbers = self.index.cursors(logs).await?;
+            let completed: BTreeMap<WorkspaceId, u64> = workspaces.into_iter().zip(numbers).collect();
+            let current = self.generations(completed.clone()).await?;
+            let both = completed.into_iter().zip(current.into_values());
+            let behind = both.filter(|((_, completed), current)| *completed < current.number);
+            Ok(behind
+                .map(|((workspace, completed), current)| (workspace, completed, current.number))
+                .collect())
+        }
+        .boxed()
+    }
+
+    fn finish_restarts(&self, restarts: Vec<(WorkspaceId, u64, u64)>) -> SinkFuture<'_, ()> {
+        let moves =
+            restarts.into_iter().map(|(workspace, from, to)| (LogId::of_workspace(&workspace), from, to));
+        self.index.apply(Vec::new(), moves.collect())
+    }
+
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         async move {
             let (cursors, mut seen) = (self.index.cursors(logs.clone()).await?, BTreeMap::new());

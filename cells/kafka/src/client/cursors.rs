@@ -1,11 +1,11 @@
-//! How far each log has been published. Every node follows the cursor topic, so that it can continue after a failover.
+//! Reads the cursor topic. Every node follows its end, so that it repeats few events after a failover.
 //!
 //! A record's key names the log. Its value is the seq and a version, as decimal numbers. A wrong cursor causes repeats
 //! or a gap in the topic, and consumers handle both.
 
 use super::topics::Topics;
 use actors_channel::consumer::ConsumerError;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::KafkaError;
 use rdkafka::{Message, Offset, TopicPartitionList};
@@ -35,19 +35,22 @@ impl Cursor {
     }
 }
 
-/// One cursor for each published log.
+/// The cursors in the topic, or at its end.
 #[derive(Default)]
 pub(super) struct Cursors {
-    by_log: Mutex<BTreeMap<Box<str>, Cursor>>,
+    /// The newer and the older cursors. When there are `limit` newer ones, they replace the older ones.
+    by_log: Mutex<[BTreeMap<Box<str>, Cursor>; 2]>,
+    limit: Option<u32>,
     is_loaded: watch::Sender<bool>,
 }
 
 impl Cursors {
-    /// Follows the topic until the result is dropped.
-    pub(super) fn follow(topics: &Topics) -> Arc<Self> {
-        let cursors = Arc::new(Self::default());
+    /// Follows the topic from its last `limit` records, or from its start, until the result is dropped.
+    pub(super) fn follow(topics: &Topics, limit: Option<u32>) -> Arc<Self> {
+        let cursors = Arc::new(Self { limit, ..Self::default() });
         let weak = Arc::downgrade(&cursors);
-        topics.spawn_reader(move |topics| read(topics, &weak));
+        let start = limit.map_or(Offset::Beginning, |limit| Offset::OffsetTail(limit.into()));
+        topics.spawn_reader(move |topics| read(topics, &weak, start));
         cursors
     }
 
@@ -56,21 +59,21 @@ impl Cursors {
         let _ = self.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded).await.map(drop);
     }
 
-    pub(super) fn get(&self, log: &str) -> Cursor {
-        self.lock().get(log).copied().unwrap_or_default()
+    pub(super) fn get(&self, log: &str) -> Option<Cursor> {
+        self.by_log.lock().iter().filter_map(|cursors| cursors.get(log).copied()).max()
     }
 
     /// Records a cursor, unless a later one is known.
     pub(super) fn update(&self, log: &str, cursor: Cursor) {
-        self.lock().entry(log.into()).and_modify(|known| *known = cursor.max(*known)).or_insert(cursor);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Box<str>, Cursor>> {
-        self.by_log.lock()
+        let [newer, older] = &mut *self.by_log.lock();
+        newer.entry(log.into()).and_modify(|known| *known = cursor.max(*known)).or_insert(cursor);
+        if self.limit.is_some_and(|limit| newer.len() >= limit as usize) {
+            *older = std::mem::take(newer);
+        }
     }
 }
 
-fn read(topics: &Topics, cursors: &Weak<Cursors>) -> Result<(), ConsumerError> {
+fn read(topics: &Topics, cursors: &Weak<Cursors>, start: Offset) -> Result<(), ConsumerError> {
     let (topic, failed) =
         (topics.cursor_topic(), |error: KafkaError| topics.error("read the cursors", error));
     let mut client = topics.client();
@@ -78,7 +81,7 @@ fn read(topics: &Topics, cursors: &Weak<Cursors>) -> Result<(), ConsumerError> {
     client.set("group.id", &topic).set("enable.auto.commit", "false").set("auto.offset.reset", "earliest");
     let consumer: BaseConsumer = client.set("enable.partition.eof", "true").create().map_err(failed)?;
     let mut partitions = TopicPartitionList::new();
-    partitions.add_partition_offset(&topic, 0, Offset::Beginning).map_err(failed)?;
+    partitions.add_partition_offset(&topic, 0, start).map_err(failed)?;
     consumer.assign(&partitions).map_err(failed)?;
     loop {
         let polled = consumer.poll(POLL_TIMEOUT);

@@ -3,16 +3,17 @@
 //! A record's key is `WORKSPACE/CONVERSATION`, so one log's events stay in order. Its value is the event in protobuf.
 //! An empty value stands for an event that is too large or has expired, and makes consumers read the store.
 
-use super::cursors::{Cursor, Cursors};
+use super::positions::Positions;
 use super::topics::{TIMEOUT, Topics};
 use actors_channel::consumer::changes::log_name;
+use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
 use actors_store::LogId;
+use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::try_join_all;
 use prost::Message;
 use rdkafka::producer::{FutureProducer, FutureRecord};
-use std::sync::Arc;
 use tokio::sync::Mutex;
 
 /// Maximum size of a published event. Kafka's default limit for a record is 1 MiB.
@@ -20,14 +21,14 @@ const EVENT_BYTES_MAX: usize = 512 * 1024;
 
 pub(super) struct Publisher {
     topics: Topics,
-    cursors: Arc<Cursors>,
+    positions: Positions,
     /// `None` at first and after a failure, which may have been the loss of the topics.
     producer: Mutex<Option<FutureProducer>>,
 }
 
 impl Publisher {
-    pub(super) fn start(topics: Topics) -> Self {
-        Self { cursors: Cursors::follow(&topics), topics, producer: Mutex::new(None) }
+    pub(super) fn start(topics: Topics, stored: StoredCursors) -> Self {
+        Self { positions: Positions::start(topics.clone(), stored), topics, producer: Mutex::new(None) }
     }
 
     async fn connect(&self) -> Result<FutureProducer, ConsumerError> {
@@ -60,32 +61,41 @@ impl Publisher {
 
     async fn publish(&self, producer: &FutureProducer, batches: &[Batch]) -> Result<(), ConsumerError> {
         let names: Vec<String> = batches.iter().map(|batch| log_name(&batch.log)).collect();
-        let (mut events, mut cursors, now_us) = (Vec::new(), Vec::new(), self.topics.host.now_us());
+        let (mut events, mut cursors) = (Vec::new(), Vec::new());
         for (batch, name) in batches.iter().zip(names.iter().map(String::as_str)) {
             events.extend(batch.has_gap.then(|| (name, Vec::new())));
             for event in &batch.events {
                 let fits = event.encoded_len() <= EVENT_BYTES_MAX;
                 events.push((name, if fits { event.encode_to_vec() } else { Vec::new() }));
             }
-            let version = now_us.max(self.cursors.get(name).version.saturating_add(1));
-            cursors.push((name, Cursor { version, seq: batch.end() }));
+            cursors.push((name, self.positions.next(name, batch.end())));
         }
         self.send(producer, &self.topics.config.topic, events).await?;
         let records = cursors.iter().map(|(name, cursor)| (*name, cursor.encode().into_bytes())).collect();
         self.send(producer, &self.topics.cursor_topic(), records).await?;
-        cursors.into_iter().for_each(|(name, cursor)| self.cursors.update(name, cursor));
+        batches
+            .iter()
+            .zip(cursors)
+            .for_each(|(batch, (_, cursor))| self.positions.record(&batch.log, cursor));
         Ok(())
     }
 }
 
 impl Sink for Publisher {
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
-        async move {
-            let loaded = self.topics.host.timeout(TIMEOUT, self.cursors.loaded()).await;
-            loaded.map_err(|_| self.topics.error("read the cursors", "no response in time"))?;
-            Ok(logs.iter().map(|log| self.cursors.get(&log_name(log)).seq).collect())
-        }
-        .boxed()
+        self.positions.of_logs(logs).boxed()
+    }
+
+    fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
+        self.positions.of_slots(slots).boxed()
+    }
+
+    fn move_slot_cursors(&self, moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
+        self.positions.save_slots(moves).boxed()
+    }
+
+    fn appends_slot_cursors(&self) -> bool {
+        true
     }
 
     fn deliver(&self, batches: Vec<Batch>) -> SinkFuture<'_, ()> {

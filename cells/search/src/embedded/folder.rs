@@ -14,7 +14,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io};
-use tantivy::collector::{Count, DocSetCollector, TopDocs};
+use tantivy::collector::{Count, TopDocs};
 use tantivy::directory::MmapDirectory;
 use tantivy::directory::error::OpenWriteError;
 use tantivy::indexer::IndexWriterOptions;
@@ -35,8 +35,6 @@ pub(super) struct OpenFolder {
     reader: IndexReader,
     /// `None` once the folder is closed.
     writer: Mutex<Option<IndexWriter>>,
-    /// The committed cursors by key. They change only after the reader shows the commit.
-    cursors: Mutex<BTreeMap<String, u64>>,
     purged_us: AtomicU64,
 }
 
@@ -84,16 +82,10 @@ impl OpenFolder {
             return Err(damaged("a file's checksum does not match"));
         }
         let reader: IndexReader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
-        let (searcher, mut cursors) = (reader.searcher(), BTreeMap::new());
-        for address in searcher.search(&fields.query(CURSORS, &ANY), &DocSetCollector)? {
-            let (key, seq) =
-                fields.read_cursor(&searcher.doc(address)?).ok_or_else(|| damaged("invalid cursor"))?;
-            cursors.insert(key, seq);
-        }
         let options =
             IndexWriterOptions::builder().memory_budget_per_thread(WRITER_BYTES).num_merge_threads(1);
         let writer = Mutex::new(Some(index.writer_with_options(options.build())?));
-        Ok(Self { fields, reader, writer, cursors: Mutex::new(cursors), purged_us: AtomicU64::new(0) })
+        Ok(Self { fields, reader, writer, purged_us: AtomicU64::new(0) })
     }
 
     /// Discards uncommitted changes and releases the folder's lock. Running searches continue.
@@ -101,24 +93,20 @@ impl OpenFolder {
         self.writer.lock().take();
     }
 
-    pub(super) fn cursors(&self, logs: &[LogId]) -> Vec<u64> {
-        let cursors = self.cursors.lock();
-        logs.iter().map(|log| cursors.get(&cursor_key(log)).copied().unwrap_or_default()).collect()
+    pub(super) fn cursors(&self, logs: &[LogId]) -> tantivy::Result<Vec<u64>> {
+        let searcher = self.reader.searcher();
+        let read = |log: &LogId| stored_version(&searcher, &self.fields.key(&cursor_key(log)));
+        logs.iter().map(|log| read(log).map(Option::unwrap_or_default)).collect()
     }
 
-    /// Makes changes, commits them and shows them to searches. `change` returns the cursors that it wrote.
-    fn commit(
-        &self,
-        change: impl FnOnce(&IndexWriter) -> tantivy::Result<Vec<(String, u64)>>,
-    ) -> tantivy::Result<()> {
+    /// Makes changes, commits them and shows them to searches.
+    fn commit(&self, change: impl FnOnce(&IndexWriter) -> tantivy::Result<()>) -> tantivy::Result<()> {
         let mut writer = self.writer.lock();
         let writer =
             writer.as_mut().ok_or_else(|| TantivyError::SystemError("the index was closed".into()))?;
-        let moved = change(writer)?;
+        change(writer)?;
         writer.commit()?;
-        self.reader.reload()?;
-        self.cursors.lock().extend(moved);
-        Ok(())
+        self.reader.reload()
     }
 
     pub(super) fn apply(
@@ -146,16 +134,14 @@ impl OpenFolder {
                 written.insert(key, version);
             }
             self.purge_tombstones(writer, now_us)?;
-            let mut moved = Vec::new();
             for (log, from, to) in cursors {
-                if self.cursors(std::slice::from_ref(&log)) == [from] {
+                if self.cursors(std::slice::from_ref(&log))? == [from] {
                     let key = cursor_key(&log);
                     writer.delete_term(fields.key(&key));
                     writer.add_document(fields.cursor(&key, to))?;
-                    moved.push((key, to));
                 }
             }
-            Ok(moved)
+            Ok(())
         })
     }
 
@@ -169,16 +155,11 @@ impl OpenFolder {
     }
 
     pub(super) fn remove(&self, workspace: &WorkspaceId, condition: &Condition) -> tantivy::Result<()> {
-        self.commit(|writer| {
-            writer.delete_query(self.fields.query(workspace.as_str(), condition)).map(|_| Vec::new())
-        })
+        self.commit(|writer| writer.delete_query(self.fields.query(workspace.as_str(), condition)).map(drop))
     }
 
     pub(super) fn clear(&self) -> tantivy::Result<()> {
-        self.commit(|writer| {
-            self.cursors.lock().clear();
-            writer.delete_all_documents().map(|_| Vec::new())
-        })
+        self.commit(|writer| writer.delete_all_documents().map(drop))
     }
 
     /// Rewrites each segment that has deleted entries, because their words stay in its files. Returns false if another
@@ -222,7 +203,7 @@ impl OpenFolder {
     }
 }
 
-/// Returns the version of the message or tombstone with this key.
+/// Returns the version of the message or tombstone with this key, or the seq of the cursor.
 fn stored_version(searcher: &Searcher, key: &Term) -> tantivy::Result<Option<u64>> {
     for segment in searcher.segment_readers() {
         let Some(mut entries) =

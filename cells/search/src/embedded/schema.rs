@@ -110,11 +110,6 @@ impl Fields {
         Some(Hit { channel, us: parts.next()?.parse().ok()?, thread_us: parts.next()?.parse().ok()? })
     }
 
-    pub(super) fn read_cursor(&self, entry: &TantivyDocument) -> Option<(String, u64)> {
-        let (key, seq) = entry.get_first(self.stored)?.as_str()?.split_once(' ')?;
-        Some((key.to_owned(), seq.parse().ok()?))
-    }
-
     /// Returns the query for the entries of a group that match a condition.
     pub(super) fn query(&self, group: &str, condition: &Condition) -> Box<dyn Query> {
         let mut clauses = vec![(Occur::Must, unscored(exact(self.group, group)))];

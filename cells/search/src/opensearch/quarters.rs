@@ -62,8 +62,9 @@ impl OpenSearchIndex {
         if status == StatusCode::NOT_FOUND {
             return Ok(None);
         }
-        let quarters: Quarters = serde_json::from_value(body["_source"].clone())
-            .map_err(|_| self.error(format!("cannot read the list of indexes ({status}): {}", body["error"])))?;
+        let quarters: Quarters = serde_json::from_value(body["_source"].clone()).map_err(|_| {
+            self.error(format!("cannot read the list of indexes ({status}): {}", body["error"]))
+        })?;
         let condition = format!("if_seq_no={}&if_primary_term={}", body["_seq_no"], body["_primary_term"]);
         Ok(Some(Quarters { condition, ..quarters }))
     }
@@ -117,7 +118,8 @@ impl OpenSearchIndex {
         };
         let identity = uuid.bytes().take(IDENTITY_BYTES).fold(0u64, |all, byte| (all << 8) | u64::from(byte));
         let prefix = format!("{family}{identity:x}.");
-        let names: Vec<String> = earlier.as_object().map(|all| all.keys().cloned().collect()).unwrap_or_default();
+        let names: Vec<String> =
+            earlier.as_object().map(|all| all.keys().cloned().collect()).unwrap_or_default();
         for name in names {
             if !name.starts_with(&prefix) {
                 self.delete(&name).await?;
@@ -131,7 +133,8 @@ impl OpenSearchIndex {
     }
 
     async fn uuids(&self, indexes: &str) -> Result<Value, ConsumerError> {
-        let response = self.send(Method::GET, &format!("{indexes}/_settings/index.uuid"), String::new()).await?;
+        let response =
+            self.send(Method::GET, &format!("{indexes}/_settings/index.uuid"), String::new()).await?;
         self.check(response).await
     }
 

@@ -13,6 +13,7 @@ use actors_search::service::Search;
 use actors_store::LogId;
 use actors_store::identity::{self, StoreIdentity};
 use cluster::host::{Entropy, Host};
+use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
@@ -36,6 +37,7 @@ struct State {
     indexes: BTreeMap<usize, Arc<MemoryIndex>>,
     topic: Vec<Record>,
     published: BTreeMap<LogId, u64>,
+    published_slots: BTreeMap<Slot, u64>,
     /// Each group's committed position in the topic.
     positions: BTreeMap<String, usize>,
     /// The number of times that a member has joined a group.
@@ -211,6 +213,21 @@ impl Index for Client {
 }
 
 impl Sink for Client {
+    fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
+        self.on_broker(move |state| {
+            slots.iter().map(|slot| state.published_slots.get(slot).copied().unwrap_or_default()).collect()
+        })
+    }
+
+    fn move_slot_cursors(&self, moves: Vec<(Slot, u64, u64)>) -> SinkFuture<'_, ()> {
+        self.on_broker(move |state| {
+            for (slot, from, to) in moves {
+                let cursor = state.published_slots.entry(slot).or_default();
+                *cursor = if *cursor == from { to } else { *cursor };
+            }
+        })
+    }
+
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>> {
         self.on_broker(move |state| {
             logs.iter().map(|log| state.published.get(log).copied().unwrap_or_default()).collect()

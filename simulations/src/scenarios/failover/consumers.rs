@@ -4,7 +4,8 @@
 //! The scenario checks that:
 //! - a search right after an acknowledged change shows that change;
 //! - every index ends up with exactly the messages that exist, in their latest version, without being searched;
-//! - after changes of the workspace's language, every index has the stems of the last one.
+//! - after changes of the workspace's language, every index has the stems of the last one;
+//! - posts that only crashed nodes knew of reach every index from the slot cursors, without a sweep.
 
 use super::consumer_services::Services;
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
@@ -20,9 +21,10 @@ use actors_search::condition::Condition;
 use actors_search::index::{HITS_MAX, Index, Order, Request};
 use actors_search::service::{Search, Searchable};
 use actors_search::words::language::Language;
-use actors_store::LogId;
 use actors_store::identity::StoreIdentity;
+use actors_store::{LogId, Store};
 use cluster::host::Entropy;
+use cluster::ownership::slots::Slot;
 use parking_lot::Mutex;
 use proto::ts::Micros;
 use proto::v1::Content;
@@ -89,9 +91,63 @@ async fn run_on(world: World, settings: Settings, restored: Option<StoreIdentity
     inject_faults(&fixture, &services, settings.span_or(HOURS)).await;
     Box::pin(set_language(&fixture, Language::ENGLISH, &world.entropy("language"))).await;
     history.lock().is_over = true;
+    until_indexed(&world, &services, &history).await?;
+    Box::pin(resume_from_cursors(&fixture, &services, &history)).await
+}
+
+/// Crashes all nodes after posts that no later event follows, and that the sinks have mostly refused.
+async fn resume_from_cursors(
+    fixture: &FailoverCluster,
+    services: &Services,
+    history: &Mutex<History>,
+) -> Result<(), Violation> {
+    let (world, rng) = (&fixture.world, fixture.world.entropy("resume"));
+    let swept = || world.metrics().sum("waggle_consumer_swept_slots_total");
+    let all: BTreeSet<Slot> = Slot::all().collect();
+    let used = fixture.store.newest_changes(&all).await.ok().flatten().map(|slots| slots.len());
+    fixture.running().for_each(|(_, node)| node.context.router.changes().record_takeover());
+    until_checked(fixture).await?;
+    let (before, outage) = (swept(), Some(Duration::from_millis(FAULT_MS_MAX / 4)));
+    services.fail_for(outage, outage);
+    for (number, log) in fixture.logs().into_iter().enumerate() {
+        let us = Box::pin(post(fixture, &log, 0, &format!("last{number}"), &rng)).await.us;
+        history.lock().messages.insert((log.channel.to_string(), us), false);
+    }
+    for number in 0..fixture.node_count() {
+        world.crash(fixture.machine(number), Crash::Process);
+    }
+    let was_behind = check_indexes(services, history).await.is_err();
+    until_indexed(world, services, history).await?;
+    until_checked(fixture).await?;
+    // A slot is swept once after its first append.
+    if fixture.store.newest_changes(&all).await.ok().flatten().map(|slots| slots.len()) != used {
+        return Ok(());
+    }
+    world.count("consumers.resumed", u64::from(was_behind));
+    Violation::unless(swept() == before, CHECK, || "a slot with a cursor was swept".to_owned())
+}
+
+/// Waits until all nodes run, and have completed their checks.
+async fn until_checked(fixture: &FailoverCluster) -> Result<(), Violation> {
+    let until = fixture.world.now() + CAUGHT_UP_WITHIN;
+    let is_done = |search: Search| search.indexing().is_some_and(|own| !own.consumer.status().is_sweeping);
+    while !(fixture.all_run() && fixture.running().all(|(_, node)| is_done(Search::of(&node.context)))) {
+        Violation::unless(fixture.world.now() < until, CHECK, || {
+            "a consumer's check does not end".to_owned()
+        })?;
+        fixture.world.sleep(10 * POLL_INTERVAL).await;
+    }
+    Ok(())
+}
+
+async fn until_indexed(
+    world: &World,
+    services: &Services,
+    history: &Mutex<History>,
+) -> Result<(), Violation> {
     let until = world.now() + CAUGHT_UP_WITHIN;
     loop {
-        match check_indexes(&services, &history).await {
+        match check_indexes(services, history).await {
             Err(_) if world.now() < until => world.sleep(10 * POLL_INTERVAL).await,
             verdict => return verdict,
         }

@@ -1,0 +1,102 @@
+//! Cursors in the store, for a sink that cannot look up its own. They are items in user logs of ids that no user has,
+//! so a backup holds them together with the logs that they refer to.
+
+use super::ConsumerError;
+use crate::channel::load;
+use crate::router::Router;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, READ_ROWS_MAX, Store};
+use cluster::ownership::slots::Slot;
+use futures::future::try_join_all;
+use proto::id::{UserId, WorkspaceId};
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow, Preference};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The workspace part of the log of slot cursors. No workspace has this id, because generated ids are longer.
+const CLUSTER: &str = "TCURSORS";
+/// Maximum number of concurrent reads or writes. Writes to one log share appends.
+const REQUESTS_MAX: usize = 32;
+
+/// One sink's cursors. A write is unconditional: a late one only causes repeats.
+pub struct StoredCursors {
+    router: Router,
+    store: Arc<dyn Store>,
+    user: UserId,
+}
+
+impl StoredCursors {
+    /// Uses the cursors of the sink with this name.
+    pub fn new(router: Router, store: Arc<dyn Store>, name: &str) -> Self {
+        let user = UserId::parse(&format!("UCURSORS{:016X}", xxh3_64(name.as_bytes())));
+        Self { router, store, user: user.expect("hexadecimal digits are valid in an id") }
+    }
+
+    fn slot_log(&self) -> LogId {
+        LogId::of_user(&WorkspaceId::parse(CLUSTER).expect("the constant is a valid id"), &self.user)
+    }
+
+    /// Implements [`super::Sink::slot_cursors`].
+    pub async fn of_slots(&self, slots: Vec<Slot>) -> Result<Vec<u64>, ConsumerError> {
+        let log = self.slot_log();
+        let rows =
+            load::all_pages(|after| self.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX));
+        let items: BTreeMap<String, ItemRow> = rows.await?.into_iter().collect();
+        Ok(slots.iter().map(|slot| number(items.get(&slot.to_string()))).collect())
+    }
+
+    /// Implements [`super::Sink::move_slot_cursors`].
+    pub async fn save_slots(&self, moves: Vec<(Slot, u64, u64)>) -> Result<(), ConsumerError> {
+        let items = moves.into_iter().map(|(slot, _, to)| (self.slot_log(), slot.to_string(), to)).collect();
+        self.save(items).await
+    }
+
+    /// Returns the cursors of conversations, or 0, in the order given.
+    pub async fn of_logs(&self, logs: &[LogId]) -> Result<Vec<u64>, ConsumerError> {
+        let mut cursors = Vec::new();
+        for logs in logs.chunks(REQUESTS_MAX) {
+            let mut reads = Vec::new();
+            for log in logs {
+                let holder = LogId::of_user(&log.workspace, &self.user);
+                reads.push(self.store.item(&holder, ItemKind::Preference, &log.channel.to_string()));
+            }
+            cursors.extend(try_join_all(reads).await?.iter().map(|item| number(item.as_ref())));
+        }
+        Ok(cursors)
+    }
+
+    /// Stores the cursors of conversations.
+    pub async fn save_logs(&self, cursors: &BTreeMap<LogId, u64>) -> Result<(), ConsumerError> {
+        let mut items = Vec::new();
+        for (log, seq) in cursors {
+            items.push((LogId::of_user(&log.workspace, &self.user), log.channel.to_string(), *seq));
+        }
+        self.save(items).await
+    }
+
+    async fn save(&self, items: Vec<(LogId, String, u64)>) -> Result<(), ConsumerError> {
+        for items in items.chunks(REQUESTS_MAX) {
+            let mut writes = Vec::new();
+            for (log, id, cursor) in items {
+                let what = Some(What::Preference(Preference { value: cursor.to_string() }));
+                let item = ItemRow { what, ..ItemRow::default() };
+                let keep = Operation::Keep { id: id.clone(), item, when: PutCondition::Either };
+                writes.push(self.router.execute(log.clone(), Command::system("", keep)));
+            }
+            let written = try_join_all(writes).await;
+            written
+                .map_err(|refusal| ConsumerError(format!("cannot store a consumer's cursors: {refusal}")))?;
+        }
+        Ok(())
+    }
+}
+
+fn number(item: Option<&ItemRow>) -> u64 {
+    match item.and_then(|item| item.what.as_ref()) {
+        Some(What::Preference(stored)) => stored.value.parse().unwrap_or(0),
+        _ => 0,
+    }
+}
