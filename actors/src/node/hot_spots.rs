@@ -19,7 +19,7 @@ use cluster::transport::link::Priority;
 use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{Rpc, Service};
 use futures::FutureExt;
-use futures::future::{BoxFuture, join, join_all, ready};
+use futures::future::{BoxFuture, join_all, join3, ready};
 use meter::NodeLoad;
 use proto::id::{ConversationId, WorkspaceId};
 use report::{Names, Report};
@@ -96,7 +96,7 @@ impl Node {
         (totals, slots)
     }
 
-    /// Reads the names of the workspaces and of the listed channels.
+    /// Reads the names of the listed workspaces and channels.
     async fn names(&self, report: &Report) -> Names {
         if report.is_idle() {
             return Names::default();
@@ -110,9 +110,17 @@ impl Node {
             (!name.is_empty()).then_some((key, name))
         };
         let channels = join_all(report.listed_channels().into_iter().map(channel));
-        let (workspaces, channels) = join(store.workspaces(), channels).await;
-        let workspaces =
-            workspaces.unwrap_or_default().into_iter().map(|(id, row)| (id.to_string(), row.name));
-        Names { workspaces: workspaces.collect(), channels: channels.into_iter().flatten().collect() }
+        let workspace = async |key: String| {
+            let name = store.workspace(&WorkspaceId::parse(&key).ok()?).await.ok()??.name;
+            Some((key, name))
+        };
+        let workspaces = join_all(report.listed_workspaces().into_iter().map(workspace));
+        let (workspaces, channels, only) =
+            join3(workspaces, channels, actors_context::workspaces::only(&self.context)).await;
+        Names {
+            workspaces: workspaces.into_iter().flatten().collect(),
+            channels: channels.into_iter().flatten().collect(),
+            has_several_workspaces: matches!(only, Ok(None)),
+        }
     }
 }

@@ -3,7 +3,7 @@
 use super::counter::KeySample;
 use super::meter::{NodeLoad, Rates};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of channels and of workspaces in a report.
 const LISTED_MAX: usize = 10;
@@ -22,6 +22,7 @@ const WORKSPACE_ADVICE: &str = "Check in `waggle cluster top` whether a few chan
 pub(super) struct Names {
     pub(super) workspaces: BTreeMap<String, String>,
     pub(super) channels: BTreeMap<String, String>,
+    pub(super) has_several_workspaces: bool,
 }
 
 struct Row {
@@ -117,6 +118,12 @@ impl Report {
         self.channels.listed().map(|row| row.key.clone()).collect()
     }
 
+    /// Returns the ids of the workspaces that need a name.
+    pub(super) fn listed_workspaces(&self) -> BTreeSet<String> {
+        let rows = self.workspaces.listed().chain(self.channels.listed());
+        rows.filter_map(|row| row.key.split('/').next()).map(str::to_owned).collect()
+    }
+
     pub(super) fn json(&self, names: &Names) -> Value {
         let per_s = |row: &Row| (row.per_s * 10.0).round() / 10.0;
         let workspace_name = |id: &str| names.workspaces.get(id).map_or(id, String::as_str).to_owned();
@@ -137,7 +144,7 @@ impl Report {
             format!("{name} ({id} in {workspace}, on {})", row.node)
         });
         // The only workspace of an installation has all the load by definition.
-        if names.workspaces.len() > 1 || self.workspaces.rows.len() > 1 {
+        if names.has_several_workspaces || self.workspaces.rows.len() > 1 {
             let describe = |row: &Row| format!("{} ({})", workspace_name(&row.key), row.key);
             warnings.extend(self.workspaces.warnings("workspace", WORKSPACE_ADVICE, describe));
         }
