@@ -34,8 +34,13 @@ pub fn change_period<'a>(context: &'a Context, workspace: &'a WorkspaceId, chang
         let fallback = new_id(context, context.host.now_us() + FALLBACK_DELAY_US) + FALLBACK;
         put(context, log(workspace), &fallback, String::new()).await?;
         let done = change.await?;
-        request(context, workspace).await?;
-        remove(context, log(workspace), &fallback).await?;
+        let requested = async {
+            request(context, workspace).await?;
+            remove(context, log(workspace), &fallback).await
+        };
+        if let Err(error) = requested.await {
+            tracing::warn!(%workspace, %error, "cannot make a workspace due for retention; it will be in a minute");
+        }
         Ok(done)
     })
 }

@@ -28,18 +28,22 @@ fn requests(shard: u16) -> LogId {
 }
 
 /// Deletes the files that other nodes have found expired, if this node is a gateway.
-pub(crate) async fn serve_requests(context: &Context, failure: &mut LastFailure) -> PassResult {
-    if context.files.store().is_none() || !context.placement.is_clustered() {
-        return Ok(());
+pub(crate) async fn serve_requests(context: &Context, failure: &mut LastFailure) {
+    if context.files.store().is_some() && context.placement.is_clustered() {
+        for log in (0..REQUEST_SHARDS).map(requests) {
+            let served = serve_shard(context, &log, failure).await;
+            failure.check(&log, served);
+        }
     }
-    for log in (0..REQUEST_SHARDS).map(requests) {
-        for (id, _) in
-            all_pages(|after| context.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX)).await?
-        {
-            if due::remove(context, log.clone(), &id).await? {
-                let expired = expire(context, &WorkspaceId::parse(&id)?, Micros::MAX, failure).await;
-                failure.check(&id, expired);
-            }
+}
+
+async fn serve_shard(context: &Context, log: &LogId, failure: &mut LastFailure) -> PassResult {
+    for (id, _) in
+        all_pages(|after| context.store.items(log, ItemKind::Preference, after, READ_ROWS_MAX)).await?
+    {
+        if due::remove(context, log.clone(), &id).await? {
+            let expired = expire(context, &WorkspaceId::parse(&id)?, Micros::MAX, failure).await;
+            failure.check(&id, expired);
         }
     }
     Ok(())

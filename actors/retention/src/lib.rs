@@ -87,8 +87,7 @@ impl Retention {
         self.failure.check(&"the scan", scanned);
         let visited = self.visit_due().boxed().await;
         self.failure.check(&"the due rows", visited);
-        let served = files::serve_requests(&self.context, &mut self.failure).boxed().await;
-        self.failure.check(&"the requests to gateways", served);
+        files::serve_requests(&self.context, &mut self.failure).boxed().await;
     }
 
     async fn visit_due(&mut self) -> PassResult {
