@@ -264,6 +264,7 @@ impl Statements for Connection {
     }
 
     fn get(&self, get: Get) -> StatementFuture<Option<Versioned>> {
+        self.database.state.lock().head_reads += usize::from(get.register == Register::Head);
         self.send_to(("get", get.register), move |state, _, rng| state.registers.get(get, rng))
     }
 
