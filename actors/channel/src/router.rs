@@ -32,11 +32,11 @@ use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::ownership::router::Route;
 use cluster::ownership::slots::changed::ChangedSlots;
-use cluster::ownership::slots::{SLOTS, Slot, slot_of};
+use cluster::ownership::slots::{SLOTS, Slot};
 use cluster::ownership::table::Table;
 use parking_lot::Mutex;
 pub use presence::PresenceWatcher;
-use proto::id::{Spread, UserId};
+use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::Head;
@@ -160,11 +160,7 @@ impl Router {
 
     /// Returns a log's slot.
     pub fn slot(log: &LogId) -> Slot {
-        let (span, block) = match log.workspace.spread() {
-            Spread::Blocks(power) => (1 << power, None),
-            Spread::Block(block) => (1, Some(block.into())),
-        };
-        slot_of(log.workspace.as_str().as_bytes(), log.channel.text().as_bytes(), span, block)
+        actors_store::row_keys::home_slot(log)
     }
 
     /// Returns whether this node owns the slot, according to its routing table.
