@@ -1,7 +1,7 @@
 import type { Page } from "@playwright/test";
 import type { Person, Server } from "../testing/server";
 import { inspect } from "./accessibility";
-import { act, button, composer, expect, message, richComposer, say, team, test } from "./fixtures";
+import { act, anyComposer, button, composer, expect, message, say, team, test } from "./fixtures";
 
 const PHONE = { viewport: { width: 390, height: 760 }, hasTouch: true, isMobile: true };
 
@@ -16,7 +16,7 @@ const newest = async (server: Server, reader: Person, channel: string) =>
 const text = (text: string, style?: object) => ({ type: "text", text, style });
 const section = (...elements: object[]) => ({ type: "rich_text_section", elements });
 const paste = (page: Page, data: Record<string, string>) =>
-  richComposer(page).evaluate((box, data) => {
+  composer(page).evaluate((box, data) => {
     const clipboardData = new DataTransfer();
     for (const [type, value] of Object.entries(data)) clipboardData.setData(type, value);
     box.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
@@ -26,7 +26,7 @@ test("typing, the toolbar and pasting produce rich text", async ({ server, visit
   const { ada, bob, channel, path } = await team(server);
   const page = await visit(path, { as: ada });
   const sent = () => newest(server, bob, channel);
-  await expect(richComposer(page)).toBeFocused();
+  await expect(composer(page)).toBeFocused();
   await type(page, `*_Hi_* @${bob.name}{Tab}:) \`_a_\`{Shift+Enter}- b{Shift+Enter}{Tab}{Control+Shift+7}{Control+i}c`);
   await type(
     page,
@@ -111,6 +111,7 @@ test("an input method works before, while and after the editor loads, and if it 
   );
   await page.goto(path);
   const release = await held;
+  await expect(anyComposer(page)).toBeFocused();
   const cdp = await page.context().newCDPSession(page);
   const compose = (text: string) =>
     cdp.send("Input.imeSetComposition", { text, selectionStart: text.length, selectionEnd: text.length });
@@ -125,7 +126,7 @@ test("an input method works before, while and after the editor loads, and if it 
   await compose("にほん");
   await commit("日本");
   await type(page, "{Enter}");
-  await expect(richComposer(page)).toBeFocused();
+  await expect(composer(page)).toBeFocused();
   for (const step of ["ㅎ", "하", "한"]) await compose(step);
   await commit("한");
   await type(page, " {Control+b}");
@@ -134,15 +135,16 @@ test("an input method works before, while and after the editor loads, and if it 
   await type(page, "{Enter}");
   await page.route("**/RichInput-*", (route) => route.abort());
   await page.reload();
-  await say(page, "_plain_");
+  await anyComposer(page).fill("_plain_");
+  await type(page, "{Enter}");
   await expect.poll(() => server.texts(ada, channel)).toEqual(["a 日本", "한 *語*", "_plain_"]);
 });
 
 test("drafts, the markup switch and scheduled messages follow the user", async ({ server, visit }) => {
   const { ada, channel, path } = await team(server);
   const [laptop, phone] = await Promise.all([visit(path, { as: ada }), visit(path, { as: ada, ...PHONE })]);
-  await expect(richComposer(phone)).toBeVisible();
-  await richComposer(laptop).fill("*Agenda*");
+  await expect(composer(phone)).toBeVisible();
+  await composer(laptop).fill("*Agenda*");
   await expect(composer(phone).locator("strong")).toHaveText("Agenda");
   await laptop.context().setOffline(true);
   await type(laptop, "{Shift+Enter}Budget");
@@ -155,7 +157,7 @@ test("drafts, the markup switch and scheduled messages follow the user", async (
   await button(phone, "Write in markup").tap();
   await expect(laptop.locator(".composer textarea")).toHaveValue("*Budget*");
   await button(laptop, "Write in markup").click();
-  await expect(richComposer(laptop)).toBeFocused();
+  await expect(composer(laptop)).toBeFocused();
 
   await button(laptop, "Schedule for later").click();
   await laptop.getByRole("menuitem", { name: "Tomorrow" }).click();
@@ -198,7 +200,7 @@ test("built-in commands, groups and people who are not members", async ({ server
   const { id } = (await server.api(ada, "usergroups.create", { name: "Writers", handle: "writers" })).usergroup;
   await server.api(ada, "usergroups.users.update", { usergroup: id, users: `${bob.id},${cy.id}` });
   const page = await visit(path, { as: ada });
-  await richComposer(page).fill("@writ");
+  await composer(page).fill("@writ");
   await page.getByRole("option", { name: "Writers" }).click();
   await type(page, "{Enter}");
   await expect(page.getByText("Cy is not in this conversation")).toBeVisible();

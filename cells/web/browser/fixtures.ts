@@ -62,9 +62,10 @@ export async function team(server: Server) {
   return { ada, bob, name, channel, path: `/client/${channel}` };
 }
 
-export const composer = (page: Page) => page.getByRole("textbox", { name: /^Message / });
-/** The message box once the editor has loaded. */
-export const richComposer = (page: Page) => composer(page).and(page.locator("[contenteditable]"));
+/** The message box, which is a text area until the editor replaces it. */
+export const anyComposer = (page: Page) => page.getByRole("textbox", { name: /^Message / });
+/** The message box once the editor has loaded. Input before that would race with the replacement. */
+export const composer = (page: Page) => anyComposer(page).and(page.locator("[contenteditable]"));
 export const button = (scope: Pick<Page, "getByRole">, name: string | RegExp) =>
   scope.getByRole("button", { name, exact: true });
 export const list = (page: Page) => page.getByRole("region", { name: "Messages", exact: true });

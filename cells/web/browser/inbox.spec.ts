@@ -15,7 +15,7 @@ async function review(page: Page, name: string) {
   await inspect(page, name);
   await page.setViewportSize({ width: 390, height: 800 });
   if (process.env.WAGGLE_SCREENSHOTS) await inspect(page, `${name}-phone`);
-  expect(await page.locator(".page").evaluate((one) => one.scrollWidth - one.clientWidth)).toBe(0);
+  await expect.poll(() => page.locator(".page").evaluate((one) => one.scrollWidth - one.clientWidth)).toBe(0);
   await page.setViewportSize({ width: 1280, height: 800 });
 }
 

@@ -38,7 +38,7 @@ test("code, lists, groups and right-to-left text, on a phone", async ({ server, 
   expect(await list(page).locator("pre").textContent()).toBe(code);
   const ts = await server.post(bob, channel, "Hello");
   await server.api(bob, "chat.update", { channel, ts, text: "Hello\nשלום לכולם\nمرحبا بالجميع" });
-  expect(await sides(page.getByText("שלום").first())).toEqual(["left", "right", "right"]);
+  await expect.poll(() => sides(page.getByText("שלום").first())).toEqual(["left", "right", "right"]);
   await server.post(bob, channel, "> ציטוט\n- אחת\n- שתיים");
   await server.api(bob, "chat.meMessage", { channel, text: "waves" });
   await expect(list(page).getByText("waves")).toHaveCSS("font-style", "italic");

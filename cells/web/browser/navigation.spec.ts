@@ -197,7 +197,7 @@ test("the file browser filters, pages and previews", async ({ visit, server }) =
   await page.keyboard.press("End");
   await expect(page.getByText("Chapter 200")).toBeAttached();
   await expect(page.getByText("Page 200 of 200")).toBeVisible();
-  expect(await canvases.count()).toBeLessThanOrEqual(4);
+  await expect.poll(() => canvases.count()).toBeLessThanOrEqual(4);
   await page.keyboard.press("Escape");
   await expect.poll(() => page.workers().length).toBe(0);
   await inspect(page, "files-narrow");

@@ -125,6 +125,7 @@ test("unread counts, notifications and read state are shared by devices", async 
     Object.assign(window, { Notification: Recorded, shown });
   });
   await laptop.reload();
+  await expect(button(laptop, /^Account/).getByRole("img", { name: "online" })).toBeVisible();
   await button(laptop, "Turn on notifications").click();
   await server.post(bob, channel, "For everyone");
   await server.post(bob, channel, `For <@${ada.id}>`);
@@ -132,7 +133,7 @@ test("unread counts, notifications and read state are shared by devices", async 
   await expect(sidebarLink(laptop, `${name} 2 unread 1 mention`)).toBeVisible();
   await expect(sidebarLink(laptop, "away Bob 1 unread")).toBeVisible();
   await expect(laptop).toHaveTitle(/^\(2\)/);
-  expect(await laptop.evaluate("shown")).toEqual([`Bob in #${name}: For @Ada`, "Bob: In private"]);
+  await expect.poll(() => laptop.evaluate("shown")).toEqual([`Bob in #${name}: For @Ada`, "Bob: In private"]);
 
   await phone.reload();
   await sidebarLink(phone, `${name} 2 unread 1 mention`).click();
