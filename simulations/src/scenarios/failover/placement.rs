@@ -1,5 +1,5 @@
 //! Channels move while clients write and subscribe: by an operator's overrides, through the crash and the drain of
-//! their target, and by the hot-spot detector. Odd seeds have one cell, and even seeds three.
+//! their target, and by the hot-spot detector. Four consecutive seeds run both in one cell and in three.
 //!
 //! No post is lost, doubled or refused, every subscriber receives every event, and no block leaves its cell.
 
@@ -31,14 +31,14 @@ const PROPERTY: &str = "placement";
 const MOVED_WITHIN: Duration = Duration::from_secs(4);
 /// Time within which a restarted node has its slots back.
 const RETURNED_WITHIN: Duration = Duration::from_secs(20);
-/// Time within which the detector acts on a hot node.
-const DETECTED_WITHIN: Duration = Duration::from_secs(50);
+/// The duration of the hot channels' load, in which the detector could act twice.
+const HOT_FOR: Duration = Duration::from_secs(80);
 /// The posts per second in each hot channel. One such channel alone makes its node hot.
 const HOT_POSTS: u64 = 120;
 
 /// Runs the scenario.
 pub(crate) async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let shape = if world.seed() % 2 == 1 { (6, 1) } else { (9, 3) };
+    let shape = [(9, 3), (6, 1), (3, 1), (9, 3)][(world.seed() % 4) as usize];
     let fixture =
         Arc::new(FailoverCluster::in_cells(&world, shape, Config::default(), AppendFaults::new(&world)));
     let (clients, history) =
@@ -163,7 +163,7 @@ async fn move_automatically(cluster: &Cluster, first: &Owners) -> Result<(), Vio
     let (world, mut posts) = (&cluster.world, 0);
     let tails =
         [cluster.fixture.read_log(&logs[0]).await.len(), cluster.fixture.read_log(&logs[1]).await.len()];
-    for second in 0..2 * DETECTED_WITHIN.as_secs() {
+    for second in 0..HOT_FOR.as_secs() {
         let mut sends = Vec::new();
         for number in 0..2 * HOT_POSTS {
             let (log, text) = (&logs[number as usize % 2], format!("hot-{second}-{number}"));

@@ -39,7 +39,7 @@ async fn check_refusals(cells: &CellsFixture) -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn moving_a_channel_and_spreading_a_workspace_is_invisible_to_clients() -> Result<()> {
-    let mut cells = Box::pin(CellsFixture::start(1, 5)).await?;
+    let mut cells = Box::pin(CellsFixture::start(1, 3)).await?;
     let traffic = Box::pin(Traffic::start(&cells.fixture, false)).await?;
     Box::pin(check_refusals(&cells)).await?;
     let moving = async { cells.json(&["move", "calls"]).await.map(drop) };
