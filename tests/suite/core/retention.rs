@@ -5,10 +5,12 @@ use actors_channel::config::Config;
 use actors_model::command::{Command, Operation};
 use actors_retention::Retention;
 use actors_store::MessageRange;
+use actors_store::memory::MemoryStore;
 use proto::id::WorkspaceId;
 use proto::v1::{self, Content, event::Body};
 use serde_json::json;
-use simulations::world::hooked_store::ReadCounter;
+use simulations::world::hooked_store::{HookedStore, ReadCounter};
+use std::sync::Arc;
 
 async fn set(rig: &Rig, workspace: &str, period: &str) -> String {
     let args = json!({ "workspace": workspace, "period": period });
@@ -89,9 +91,13 @@ fn a_conversation_is_left_alone_while_its_import_advances() {
 
 #[test]
 fn a_pass_reads_nothing_for_workspaces_with_nothing_due() {
-    let reads = ReadCounter::default();
-    Rig::run_with_hook(Rig::config(), &reads, async |rig| {
-        let mut retention = Retention::new(rig.context.clone());
+    let (reads, store) = (ReadCounter::default(), MemoryStore::new());
+    let open = |_: &cluster::host::Host| store.clone();
+    Rig::run_on(Rig::config(), open, async |rig| {
+        // The node's other jobs are not counted.
+        let mut context = rig.context.clone();
+        context.store = Arc::new(HookedStore::new(store.clone(), reads.clone()));
+        let mut retention = Retention::new(context);
         for numbers in [0..3, 3..30] {
             for number in numbers {
                 let workspace = WorkspaceId::parse(&format!("T1{number:09}")).unwrap();
