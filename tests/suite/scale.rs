@@ -1,6 +1,7 @@
 //! The same work costs the same store calls and rows in an installation of ten times the size.
 
 mod commands;
+mod consumers;
 mod installation;
 
 use actors_access::session_key::SessionKey;

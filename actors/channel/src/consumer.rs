@@ -13,6 +13,7 @@ pub(crate) mod fresh;
 mod slot_cursor;
 pub mod stored;
 mod sweep;
+mod unused_slots;
 
 use crate::router::Router;
 use cluster::jobs::{Job, JobError, Next, Work};

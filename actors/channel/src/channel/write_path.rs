@@ -288,7 +288,7 @@ impl ChannelState {
         }
         self.args.pilot.host.entropy().fill(&mut batch);
         let Some(append) = hot.log.take_batch(BatchId(batch)) else { return };
-        self.args.router.changes().before_append(&self.args.id, &append.events);
+        self.args.router.changes().before_append(&append);
         self.spawn_append(append);
     }
 

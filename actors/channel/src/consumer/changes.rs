@@ -4,8 +4,9 @@
 
 use super::broker::Broker;
 use super::fresh::is_post;
+use super::unused_slots::BACKDATED_US;
 use super::{Backlog, Scope};
-use actors_store::{LogId, audit_log};
+use actors_store::{Append, LogId, audit_log};
 use bytes::Bytes;
 use cluster::host::Host;
 use cluster::node::NodeId;
@@ -49,12 +50,19 @@ pub(super) fn is_consumed(log: &LogId) -> bool {
 pub struct ChangeFeed {
     host: Host,
     subscribers: Arc<RwLock<Vec<Subscriber>>>,
+    /// The slots in which this node has sent events with old timestamps to the store.
+    backdated: Arc<RwLock<BTreeSet<Slot>>>,
     broker: watch::Sender<Option<Arc<dyn Broker>>>,
 }
 
 impl ChangeFeed {
     pub(crate) fn new(host: Host) -> Self {
-        Self { host, subscribers: Arc::default(), broker: watch::Sender::new(None) }
+        Self {
+            host,
+            subscribers: Arc::default(),
+            backdated: Arc::default(),
+            broker: watch::Sender::new(None),
+        }
     }
 
     pub(super) fn subscribe(&self, scope: Scope) -> Arc<Backlog> {
@@ -91,8 +99,15 @@ impl ChangeFeed {
         }
     }
 
-    /// Drops a log's posts from memory before an append that may erase their text is sent.
-    pub(crate) fn before_append(&self, log: &LogId, events: &[Event]) {
+    pub(super) fn has_backdated(&self, slot: Slot) -> bool {
+        self.backdated.read().contains(&slot)
+    }
+
+    /// Sees an append before it is sent. If it may erase the text of the log's posts, drops them from memory.
+    pub(crate) fn before_append(&self, Append { log, slot, events, .. }: &Append) {
+        if events.first().is_some_and(|first| self.host.now_us().saturating_sub(first.us) > BACKDATED_US) {
+            self.backdated.write().insert(*slot);
+        }
         if is_consumed(log) && !events.iter().all(is_post) {
             self.for_each(None, |backlog| backlog.drop_posts(log));
         }

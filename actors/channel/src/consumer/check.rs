@@ -3,6 +3,7 @@
 
 use super::changes::is_consumed;
 use super::slot_cursor::SlotCursor;
+use super::unused_slots::UnusedSlots;
 use super::{BACKOFF_MAX, Consumer, ConsumerError, sweep};
 use actors_store::indexes::ChangeKey;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
@@ -26,8 +27,14 @@ const RECORDED_ITEMS_MIN: usize = 32;
 pub(super) fn start(consumer: &Consumer) {
     let host = consumer.0.router.host();
     let checkpoint_at = host.monotonic() + CHECKPOINT_INTERVAL;
-    let checks =
-        Checks { consumer: consumer.clone(), checkpoint_at, checkpoints: 0, current: None, sweep: None };
+    let checks = Checks {
+        consumer: consumer.clone(),
+        checkpoint_at,
+        checkpoints: 0,
+        current: None,
+        sweep: None,
+        unused: UnusedSlots::default(),
+    };
     consumer.job("sweep").backoff(PAUSE_MIN, BACKOFF_MAX).spawn(host, checks);
 }
 
@@ -39,6 +46,7 @@ struct Checks {
     current: Option<Check>,
     /// The check that is sweeping. Other checks run between its pages, and leave out the slots without a cursor.
     sweep: Option<Check>,
+    unused: UnusedSlots,
 }
 
 impl Work for Checks {
@@ -78,6 +86,9 @@ impl Checks {
     /// Runs the current check, and one page of the sweep.
     async fn advance(&mut self, consumer: &Consumer) -> Result<(), ConsumerError> {
         if let Some(check) = &mut self.current {
+            if check.unplanned.is_some() {
+                check.plan(consumer, &mut self.unused).await?;
+            }
             check.compare_feed(consumer).await?;
             if let Some(sweep) = &mut self.sweep {
                 sweep.has_postponed |= check.is_requested;
@@ -175,9 +186,6 @@ struct Check {
 
 impl Check {
     async fn compare_feed(&mut self, consumer: &Consumer) -> Result<(), ConsumerError> {
-        if self.unplanned.is_some() {
-            self.plan(consumer).await?;
-        }
         self.compare_listed(consumer).await?;
         while !self.from.is_empty() {
             self.read_feed(consumer).await?;
@@ -199,18 +207,21 @@ impl Check {
     }
 
     /// Chooses the slots: the requested ones, and all that have no usable cursor.
-    async fn plan(&mut self, consumer: &Consumer) -> Result<(), ConsumerError> {
+    async fn plan(&mut self, consumer: &Consumer, unused: &mut UnusedSlots) -> Result<(), ConsumerError> {
         let shared = &*consumer.0;
         let followed: BTreeSet<Slot> = Slot::all().filter(|slot| consumer.follows(*slot)).collect();
         if followed.is_empty() {
             self.unplanned = None;
             return Ok(());
         }
+        let candidates = UnusedSlots::candidates(&shared.router);
         if let Some(newest) = shared.store.newest_changes(&followed).await? {
+            unused.record(candidates, |slot| followed.contains(slot) && !newest.contains_key(slot));
             let cursors = shared.sink.slot_cursors(newest.keys().copied().collect()).await?;
             let (mut slots, mut marks) = (BTreeMap::new(), Vec::new());
             for ((slot, minute), mut stored) in newest.into_iter().zip(cursors) {
-                let again = SlotCursor::resume(stored, minute);
+                let resumed = SlotCursor::resume(stored, minute);
+                let again = resumed.or_else(|| unused.start(&shared.router, slot, minute));
                 if again.is_none() && !self.may_sweep {
                     continue;
                 }
@@ -218,9 +229,9 @@ impl Check {
                     stored = SlotCursor::sweep_mark(shared.router.host().entropy().next_u64());
                     marks.push((slot, 0, stored));
                 }
-                if again.is_none() || self.unplanned.as_ref().is_some_and(|wanted| wanted.contains(&slot)) {
+                if resumed.is_none() || self.unplanned.as_ref().is_some_and(|wanted| wanted.contains(&slot)) {
                     let next = SlotCursor::at(minute);
-                    slots.insert(slot, Progress { stored, again, next, is_changed: again.is_none() });
+                    slots.insert(slot, Progress { stored, again, next, is_changed: resumed.is_none() });
                 }
             }
             if !marks.is_empty() {
