@@ -167,6 +167,13 @@ impl Router {
     pub fn is_local(&self, slot: Slot) -> bool {
         matches!(self.0.appender.routes.route(slot), Route::Local { .. })
     }
+    /// Returns whether a node of this node's cell owns the slot.
+    pub(crate) fn is_in_own_cell(&self, slot: Slot) -> bool {
+        self.table()
+            .now()
+            .owner(slot)
+            .is_some_and(|owner| owner.node.cell == self.0.appender.routes.me().cell)
+    }
     /// Returns whether a local channel's refusal is final. Unavailability is not final if the slot has moved meanwhile.
     pub fn is_final(&self, slot: Slot, refusal: &Refusal) -> bool {
         self.is_local(slot) || !matches!(refusal, Refusal::Unavailable(_) | Refusal::OutOfReach(_))

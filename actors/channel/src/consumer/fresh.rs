@@ -1,5 +1,5 @@
-//! Reads new posts from memory: this node's, or that of the log's owner. Every other event comes from the store, which
-//! has applied the deletions and edits.
+//! Reads new posts from memory: this node's, or that of the log's owner in the same cell. Every other event comes from
+//! the store, which has applied the deletions and edits.
 
 use super::{Batch, Consumer, Scope};
 use crate::router::Router;
@@ -32,7 +32,10 @@ pub(super) async fn read(
             posts.iter().filter(|post| post.seq > after).map(|post| (**post).clone()).collect(),
             posts.last()?.seq,
         )
-    } else if consumer.0.scope == Scope::All && asks_owners.load(Ordering::Relaxed) {
+    } else if consumer.0.scope == Scope::All
+        && router.is_in_own_cell(Router::slot(log))
+        && asks_owners.load(Ordering::Relaxed)
+    {
         let read = Box::pin(router.read(log, after, READ_ROWS_MAX));
         let Ok(Ok(replay)) = router.host().timeout(OWNER_TIMEOUT, read).await else {
             asks_owners.store(false, Ordering::Relaxed);
