@@ -36,6 +36,8 @@ const FIRST_ROUNDS: usize = 3;
 /// With the logs of its user and its workspace, a session has 20 subscriptions.
 const CHANNELS: usize = 18;
 const POSTS: usize = 200;
+const KEPT_POSTS: usize = 16;
+const CONSUMED: &str = "waggle_consumer_events_total";
 const LISTENERS: usize = 50;
 const IDLE_SAMPLES: usize = 3;
 const IDLE_TIME: Duration = Duration::from_secs(2);
@@ -55,24 +57,29 @@ fn median(mut samples: Vec<f64>) -> f64 {
     samples[samples.len() / 2]
 }
 
-struct PostCost {
-    allocations: f64,
-    bytes_kept: f64,
-}
-
 /// Posts one message at a time, each after all listeners have the previous one.
-fn post_cost(sender: &mut Client, listeners: &mut [Client], channel: &str) -> Result<PostCost> {
-    let (mut allocations, mut bytes_kept) = (Vec::new(), Vec::new());
+fn post_allocations(sender: &mut Client, listeners: &mut [Client], channel: &str) -> Result<f64> {
+    let mut allocations = Vec::new();
     for _ in 0..POSTS {
         let frame = client::post(channel);
-        let before = HeapStats::get();
+        let before = HeapStats::get().total_blocks;
         sender.request(&frame)?;
         listeners.iter_mut().try_for_each(Client::receive_post)?;
-        let after = HeapStats::get();
-        allocations.push((after.total_blocks - before.total_blocks) as f64);
-        bytes_kept.push(after.curr_bytes as f64 - before.curr_bytes as f64);
+        allocations.push((HeapStats::get().total_blocks - before) as f64);
     }
-    Ok(PostCost { allocations: median(allocations), bytes_kept: median(bytes_kept) })
+    Ok(median(allocations))
+}
+
+/// Returns the memory that a post still takes once the consumer, which holds it for a round, has processed it.
+/// `consumed` counts the events up to the previous post.
+fn bytes_kept(node: &CountedNode, sender: &mut Client, channel: &str, consumed: f64) -> Result<f64> {
+    let mut heaps = Vec::with_capacity(KEPT_POSTS);
+    for posts in 1..=KEPT_POSTS {
+        sender.request(&client::post(channel))?;
+        node.until_metric(CONSUMED, "notifications", consumed + posts as f64)?;
+        heaps.push(HeapStats::get().curr_bytes as f64);
+    }
+    Ok(median(heaps.windows(2).map(|pair| pair[1] - pair[0]).collect()))
 }
 
 #[test]
@@ -80,6 +87,7 @@ fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Resul
     let node = CountedNode::start()?;
     let (tokens, channels) = node.populate(FIRST_SESSIONS + SESSIONS, CHANNELS)?;
     let node = node.restart()?;
+    node.until_metric("waggle_job_runs_total", "notifications sweep", 1.0)?;
     let profiler = dhat::Profiler::builder().testing().trim_backtraces(Some(0)).build();
     let mut sender = Client::connect(node.port(), &tokens[0], true)?;
     let connect = |tokens: &[String]| -> Result<Vec<Client>> {
@@ -96,17 +104,19 @@ fn posts_deliveries_idle_sessions_and_replies_stay_within_their_costs() -> Resul
     }
     let wake_ups = median((0..IDLE_SAMPLES).map(|_| node.polls_per_s(IDLE_TIME)).collect());
 
+    let consumed = node.metric(CONSUMED, "notifications");
     drop(idle);
     clients.truncate(1 + LISTENERS);
-    let to_many = post_cost(&mut sender, &mut clients, &channels[0])?;
+    let to_many = post_allocations(&mut sender, &mut clients, &channels[0])?;
     clients.truncate(1);
-    let to_one = post_cost(&mut sender, &mut clients, &channels[0])?;
-    let per_delivery = (to_many.allocations - to_one.allocations) / LISTENERS as f64;
+    let to_one = post_allocations(&mut sender, &mut clients, &channels[0])?;
+    let per_delivery = (to_many - to_one) / LISTENERS as f64;
+    let kept = bytes_kept(&node, &mut sender, &channels[0], consumed + 2.0 * POSTS as f64)?;
 
     let failures = [
-        check("allocations per post", to_one.allocations, ALLOCATIONS_PER_POST_MAX),
+        check("allocations per post", to_one, ALLOCATIONS_PER_POST_MAX),
         check("allocations per delivery", per_delivery, ALLOCATIONS_PER_DELIVERY_MAX),
-        check("bytes kept per post", to_one.bytes_kept, BYTES_KEPT_PER_POST_MAX),
+        check("bytes kept per post", kept, BYTES_KEPT_PER_POST_MAX),
         check("bytes per idle session", median(session_bytes), BYTES_PER_IDLE_SESSION_MAX),
         check("wake-ups per second with idle sessions", wake_ups, IDLE_WAKE_UPS_PER_S_MAX),
     ];

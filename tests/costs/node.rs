@@ -29,6 +29,7 @@ const SETTINGS: [&str; 9] = [
     "actors.channel_idle_ms=3600000",
 ];
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The number of operators that create the workspace at a time.
 const OPERATORS: usize = 8;
 
@@ -158,6 +159,24 @@ impl CountedNode {
     /// Frees the samples that wait for the periodic aggregation.
     pub fn aggregate_metrics(&self) {
         self.setup.1.render();
+    }
+
+    /// Returns the sum of a metric's series that have this label value.
+    pub fn metric(&self, name: &str, label: &str) -> f64 {
+        let page = self.setup.1.render();
+        let series = page.lines().filter(|line| line.starts_with(name) && line.contains(label));
+        series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+    }
+
+    /// Waits until that sum has reached a value.
+    pub fn until_metric(&self, name: &str, label: &str, value: f64) -> Result<()> {
+        let host = self.machine.host();
+        let deadline = host.monotonic() + STOP_TIMEOUT;
+        while self.metric(name, label) < value {
+            ensure!(host.monotonic() < deadline, "{name} of {label} has not reached {value}");
+            self.machine.block_on(async { host.sleep(POLL_INTERVAL).await });
+        }
+        Ok(())
     }
 
     /// Returns how often tasks are woken while nothing happens.
