@@ -112,7 +112,7 @@ pub(super) struct Supervisor(pub(super) Operator);
 
 impl Supervisor {
     async fn start_operator(&self, myself: &ActorRef<Attach>) -> Result<(), ActorProcessingErr> {
-        Actor::spawn_linked(None, self.0.clone(), (), myself.get_cell()).await?;
+        Box::pin(Actor::spawn_linked(None, self.0.clone(), (), myself.get_cell())).await?;
         Ok(())
     }
 
