@@ -29,6 +29,7 @@ def planned(connections: int, rate: int) -> dict[str, Any]:
         "store-cache-mib": STORE_CACHE_MIB,
     }
     command = [machine.WAGGLE, "cluster", "plan", "--json", *(f"--{name}={value}" for name, value in flags.items())]
+    command.append("--no-tls")
     return json.loads(subprocess.run(command, check=True, capture_output=True, timeout=machine.STEP_S).stdout)
 
 
@@ -83,19 +84,6 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float, size
     }
 
 
-def implied_costs(plan: dict[str, Any], run: dict[str, float]) -> dict[str, float]:
-    """Returns the costs of a post and of a channel that would explain the run, given its cost of a process."""
-    cost = {entry["name"]: entry["value"] for entry in plan["unit_costs"]}
-    cores = plan["used_cores"] + plan["nodes"] * (run["implied_process_cores"] - cost["process"])
-    mib = plan["used_memory_mib"] + plan["nodes"] * (run["implied_process_mib"] - cost["process's memory"])
-    per_post_us = 1e6 * (run["measured_cores"] - cores) / plan["request"]["messages_per_second"]
-    per_channel_mib = (run["measured_mib"] - mib) / ACTIVE_CHANNELS
-    return {
-        "implied_post_us": round(cost["post in a cluster"] + per_post_us),
-        "implied_channel_mib": round(cost["active channel's memory"] + per_channel_mib, 1),
-    }
-
-
 def check_plan(repeats: int, scale: float) -> Samples:
     """Predicted and measured cores and memory. Each ratio should be between 0.7 and 1.3."""
     samples, rate = Samples("plan"), max(1, int(MESSAGES_PER_S * scale))
@@ -113,7 +101,6 @@ def check_plan(repeats: int, scale: float) -> Samples:
             cores_ratio=round(plan["used_cores"] / run["measured_cores"], 2),
             memory_ratio=round(plan["used_memory_mib"] / run["measured_mib"], 2),
             **run,
-            **implied_costs(plan, run),
         )
     return samples
 

@@ -35,6 +35,7 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
     for flags in [
         "--connections 1 --messages-per-second 0 --members 1 --store embedded",
         "--connections 200000 --messages-per-second 5000 --members 500 --cells 4 --active-channels 9000 --json",
+        "--connections 20000000 --messages-per-second 2000 --members 1 --store embedded --history-years 9 --no-tls",
         "--connections 10 --messages-per-second 1 --members 11",
         "--connections 10 --messages-per-second 1 --members 1 --cells 2",
         "--connections 10 --messages-per-second 75000 --members 1 --store embedded",
@@ -68,11 +69,13 @@ async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
             "--connections {connections} --messages-per-second {rate} --members 20 --cells {cells} --json"
         );
         let plan: Value = serde_json::from_str(&plan(&flags).await?.1)?;
-        for role in ["gateways", "channel_nodes", "store_nodes"] {
+        assert_eq!(plan["warnings"], serde_json::json!([]), "{flags}");
+        for role in ["gateways", "channel_nodes", "store_nodes", "search_nodes"] {
             let number = |key: &str| plan[role][key].as_f64().with_context(|| format!("no {key} in {plan}"));
             let (per_cell, cores_each) = (number("nodes")? / f64::from(cells), number("cores_each")?);
             let survivors = per_cell * f64::from(cells - 1);
             ensure!(per_cell.fract() == 0.0 && cores_each <= 8.0, "{role} of {plan}");
+            ensure!(number("disk_gib_each")? <= 8192.0, "{role} of {plan}");
             // The used cores include the idle time of the lost cell's processes, which is at most 1 % of their cores.
             ensure!(number("used_cores")? <= survivors * cores_each * 0.51, "{role} of {plan}");
             ensure!(role != "gateways" || survivors * 80_000.0 >= f64::from(connections), "{plan}");

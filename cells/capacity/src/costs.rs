@@ -1,5 +1,4 @@
-//! The measured unit costs from which every plan is calculated. Each source is a benchmark in
-//! `docs/reference/performance.md`.
+//! Describes the unit costs from which every plan is calculated. Their values are in the module `measured`.
 
 use serde::Serialize;
 
@@ -15,45 +14,48 @@ pub struct UnitCost {
     pub unit: &'static str,
     /// The name of the benchmark that measured it.
     pub benchmark: &'static str,
-    /// The benchmark, and the calculation if the figure is derived.
+    /// The benchmark, and what the figure includes.
     #[serde(skip)]
     pub origin: &'static str,
-    /// Like `origin`, with the benchmark's name in the released JSON.
+    /// The same as `origin`, under its name in the JSON.
     pub source: &'static str,
 }
 
-/// Defines a constant for each cost, and the list of all. A benchmark's name in the released JSON is in brackets.
 macro_rules! unit_costs {
-    ($(
-        $constant:ident = $value:literal $unit:literal, $name:literal,
-        $benchmark:literal [$released:literal] $(, $calculation:literal)?;
-    )*) => {
-        $(pub(super) const $constant: f64 = $value;)*
+    ($($constant:ident $unit:literal, $name:literal, $method:literal;)*) => {
         /// All unit costs.
         pub(super) const ALL: &[UnitCost] = &[$(UnitCost {
             name: $name,
-            value: $value,
+            value: crate::measured::$constant,
             unit: $unit,
-            benchmark: $benchmark,
-            origin: concat!($benchmark $(, ": ", $calculation)?),
-            source: concat!($released $(, ": ", $calculation)?),
+            benchmark: "costs",
+            origin: concat!("costs: ", $method),
+            source: concat!("costs: ", $method),
         }),*];
     };
 }
 
 unit_costs! {
-    DELIVERY_US = 6.45 "µs", "delivery", "large-channel" ["P2"];
-    POST_US = 490.0 "µs", "post in a cluster", "cross-node" ["P5"],
-        "88.5 % at 1,241/s, less idling, 20 deliveries, 1 append";
-    CONNECT_US = 456.0 "µs", "connect", "connections" ["P1"];
-    CONNECTION_US_PER_S = 0.5 "µs/s", "idle connection", "idle-connections" ["P22"], "0.15 % less 0.10 %, for 1,000";
-    PROCESS_CORES = 0.115 "cores", "process", "plan" ["plan"], "the fixed share at 500/s and 1,000/s; 0.025 when idle";
-    EMBEDDED_APPEND_US = 34.0 "µs", "embedded append", "group-commit" ["P11"];
-    EMBEDDED_APPENDS_PER_S = 29466.0 "/s", "embedded store's limit", "group-commit" ["P11"];
-    CASSANDRA_APPEND_US = 2281.0 "µs", "Cassandra append", "cassandra" ["cassandra"],
-        "2 cores at 877/s, on one replica";
-    CONNECTION_KIB = 2.66 "KiB", "connection's memory", "connections" ["P1"];
-    CHANNEL_MIB = 4.0 "MiB", "active channel's memory", "archive" ["archive"], "with a full cache of 1,000 messages";
-    PROCESS_MIB = 80.0 "MiB", "process's memory", "plan" ["plan"], "under load; 51 MiB when idle";
-    STORE_CACHE_FACTOR = 1.5 "times", "store cache's memory", "archive" ["archive"], "over storage.cache_bytes";
+    DELIVERY_US "µs", "delivery", "one message per socket write";
+    TLS_DELIVERY_US "µs", "delivery with TLS", "one message per socket write";
+    POST_US "µs", "post in a cluster", "the rise between two rates, with its append and 2 deliveries";
+    CONNECT_US "µs", "connect", "with 20 subscriptions";
+    TLS_CONNECT_US "µs", "connect with TLS", "with a full handshake";
+    CONNECTION_US_PER_S "µs/s", "idle connection", "an idle node, divided by its connections";
+    PROCESS_CORES "cores", "process", "the fixed share at two rates";
+    EMBEDDED_APPEND_US "µs", "embedded append", "a whole post on a saturated node";
+    EMBEDDED_APPENDS_PER_S "/s", "embedded store's limit", "posts on that node";
+    CASSANDRA_APPEND_US "µs", "Cassandra append", "the database's time per post, on one replica";
+    INDEX_US "µs", "embedded indexing", "per message, on each gateway";
+    OPENSEARCH_FEED_US "µs", "sending to OpenSearch", "per message";
+    OPENSEARCH_US "µs", "OpenSearch indexing", "per message and copy";
+    CONNECTION_KIB "KiB", "connection's memory", "with 20 subscriptions";
+    TLS_CONNECTION_KIB "KiB", "connection's memory with TLS", "with 20 subscriptions";
+    CHANNEL_MIB "MiB", "active channel's memory", "with a full cache of 1,000 messages";
+    PROCESS_MIB "MiB", "process's memory", "under load";
+    STORE_CACHE_FACTOR "times", "store cache's memory", "over storage.cache_bytes";
+    EMBEDDED_BYTES "bytes", "message in the embedded store", "12 words";
+    CASSANDRA_BYTES "bytes", "message in Cassandra", "12 words, on one replica";
+    INDEX_BYTES "bytes", "message in the embedded index", "12 words";
+    OPENSEARCH_BYTES "bytes", "message in OpenSearch", "12 words, one copy";
 }

@@ -1,13 +1,14 @@
 //! The capacity planner: calculates the nodes that a load needs, with room to lose one cell. It is pure.
 //!
-//! The measurements are in the module `costs`. The constants here are choices and limits, not measurements.
+//! The measurements are in the module `measured`. The constants here are choices and limits, not measurements.
 
 mod costs;
+mod measured;
+mod request;
 
-use clap::builder::RangedU64ValueParser;
-use clap::value_parser;
 use cluster::ownership::slots::SLOTS;
 pub use costs::UnitCost;
+pub use request::{Request, SearchKind, StoreKind};
 use serde::Serialize;
 
 /// The share of a node's CPU time that may be in use after a cell is lost. The latency target holds at this load.
@@ -19,59 +20,11 @@ const RECONNECT_SECONDS: f64 = 10.0;
 /// The number of cells of which any two are a majority.
 const CELLS_MIN: u64 = 3;
 const CASSANDRA_REPLICAS: f64 = 3.0;
-/// The number of nodes that the full mesh of links is designed for.
-const MESH_NODES_MAX: u64 = 48;
-
-/// The upper limit of each count, far beyond any real load. It keeps all sums within 64 bits.
-const COUNT_MAX: u64 = 1_000_000_000;
-
-fn from(least: u64) -> RangedU64ValueParser {
-    value_parser!(u64).range(least..=COUNT_MAX)
-}
-
-/// The store that a plan uses.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
-#[serde(rename_all = "lowercase")]
-#[non_exhaustive]
-pub enum StoreKind {
-    /// Cassandra with three replicas.
-    Cassandra,
-    /// One process with the embedded store.
-    Embedded,
-}
-
-/// The load to plan for, and the limits on the deployment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::Args)]
-#[non_exhaustive]
-pub struct Request {
-    /// Number of open client connections.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = from(1))]
-    pub connections: u64,
-    /// Number of messages that are posted per second.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = from(0))]
-    pub messages_per_second: u64,
-    /// Average number of connections that receive each message.
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = from(1))]
-    pub members: u64,
-    /// Number of busy channels, each with a full cache [default: memory for the last minute's messages].
-    #[arg(long, value_name = "N", value_parser = from(1))]
-    pub active_channels: Option<u64>,
-    /// Number of cells.
-    #[arg(long, value_name = "N", default_value_t = 3, value_parser = value_parser!(u64).range(1..=256))]
-    pub cells: u64,
-    /// Cores of the largest machine.
-    #[arg(long, value_name = "N", default_value_t = 8, value_parser = from(1))]
-    pub node_cores: u64,
-    /// Memory of the largest machine.
-    #[arg(long, value_name = "GIB", default_value_t = 32, value_parser = from(1))]
-    pub node_memory_gib: u64,
-    /// The store. Only Cassandra survives the loss of any cell.
-    #[arg(long, value_enum, default_value_t = StoreKind::Cassandra)]
-    pub store: StoreKind,
-    /// The embedded store's storage.cache_bytes.
-    #[arg(long, value_name = "MIB", default_value_t = 256, value_parser = from(0))]
-    pub store_cache_mib: u64,
-}
+const OPENSEARCH_COPIES: f64 = 2.0;
+/// The share of a disk that may be in use. Compaction and merges need the rest.
+const DISK_SHARE_MAX: f64 = 0.7;
+/// The size of the largest simulated cluster.
+const MESH_NODES_MAX: u64 = 300;
 
 /// The reason why no deployment can serve a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -113,8 +66,10 @@ pub struct Tier {
     pub nodes: u64,
     /// The cores of each node.
     pub cores_each: u64,
-    /// Absent for Cassandra, whose memory was not measured.
+    /// Absent for Cassandra and OpenSearch, whose memory was not measured.
     pub memory_gib_each: Option<u64>,
+    /// The disk space of each node, for history and its index.
+    pub disk_gib_each: u64,
     /// The CPU time and memory that all these nodes use together while every cell is up.
     pub used_cores: f64,
     /// The memory in use, in MiB.
@@ -135,18 +90,24 @@ pub struct Plan {
     pub channel_nodes: Tier,
     /// The nodes of the store.
     pub store_nodes: Tier,
-    /// The sums over all three tiers.
+    /// The nodes of OpenSearch, if the plan uses it.
+    pub search_nodes: Option<Tier>,
+    /// The sums over all tiers.
     pub nodes: u64,
     /// The cores of all nodes.
     pub cores: u64,
     /// The memory of all nodes.
     pub memory_gib: u64,
+    /// The disk space of all nodes.
+    pub disk_gib: u64,
     /// The CPU time in use.
     pub used_cores: f64,
     /// The memory in use, in MiB.
     pub used_memory_mib: u64,
-    /// What the plan does not cover, one sentence each.
+    /// What the plan does not cover, followed by the warnings.
     pub notes: Vec<String>,
+    /// The limits that the deployment exceeds. Waggle supports a plan that has none.
+    pub warnings: Vec<String>,
     /// The measurements behind the plan.
     pub unit_costs: &'static [UnitCost],
 }
@@ -158,6 +119,11 @@ struct Demand {
     /// The additional CPU time while the clients of a lost cell reconnect.
     reconnect_cores: f64,
     memory_mib: f64,
+    /// The disk space of all copies. A lost cell's copies do not move to the others.
+    disk_gib: f64,
+    /// The work that every node repeats, so that more nodes do not divide it.
+    cores_each: f64,
+    disk_gib_each: f64,
     /// The number of nodes that other limits than CPU time and memory require.
     nodes_min: f64,
 }
@@ -178,27 +144,38 @@ fn cores(per_second: f64, microseconds_each: f64) -> f64 {
 impl Demand {
     /// Returns the fewest nodes, equally many in each cell, that meet the demand without one cell.
     fn spread(&self, request: &Request) -> Tier {
-        let usable_cores = request.node_cores as f64 * CPU_SHARE_MAX - costs::PROCESS_CORES;
-        let usable_mib = request.node_memory_gib as f64 * 1024.0 * SPACE_SHARE_MAX - costs::PROCESS_MIB;
+        let usable_cores = request.node_cores as f64 * CPU_SHARE_MAX - measured::PROCESS_CORES;
+        // If the repeated work alone is too much, the plan names larger machines and has a warning.
+        let usable_cores =
+            Some(usable_cores - self.cores_each).filter(|left| *left > 0.0).unwrap_or(usable_cores);
+        let usable_mib = request.node_memory_gib as f64 * 1024.0 * SPACE_SHARE_MAX - measured::PROCESS_MIB;
         let limits = [
             (self.cores + self.reconnect_cores) / usable_cores,
             self.memory_mib / usable_mib,
             self.nodes_min,
         ];
         let per_cell = whole(limits.into_iter().fold(1.0, f64::max)).div_ceil(request.cells - 1);
+        let disks = whole(self.disk_gib / DISK_SHARE_MAX / request.node_disk_gib as f64);
+        let per_cell = per_cell.max(disks.div_ceil(request.cells));
         self.on(per_cell * request.cells, per_cell * (request.cells - 1))
+    }
+
+    fn spread_without_memory(&self, request: &Request) -> Tier {
+        Tier { memory_gib_each: None, used_memory_mib: None, ..self.spread(request) }
     }
 
     /// Returns a tier of `nodes` that are large enough for `survivors` of them to meet the demand.
     fn on(&self, nodes: u64, survivors: u64) -> Tier {
-        let cores_each = (self.cores + self.reconnect_cores) / survivors as f64 + costs::PROCESS_CORES;
-        let mib_each = self.memory_mib / survivors as f64 + costs::PROCESS_MIB;
+        let fixed_cores = self.cores_each + measured::PROCESS_CORES;
+        let cores_each = (self.cores + self.reconnect_cores) / survivors as f64 + fixed_cores;
+        let mib_each = self.memory_mib / survivors as f64 + measured::PROCESS_MIB;
         Tier {
             nodes,
             cores_each: whole(cores_each / CPU_SHARE_MAX),
             memory_gib_each: Some(whole(mib_each / SPACE_SHARE_MAX / 1024.0)),
-            used_cores: hundredths(self.cores + nodes as f64 * costs::PROCESS_CORES),
-            used_memory_mib: Some(whole(self.memory_mib + nodes as f64 * costs::PROCESS_MIB)),
+            disk_gib_each: whole((self.disk_gib / nodes as f64 + self.disk_gib_each) / DISK_SHARE_MAX),
+            used_cores: hundredths(self.cores + nodes as f64 * fixed_cores),
+            used_memory_mib: Some(whole(self.memory_mib + nodes as f64 * measured::PROCESS_MIB)),
         }
     }
 }
@@ -206,12 +183,21 @@ impl Demand {
 fn gateways(request: &Request) -> Tier {
     let (connections, limits) = (request.connections as f64, actors_channel::config::Config::default());
     let deliveries = request.messages_per_second as f64 * request.members as f64;
-    let demand = Demand {
-        cores: cores(deliveries, costs::DELIVERY_US) + cores(connections, costs::CONNECTION_US_PER_S),
-        reconnect_cores: cores(connections / request.cells as f64 / RECONNECT_SECONDS, costs::CONNECT_US),
-        memory_mib: connections * costs::CONNECTION_KIB / 1024.0,
-        nodes_min: connections / (limits.sessions_max as f64 * SPACE_SHARE_MAX),
+    let (delivery_us, connect_us, connection_kib) = match request.no_tls {
+        true => (measured::DELIVERY_US, measured::CONNECT_US, measured::CONNECTION_KIB),
+        false => (measured::TLS_DELIVERY_US, measured::TLS_CONNECT_US, measured::TLS_CONNECTION_KIB),
     };
+    let mut demand = Demand {
+        cores: cores(deliveries, delivery_us) + cores(connections, measured::CONNECTION_US_PER_S),
+        reconnect_cores: cores(connections / request.cells as f64 / RECONNECT_SECONDS, connect_us),
+        memory_mib: connections * connection_kib / 1024.0,
+        nodes_min: connections / (limits.sessions_max as f64 * SPACE_SHARE_MAX),
+        ..Demand::default()
+    };
+    if request.search_kind() == SearchKind::Embedded {
+        demand.cores_each = cores(request.messages_per_second as f64, measured::INDEX_US);
+        demand.disk_gib_each = request.history_gib(measured::INDEX_BYTES);
+    }
     demand.spread(request)
 }
 
@@ -219,9 +205,12 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
     let (posts, limits) = (request.messages_per_second as f64, actors_channel::config::Config::default());
     // Without a number of channels, memory holds the messages of the time after which a channel is unloaded.
     let full_caches = posts * limits.channel_idle_ms as f64 / 1000.0 / limits.channel_recent_max as f64;
-    let memory_mib = request.active_channels.map_or(full_caches, |count| count as f64) * costs::CHANNEL_MIB;
-    let tier =
-        Demand { cores: cores(posts, costs::POST_US), memory_mib, ..Demand::default() }.spread(request);
+    let memory_mib =
+        request.active_channels.map_or(full_caches, |count| count as f64) * measured::CHANNEL_MIB;
+    let feed_us =
+        if request.search_kind() == SearchKind::Opensearch { measured::OPENSEARCH_FEED_US } else { 0.0 };
+    let tier = Demand { cores: cores(posts, measured::POST_US + feed_us), memory_mib, ..Demand::default() }
+        .spread(request);
     if tier.nodes > u64::from(SLOTS) {
         Err(Impossible::MoreNodesThanSlots { nodes: tier.nodes })
     } else {
@@ -232,17 +221,23 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
 fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
     let posts = request.messages_per_second as f64;
     if request.store == StoreKind::Cassandra {
-        let cores = cores(posts * CASSANDRA_REPLICAS, costs::CASSANDRA_APPEND_US);
-        let tier = Demand { cores, ..Demand::default() }.spread(request);
-        return Ok(Tier { memory_gib_each: None, used_memory_mib: None, ..tier });
+        let cores = cores(posts * CASSANDRA_REPLICAS, measured::CASSANDRA_APPEND_US);
+        let disk_gib = request.history_gib(measured::CASSANDRA_BYTES * CASSANDRA_REPLICAS);
+        return Ok(Demand { cores, disk_gib, ..Demand::default() }.spread_without_memory(request));
     }
-    let most = (costs::EMBEDDED_APPENDS_PER_S * CPU_SHARE_MAX) as u64;
+    let most = (measured::EMBEDDED_APPENDS_PER_S * CPU_SHARE_MAX) as u64;
     if request.messages_per_second > most {
         return Err(Impossible::EmbeddedStoreTooSlow { most });
     }
-    let memory_mib = request.store_cache_mib as f64 * costs::STORE_CACHE_FACTOR;
-    let tier =
-        Demand { cores: cores(posts, costs::EMBEDDED_APPEND_US), memory_mib, ..Demand::default() }.on(1, 1);
+    let memory_mib = request.store_cache_mib as f64 * measured::STORE_CACHE_FACTOR;
+    let disk_gib = request.history_gib(measured::EMBEDDED_BYTES);
+    let tier = Demand {
+        cores: cores(posts, measured::EMBEDDED_APPEND_US),
+        memory_mib,
+        disk_gib,
+        ..Demand::default()
+    }
+    .on(1, 1);
     let (cores, memory_gib) = (tier.cores_each, tier.memory_gib_each.unwrap_or_default());
     match cores > request.node_cores || memory_gib > request.node_memory_gib {
         true => Err(Impossible::MachineTooSmall { cores, memory_gib }),
@@ -250,19 +245,46 @@ fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
     }
 }
 
-fn notes(request: &Request, linked_nodes: u64) -> Vec<String> {
-    let store = match request.store {
-        StoreKind::Cassandra => "Cassandra's memory was not measured, and is not included.",
-        StoreKind::Embedded => "The embedded store is one process. If its machine is lost, all cells stop.",
+fn search_nodes(request: &Request) -> Option<Tier> {
+    let demand = Demand {
+        cores: cores(request.messages_per_second as f64 * OPENSEARCH_COPIES, measured::OPENSEARCH_US),
+        disk_gib: request.history_gib(measured::OPENSEARCH_BYTES * OPENSEARCH_COPIES),
+        ..Demand::default()
     };
-    let others =
-        "TLS to clients, the kernel's socket buffers, search, files and disk space are not included.";
-    let mut notes = vec![store.to_owned(), others.to_owned()];
+    (request.search_kind() == SearchKind::Opensearch).then(|| demand.spread_without_memory(request))
+}
+
+/// Returns the limits that a deployment exceeds.
+fn warnings(request: &Request, gateways: Tier, channel_nodes: Tier, store_nodes: Tier) -> Vec<String> {
+    let (mut warnings, linked_nodes) = (Vec::new(), gateways.nodes + channel_nodes.nodes);
     if linked_nodes > MESH_NODES_MAX {
-        notes.push(format!(
-            "{linked_nodes} nodes exceed the {MESH_NODES_MAX} or so for which the mesh of links is designed. \
-             Consider several clusters."
+        warnings.push(format!(
+            "Warning: {linked_nodes} gateways and channel nodes exceed the {MESH_NODES_MAX} that a cluster supports. \
+             Use several clusters."
         ));
+    }
+    if gateways.cores_each > request.node_cores || gateways.disk_gib_each > request.node_disk_gib {
+        warnings.push(
+            "Warning: a gateway's own index does not fit on its machine. Use --search opensearch.".into(),
+        );
+    }
+    if store_nodes.disk_gib_each > request.node_disk_gib {
+        warnings.push("Warning: the history does not fit on one machine. Use --store cassandra.".into());
+    }
+    warnings
+}
+
+fn notes(request: &Request) -> Vec<String> {
+    let Request { history_years, average_percent, .. } = request;
+    let mut notes = vec![
+        format!(
+            "Disk space is for {history_years} years of messages at {average_percent} % of the given rate."
+        ),
+        "Files, search queries, socket buffers and the memory of Cassandra and OpenSearch are not included."
+            .into(),
+    ];
+    if request.store == StoreKind::Embedded {
+        notes.push("The embedded store is one process. If its machine is lost, all cells stop.".into());
     }
     notes
 }
@@ -278,20 +300,25 @@ pub fn plan(request: Request) -> Result<Plan, Impossible> {
     }
     let (store_nodes, channel_nodes, gateways) =
         (store_nodes(&request)?, channel_nodes(&request)?, gateways(&request));
-    let tiers = [gateways, channel_nodes, store_nodes];
-    let sum = |of: fn(&Tier) -> u64| -> u64 { tiers.iter().map(of).sum() };
+    let (search_nodes, warnings) =
+        (search_nodes(&request), warnings(&request, gateways, channel_nodes, store_nodes));
+    let tiers: Vec<Tier> = [gateways, channel_nodes, store_nodes].into_iter().chain(search_nodes).collect();
+    let sum = |of: fn(&Tier) -> u64| -> u64 { tiers.iter().map(of).fold(0, u64::saturating_add) };
     Ok(Plan {
         v: 1,
         request,
         gateways,
         channel_nodes,
         store_nodes,
+        search_nodes,
+        disk_gib: sum(|tier| tier.nodes.saturating_mul(tier.disk_gib_each)),
         nodes: sum(|tier| tier.nodes),
         cores: sum(|tier| tier.nodes * tier.cores_each),
         memory_gib: sum(|tier| tier.nodes * tier.memory_gib_each.unwrap_or_default()),
         used_cores: hundredths(tiers.iter().map(|tier| tier.used_cores).sum()),
         used_memory_mib: sum(|tier| tier.used_memory_mib.unwrap_or_default()),
-        notes: notes(&request, gateways.nodes + channel_nodes.nodes),
+        notes: [notes(&request), warnings.clone()].concat(),
+        warnings,
         unit_costs: costs::ALL,
     })
 }

@@ -35,6 +35,14 @@ fn used_gib(mib: Option<u64>) -> String {
     mib.map_or_else(|| "-".to_owned(), |mib| format!("{:.1} GiB", mib as f64 / 1024.0))
 }
 
+fn disk(gib: u64) -> String {
+    match gib {
+        0 => "-".to_owned(),
+        1..1024 => format!("{gib} GiB"),
+        _ => format!("{:.1} TiB", gib as f64 / 1024.0),
+    }
+}
+
 fn tier_row(role: &str, tier: &Tier) -> Vec<String> {
     vec![
         role.to_owned(),
@@ -45,6 +53,8 @@ fn tier_row(role: &str, tier: &Tier) -> Vec<String> {
         gib(tier.memory_gib_each.map(|each| each * tier.nodes)),
         format!("{:.2}", tier.used_cores),
         used_gib(tier.used_memory_mib),
+        disk(tier.disk_gib_each),
+        disk(tier.disk_gib_each.saturating_mul(tier.nodes)),
     ]
 }
 
@@ -58,14 +68,28 @@ fn text(plan: &Plan) -> String {
         gib(Some(plan.memory_gib)),
         format!("{:.2}", plan.used_cores),
         used_gib(Some(plan.used_memory_mib)),
+        "-".to_owned(),
+        disk(plan.disk_gib),
     ];
-    let rows = vec![
+    let mut rows = vec![
         tier_row("gateways", &plan.gateways),
         tier_row("channel nodes", &plan.channel_nodes),
         tier_row("store nodes", &plan.store_nodes),
-        total,
     ];
-    let head = ["ROLE", "NODES", "CORES EACH", "MEMORY EACH", "CORES", "MEMORY", "USED CORES", "USED MEMORY"];
+    rows.extend(plan.search_nodes.map(|tier| tier_row("search nodes", &tier)));
+    rows.push(total);
+    let head = [
+        "ROLE",
+        "NODES",
+        "CORES EACH",
+        "MEMORY EACH",
+        "CORES",
+        "MEMORY",
+        "USED CORES",
+        "USED MEMORY",
+        "DISK EACH",
+        "DISK",
+    ];
     let cost = |cost: &UnitCost| {
         vec![cost.name.to_owned(), format!("{} {}", cost.value, cost.unit), cost.origin.to_owned()]
     };

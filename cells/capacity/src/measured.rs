@@ -1,0 +1,25 @@
+//! The values of the unit costs, written by `WAGGLE_COSTS=write tests/benches/run costs`.
+#![allow(clippy::approx_constant, reason = "a measurement may resemble a constant")]
+
+pub(crate) const CASSANDRA_APPEND_US: f64 = 3200.0;
+pub(crate) const CASSANDRA_BYTES: f64 = 284.0;
+pub(crate) const CHANNEL_MIB: f64 = 1.98;
+pub(crate) const CONNECT_US: f64 = 741.0;
+pub(crate) const CONNECTION_KIB: f64 = 5.22;
+pub(crate) const CONNECTION_US_PER_S: f64 = 0.954;
+pub(crate) const DELIVERY_US: f64 = 21.5;
+pub(crate) const EMBEDDED_APPEND_US: f64 = 127.0;
+pub(crate) const EMBEDDED_APPENDS_PER_S: f64 = 11500.0;
+pub(crate) const EMBEDDED_BYTES: f64 = 607.0;
+pub(crate) const INDEX_BYTES: f64 = 76.6;
+pub(crate) const INDEX_US: f64 = 78.5;
+pub(crate) const OPENSEARCH_BYTES: f64 = 162.0;
+pub(crate) const OPENSEARCH_FEED_US: f64 = 54.9;
+pub(crate) const OPENSEARCH_US: f64 = 411.0;
+pub(crate) const POST_US: f64 = 980.0;
+pub(crate) const PROCESS_CORES: f64 = 0.054;
+pub(crate) const PROCESS_MIB: f64 = 61.7;
+pub(crate) const STORE_CACHE_FACTOR: f64 = 1.66;
+pub(crate) const TLS_CONNECT_US: f64 = 2180.0;
+pub(crate) const TLS_CONNECTION_KIB: f64 = 11.0;
+pub(crate) const TLS_DELIVERY_US: f64 = 18.5;
