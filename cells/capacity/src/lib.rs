@@ -23,7 +23,7 @@ const CASSANDRA_REPLICAS: f64 = 3.0;
 const OPENSEARCH_COPIES: f64 = 2.0;
 /// The share of a disk that may be in use. Compaction and merges need the rest.
 const DISK_SHARE_MAX: f64 = 0.7;
-/// The size of the largest simulated cluster.
+/// The number of nodes that links on demand are designed for.
 const MESH_NODES_MAX: u64 = 300;
 
 /// The reason why no deployment can serve a request.
