@@ -424,7 +424,7 @@ impl Charm {
         }
         let changed = self.routes.table().apply(&updates).len();
         if changed > 0 && !crate::planted!(NewsOfSlotsKept) {
-            // Posts wait until the new owner knows, so it is told even if it has no connection.
+            // Notify the new owner even without an open connection, because posts wait for that notice.
             let mut peers = self.connected();
             peers.extend(
                 updates.iter().map(|(_, owner)| &owner.node.id).filter(|id| **id != self.me.id).cloned(),

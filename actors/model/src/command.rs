@@ -447,7 +447,7 @@ pub trait Reply: Send {
     fn answer(self: Box<Self>, result: Result<CommandResult, Refusal>);
     /// Returns whether the caller has stopped waiting.
     fn is_abandoned(&self) -> bool;
-    /// Announces that the channel delays the result on purpose, so that the wait is not taken for overload.
+    /// Reports that the channel delays the result deliberately, so that the wait does not count as overload.
     fn expect_delay(&mut self) {}
 }
 

@@ -71,7 +71,7 @@ pub(super) async fn indexes_roll_over(url: &str) -> Result<()> {
     let log = LogId::of_conversation(&old.workspace, &old.channel);
     index.apply(Vec::new(), vec![(log.clone(), 0, 4)]).await?;
     send("DELETE", &names[0], String::new()).await?;
-    assert!(found("milk").await.is_err(), "a lost quarter is not taken for an empty one");
+    assert!(found("milk").await.is_err(), "a search must fail if an index is missing");
     assert_eq!((index.cursors(vec![log]).await?, index.count().await?), (vec![0], 0));
     assert_eq!(quarters().await?, Vec::<String>::new());
     Ok(())
