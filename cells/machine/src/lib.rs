@@ -120,7 +120,7 @@ impl Machine {
         self.stopping.cancel();
         let (ended, end) = mpsc::channel();
         let shards = std::mem::take(&mut self.shards);
-        let waiter = thread::Builder::new().name("waggle-stop".into()).spawn(move || {
+        let waiter = spawn_detached("waggle-stop", move || {
             shards.into_iter().for_each(|shard| drop(shard.join()));
             let _ = ended.send(()); // fails only if the caller has already timed out
         });
@@ -134,11 +134,31 @@ impl Machine {
 
 impl Drop for Machine {
     fn drop(&mut self) {
+        let Some(main) = self.main.take() else { return };
         self.stopping.cancel();
-        if let Some(main) = self.main.take() {
-            main.shutdown_background();
-        }
+        let shards = std::mem::take(&mut self.shards);
+        // `Runtime::shutdown_background` would detach threads while they end; see `spawn_detached`. If no thread can be
+        // started, the runtime is dropped here.
+        drop(spawn_detached("waggle-stop", move || {
+            drop(main);
+            shards.into_iter().for_each(|shard| drop(shard.join()));
+        }));
     }
+}
+
+/// Starts a thread that nobody joins. Use it instead of dropping the handle of a thread that may be about to end.
+///
+/// Dropping a handle calls `pthread_detach`, which reads unmapped memory if the thread ends during the call (glibc bug
+/// 19951). Here the work starts only after that call.
+pub fn spawn_detached(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    let (detaching, detached) = mpsc::sync_channel::<()>(0);
+    let thread = thread::Builder::new().name(name.into()).spawn(move || {
+        let _ = detached.recv(); // returns when the sender is dropped
+        work();
+    })?;
+    drop(thread);
+    drop(detaching);
+    Ok(())
 }
 
 /// Starts a shard: a thread that runs its runtime until shutdown and then drops the remaining tasks.

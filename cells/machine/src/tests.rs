@@ -51,6 +51,23 @@ fn stop_drops_running_tasks_and_reports_success() {
 }
 
 #[test]
+fn drop_cancels_tasks_without_waiting_for_blocking_work() {
+    let machine = small();
+    let (alive, mut dead) = mpsc::channel::<()>(1);
+    let (release, released) = oneshot::channel::<()>();
+    let (started, has_started) = oneshot::channel();
+    let host = machine.host();
+    machine.host().spawn("test", async move {
+        let _alive = alive;
+        host.blocking(move || (started.send(()), released.blocking_recv())).await;
+    });
+    has_started.blocking_recv().unwrap();
+    drop(machine);
+    assert_eq!(dead.blocking_recv(), None);
+    assert_eq!(release.send(()), Ok(()));
+}
+
+#[test]
 fn a_panic_ends_its_own_task_only() {
     let machine = small();
     let host = machine.host();

@@ -12,7 +12,6 @@ use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::thread;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -152,7 +151,7 @@ impl Topics {
     ) -> Result<T, ConsumerError> {
         let (topics, (result, ended)) = (self.clone(), tokio::sync::oneshot::channel());
         // If no thread starts, the sender is dropped.
-        drop(thread::Builder::new().name("waggle-kafka".into()).spawn(move || result.send(work(&topics))));
+        drop(cells_machine::spawn_detached("waggle-kafka", move || drop(result.send(work(&topics)))));
         ended.await.unwrap_or_else(|_| Err(self.error("read", "the client's thread failed")))
     }
 }
