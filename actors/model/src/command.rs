@@ -329,7 +329,7 @@ impl Operation {
                 print.text("create").text(name).number(*kind as u64).texts(members);
             }
             Self::Post { content, thread_us, reply_broadcast, .. } => {
-                print.text("post").message(content).number(*thread_us).number(u64::from(*reply_broadcast));
+                print.text("post").content(content).number(*thread_us).number(u64::from(*reply_broadcast));
             }
             Self::Edit { target_us, content } => _ = print.text("edit").number(*target_us).message(content),
             Self::Unfurl { target_us, attachments } => {
@@ -409,6 +409,13 @@ impl Fingerprint {
     }
     fn message(&mut self, message: &impl prost::Message) -> &mut Self {
         self.bytes(&message.encode_to_vec())
+    }
+    /// A recovered post hashes like its original, so that a client's late resend counts as a retry.
+    fn content(&mut self, content: &Content) -> &mut Self {
+        match content.written_us {
+            0 => self.message(content),
+            _ => self.message(&Content { written_us: 0, ..content.clone() }),
+        }
     }
     fn text(&mut self, text: &str) -> &mut Self {
         self.bytes(text.as_bytes())

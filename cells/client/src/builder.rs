@@ -28,12 +28,18 @@ pub struct ClientBuilder {
     options: ClientOptions,
     tls: Option<Arc<ClientConfig>>,
     profiles: bool,
+    generation: Option<u32>,
 }
 
 impl ClientBuilder {
     /// Starts from these options. `keep_events` has no effect, because [`Events`] holds each event until it is taken.
     pub fn new(options: ClientOptions) -> Self {
-        Self { options: ClientOptions { keep_events: false, ..options }, tls: None, profiles: false }
+        Self {
+            options: ClientOptions { keep_events: false, ..options },
+            tls: None,
+            profiles: false,
+            generation: None,
+        }
     }
 
     /// Sets the TLS configuration for `wss://` URLs. By default, the client trusts the system's root certificates.
@@ -47,12 +53,18 @@ impl ClientBuilder {
         Self { profiles: true, ..self }
     }
 
+    /// Names the generation to which [`ClientOptions::cursors`] belong. Each `welcome` notice has the generation, and
+    /// lists in `rewound` the channels that lost events in a region's failover.
+    pub fn generation(self, generation: u32) -> Self {
+        Self { generation: Some(generation), ..self }
+    }
+
     /// Connects, and returns the client and its events. From then on, the client reconnects by itself.
     ///
     /// # Errors
     /// The first attempt failed. It is not repeated, so that a wrong URL or certificate is reported at once.
     pub async fn connect(self) -> Result<(Client, Events), ConnectError> {
-        let client = Client::spawn(self.options, self.tls, true, self.profiles);
+        let client = Client::spawn(self.options, self.tls, true, self.profiles, self.generation);
         let first_attempt = client.until(|state| match &state.last_failure {
             _ if state.stats.welcomes > 0 => Some(Ok(())),
             failure => failure.clone().map(Err),

@@ -187,7 +187,10 @@ async fn run_connection(shared: &Arc<Shared>, mut socket: Socket) -> ConnectionE
     let options = &shared.options;
     let activity = shared.state().activity.report();
     let wants_profiles = shared.state().users.is_some();
+    let generation = shared.state().generation;
     let hello = v1::Hello {
+        generation: generation.unwrap_or_default(),
+        knows_generation: generation.is_some(),
         activity,
         token: if options.token_in_hello { options.token.clone() } else { String::new() },
         cursors: shared.state().receiver.cursors(),

@@ -167,7 +167,7 @@ pub struct Client {
 impl Client {
     /// Starts a client that connects and reconnects automatically. Must be called inside a tokio runtime.
     pub fn start(options: ClientOptions) -> Self {
-        Self::spawn(options, None, false, false)
+        Self::spawn(options, None, false, false, None)
     }
 
     #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
@@ -176,8 +176,10 @@ impl Client {
         tls: Option<Arc<rustls::ClientConfig>>,
         has_queue: bool,
         profiles: bool,
+        generation: Option<u32>,
     ) -> Self {
         let mut state = ClientState::new(&options);
+        state.generation = generation;
         state.users = profiles.then(Default::default);
         state.queue = has_queue.then(Default::default);
         let shared = Arc::new(Shared {
@@ -209,7 +211,7 @@ impl Client {
         self.read += 1;
         Ok(next)
     }
-    /// Returns all applied events of one channel, in order and without gaps.
+    /// Returns all applied events of one channel, in order and without gaps. After a rewind, seqs repeat.
     pub fn events(&self, channel: &str) -> Vec<v1::Event> {
         let state = self.shared.state();
         state.log.iter().filter(|(name, _)| name == channel).map(|(_, event)| event.clone()).collect()

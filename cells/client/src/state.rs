@@ -37,6 +37,8 @@ pub(super) struct ClientState {
     pub(super) redirect: Option<String>,
     /// The position in each channel.
     pub(super) receiver: Receiver,
+    /// The generation to which the positions belong, if it is known.
+    pub(super) generation: Option<u32>,
     /// Commands that are waiting for a response.
     pub(super) outbox: Outbox<Waiter>,
     /// Every applied event in order, if `keep_events` is set.
@@ -81,6 +83,7 @@ impl ClientState {
             url: options.url.clone(),
             redirect: None,
             receiver,
+            generation: None,
             outbox: Outbox::default(),
             log: Vec::new(),
             queue: None,
@@ -168,7 +171,13 @@ impl ClientState {
         self.user.clone_from(&welcome.user);
         self.preferred_gateway.clone_from(&welcome.home);
         self.limits = welcome.limits.unwrap_or_default();
-        for cursor in &welcome.following {
+        self.generation = Some(welcome.generation);
+        for cut in &welcome.rewound {
+            let remains =
+                |(channel, event): &(String, v1::Event)| *channel != cut.channel || event.seq <= cut.seq;
+            self.queue.iter_mut().for_each(|queue| queue.retain(remains));
+        }
+        for cursor in welcome.rewound.iter().chain(&welcome.following) {
             self.receiver.truncate(&cursor.channel, cursor.seq);
         }
         self.start_channels(&welcome.following);

@@ -284,3 +284,22 @@ async fn the_client_ends_with_its_last_handle() {
     drop(clone);
     assert!(peer.socket.next().await.is_none_or(|message| message.is_err()));
 }
+
+#[tokio::test]
+async fn a_rewind_drops_queued_events_and_the_next_hello_has_the_new_generation() {
+    let (listener, options) = setup().await;
+    let client = Client::spawn(options, None, true, false, Some(3));
+    let cut = v1::Cursor { channel: CHANNEL.to_owned(), seq: 1 };
+    for (sent, generation, rewound, seqs) in
+        [(3, 3, vec![], vec![1, 2, 3]), (3, 4, vec![cut], vec![2, 3, 4]), (4, 4, vec![], vec![5])]
+    {
+        let mut peer = ScriptedServer::accept(&listener).await;
+        let Some(Command::Hello(hello)) = peer.next().await.frame else { panic!("hello is first") };
+        assert_eq!((hello.knows_generation, hello.generation), (true, sent));
+        peer.send(0, Answer::Welcome(v1::Welcome { generation, rewound, ..Default::default() })).await;
+        peer.deliver(&seqs).await;
+        client.applied(CHANNEL, seqs[seqs.len() - 1]).await.expect("the events");
+    }
+    let queued: Vec<_> = client.shared.state().queue.iter().flatten().map(|(_, event)| event.seq).collect();
+    assert_eq!((queued, client.stats().applied), (vec![1, 2, 3, 4, 5], 7));
+}

@@ -81,6 +81,7 @@ impl Conversation {
                 let files = row.content.as_ref().map(|content| content.files.clone()).unwrap_or_default();
                 let mut content = Content { files, ..content.clone() };
                 if let Some(before) = &row.content {
+                    content.written_us = before.written_us;
                     super::unfurl::follow_edit(before, &mut content);
                 }
                 let content = Some(content);

@@ -97,6 +97,7 @@ pub fn stamp_author(command: &mut Command, login: &Login) {
         content.reminder = false;
         content.old_name.clear();
         content.origin = None;
+        content.written_us = 0;
         content.removed_previews.clear();
     }
 }
@@ -207,6 +208,7 @@ mod tests {
             redacted: true,
             files: vec![v1::File { id: "F1".into(), ..v1::File::default() }],
             reminder: true,
+            written_us: 7,
             old_name: "coffee".into(),
             origin: Some(v1::Origin { subtype: "bot_message".into(), user: "UBOSS".into() }),
             ..Content::default()

@@ -406,6 +406,7 @@ impl Session {
                 .map(|(channel, seq)| Cursor { channel: channel.to_string(), seq })
                 .collect(),
             home: self.context().placement.preferred_url(workspace, user, "connect").unwrap_or_default(),
+            ..Welcome::default()
         };
         self.out.push(native::server_frame(re, Say::Welcome(welcome), self.form));
     }

@@ -102,6 +102,9 @@ pub fn content_fields_as(form: StoredJson, content: Option<&Content>) -> Object 
             fields.insert("subtype".into(), subtype.into());
         }
     }
+    if content.written_us != 0 {
+        fields.insert("original_ts".into(), ts::format(content.written_us).into());
+    }
     if content.streamed {
         let state = if content.streaming { "in_progress" } else { "completed" };
         fields.insert("streaming_state".into(), state.into());
