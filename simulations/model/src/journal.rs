@@ -6,7 +6,8 @@
 //! time: any process may take a slot at any step, and a swap may commit at any step after it was sent. A process that
 //! has crashed is one that takes no further step. Each slot has one channel.
 
-use stateright::{Checker, HasDiscoveries, Model, Property};
+use crate::search::{self, Report};
+use stateright::{Model, Property};
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -173,6 +174,15 @@ enum Step {
     Run(usize, Next),
 }
 
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Plan(at, next) => write!(f, "process {at} plans {next:?}"),
+            Self::Run(at, next) => write!(f, "process {at} runs {next:?}"),
+        }
+    }
+}
+
 impl Model for Rules {
     type State = State;
     type Action = Step;
@@ -227,43 +237,6 @@ impl Model for Rules {
     }
 }
 
-/// The result of checking one set of rules.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Report {
-    rules: Rules,
-    states: usize,
-    /// An invariant that is violated, or else a required state that is never reached.
-    failed: Option<&'static str>,
-    /// Whether the correct rules hold, or the injected bug violates the expected invariant.
-    pub is_as_expected: bool,
-    /// A counterexample. Empty if there is none.
-    pub steps: Vec<String>,
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rules = format!("{:?}", self.rules);
-        let verdict = self.failed.map_or("holds".to_owned(), |property| format!("breaks: {property}"));
-        let note = if self.is_as_expected { "" } else { "  UNEXPECTED" };
-        write!(f, "journal     {rules:<18} {:>9} states  {verdict}{note}", self.states)
-    }
-}
-
-fn check(rules: Rules, expected: Option<&'static str>) -> Report {
-    let checker = rules.checker().finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
-    let mut found = checker.discoveries();
-    let fails = |it: &Property<Rules>| it.expectation.discovery_is_failure() == found.contains_key(it.name);
-    let failed = rules.properties().into_iter().find(fails).map(|property| property.name);
-    let path = failed.and_then(|name| found.remove(name)).map(|path| path.into_actions());
-    let describe = |step| match step {
-        Step::Plan(at, next) => format!("process {at} plans {next:?}"),
-        Step::Run(at, next) => format!("process {at} runs {next:?}"),
-    };
-    let steps = path.into_iter().flatten().map(describe).collect();
-    Report { rules, states: checker.unique_state_count(), failed, is_as_expected: failed == expected, steps }
-}
-
 /// Returns an iterator that checks the correct rules, and then each injected bug.
 pub fn check_all() -> impl Iterator<Item = Report> {
     let cases = [
@@ -276,7 +249,7 @@ pub fn check_all() -> impl Iterator<Item = Report> {
         (Rules::RecordReplaced, Some(UNIQUE)),
         (Rules::AckBeforeRows, Some(READABLE)),
     ];
-    cases.into_iter().map(|(rules, expected)| check(rules, expected))
+    cases.into_iter().map(|(rules, expected)| search::check("journal", format!("{rules:?}"), rules, expected))
 }
 
 #[cfg(test)]

@@ -17,6 +17,8 @@
 //! | `config`, `variants`, `cases` | Sizes and switches; deliberately broken rules; the list of runs |
 //! | `report` | Running a case, and its verdict |
 //! | `journal` | A separate model: one conditional write for a batch of channels |
+//! | `regions` | A separate model: one log in two storing regions |
+//! | `search` | Running a separate model |
 //!
 //! # What the runs cover
 //!
@@ -75,8 +77,10 @@ pub mod journal;
 pub mod owner;
 pub mod ownership;
 pub mod properties;
+pub mod regions;
 pub mod relay;
 pub mod report;
+pub mod search;
 pub mod state;
 pub mod step;
 pub mod store;
