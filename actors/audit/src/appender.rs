@@ -1,5 +1,7 @@
 //! Appends to an audit log without owning it. An append that loses to another node's is rebuilt on the new tail.
 
+use actors_channel::home;
+use proto::id::WorkspaceId;
 use actors_channel::router::{Router, back_off};
 use actors_context::Context;
 use actors_store::row_keys::bucket_of;
@@ -10,7 +12,7 @@ use parking_lot::Mutex;
 use proto::ts::Micros;
 use proto::v1::{Content, Deleted, Edited, Event, Head, MessageKind, MessageRow, Posted, event::Body};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 /// Maximum number of waiting writes. Further ones are refused.
@@ -120,12 +122,14 @@ pub struct Appender {
     store: Arc<dyn Store>,
     log: LogId,
     queue: Mutex<Queue>,
+    /// Set for a workspace's own log on a node with peer regions.
+    home: OnceLock<(Router, WorkspaceId)>,
 }
 
 impl Appender {
     /// Creates an appender. Does not access the store.
     pub fn new(host: Host, store: Arc<dyn Store>, log: LogId) -> Arc<Self> {
-        Arc::new(Self { host, store, log, queue: Mutex::default() })
+        Arc::new(Self { host, store, log, queue: Mutex::default(), home: OnceLock::new() })
     }
 
     /// Returns the node's appender for a log, so that concurrent writes share appends instead of competing.
@@ -136,7 +140,13 @@ impl Appender {
             extensions.insert(first.clone());
             first
         });
-        in_use.get(&context.host, &context.store, log)
+        let appender = in_use.get(&context.host, &context.store, log);
+        if context.router.has_homes()
+            && let Some(Ok(workspace)) = appender.log.channel.text().strip_prefix('C').map(WorkspaceId::parse)
+        {
+            appender.home.get_or_init(|| (context.router.clone(), workspace));
+        }
+        appender
     }
 
     /// Stores a write durably and returns the entry's row.
@@ -187,7 +197,12 @@ impl Appender {
     /// Appends the first writes of a batch, as many as fit the log's open bucket. Returns their rows.
     async fn append(&self, batch: &[Waiting]) -> Result<Vec<MessageRow>, StoreError> {
         for _ in 0..CONFLICTS_MAX {
-            let head = self.store.head(&self.log).await?.map(|(_, head)| head).unwrap_or_default();
+            let generation = match self.home.get() {
+                Some((router, workspace)) => router.wait_until_writable(workspace).await?,
+                None => 0,
+            };
+            let mut head = self.store.head(&self.log).await?.map(|(_, head)| head).unwrap_or_default();
+            head.epoch = head.epoch.max(home::epoch(generation, 0));
             let (append, rows) = self.build(&head, batch);
             if self.send(&append).await? {
                 return Ok(rows);
@@ -241,6 +256,7 @@ impl Appender {
                     self.host.sleep(back_off(resends)).await;
                     resends += 1;
                 }
+                Err(error) if resends == 0 && home::is_paused_error(&error) => return Ok(false),
                 Err(error) => return Err(error),
             }
         }

@@ -28,6 +28,7 @@ mod reply_guard;
 mod stall;
 mod write_path;
 
+use crate::home;
 use crate::config::Config;
 use crate::mailbox_limiter::{PendingReply, Permit};
 use crate::router::Router;
@@ -232,7 +233,7 @@ impl ChannelState {
     /// Loads the log in the background. Commands wait until it is loaded.
     pub(crate) fn load(&mut self) {
         let args = &self.args;
-        let (store, host) = (args.pilot.store.clone(), args.pilot.host.clone());
+        let (store, host, router) = (args.pilot.store.clone(), args.pilot.host.clone(), args.router.clone());
         let (id, slot, epoch) = (args.id.clone(), args.slot, args.epoch);
         let limits = actors_model::conversation::ConversationLimits {
             text_chars_max: args.config.text_chars_max,
@@ -251,7 +252,11 @@ impl ChannelState {
             }
             host.fault(FaultPoint::BeforeLoad);
             let begun = host.monotonic();
-            let loaded = load::load_lists(store, id, slot, epoch, limits, load::Lists::FirstPage).await;
+            let generation = router.require_home(&id.workspace).await;
+            let loaded = match generation.map(|generation| home::epoch(generation, epoch)) {
+                Ok(epoch) => load::load_lists(store, id, slot, epoch, limits, load::Lists::FirstPage).await,
+                Err(error) => Err(error),
+            };
             let took = host.monotonic().saturating_sub(begun);
             metrics::histogram!("waggle_channel_load_seconds").record(took.as_secs_f64());
             metrics::histogram!("waggle_channel_load_duration_seconds").record(took);
@@ -319,10 +324,8 @@ impl ChannelState {
         }
     }
 
-    /// Fails all waiting callers at once, then retries the load with backoff.
+    /// Fails all waiting callers at once, then retries the load with backoff. Outside the home, stops instead.
     fn load_failed(&mut self, error: StoreError) {
-        tracing::warn!(channel = ?self.args.id, %error, "failed to load the channel");
-        metrics::counter!("waggle_channel_load_failures_total").increment(1);
         for (command, reply) in self.waiting.drain(..) {
             reply.answer(Err(command.refused(error.clone().into())));
         }
@@ -330,6 +333,11 @@ impl ChannelState {
         for (reply, _) in self.tails.drain(..) {
             let _ = reply.send(Err(error.clone()));
         }
+        if home::is_elsewhere_error(&error) {
+            return self.myself.stop(Some("the workspace is not served here".into()));
+        }
+        tracing::warn!(channel = ?self.args.id, %error, "failed to load the channel");
+        metrics::counter!("waggle_channel_load_failures_total").increment(1);
         self.load();
     }
 

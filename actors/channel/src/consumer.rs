@@ -10,6 +10,7 @@ pub mod broker;
 pub mod changes;
 mod check;
 pub(crate) mod fresh;
+mod homes;
 mod slot_cursor;
 pub mod stored;
 mod sweep;
@@ -102,6 +103,14 @@ pub trait Sink: Send + Sync + 'static {
     /// Returns the workspaces whose events so far are of no use to the sink. Their logs are not read.
     fn ignored(&self, _workspaces: BTreeSet<WorkspaceId>) -> SinkFuture<'_, BTreeSet<WorkspaceId>> {
         Box::pin(std::future::ready(Ok(BTreeSet::new())))
+    }
+    /// Returns whether the sink also gets the events of the workspaces for which this region is the standby.
+    fn reads_copies(&self) -> bool {
+        false
+    }
+    /// Reports a change of the home record of another region's workspace. No delivery runs meanwhile.
+    fn homed_elsewhere(&self, _workspace: WorkspaceId) -> SinkFuture<'_, ()> {
+        Box::pin(std::future::ready(Ok(())))
     }
     /// Returns the seq up to which each log has been processed, in the order given. It is 0 for an unknown log.
     fn cursors(&self, logs: Vec<LogId>) -> SinkFuture<'_, Vec<u64>>;
@@ -233,6 +242,7 @@ impl Consumer {
         }));
         this.job("consumer").spawn(&host, Rounds(this.clone()));
         check::start(&this);
+        this.follow_homes();
         this
     }
 
@@ -331,7 +341,8 @@ impl Consumer {
         let has_broker = self.0.broker.get().is_some();
         let logs = backlog.begin(ROUND_LOGS_MAX);
         let (is_full, mut has_more) = (logs.len() == ROUND_LOGS_MAX, false);
-        let ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
+        let mut ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
+        ignored.extend(self.left_out(&logs).await?);
         let is_needed = |log: &LogId| {
             (has_broker || self.follows(Router::slot(log)) || backlog.is_required(log))
                 && !ignored.contains(&log.workspace)

@@ -1,5 +1,6 @@
 //! Per-node services of higher layers, which every holder of the node's router can look up by type.
 
+use crate::router::homes::HomeState;
 use crate::bus::Bus;
 use parking_lot::RwLock;
 use std::any::Any;
@@ -11,6 +12,7 @@ pub struct Extensions {
     values: RwLock<Vec<Box<dyn Any + Send + Sync>>>,
     /// Every append asks for the bus, so it is found without a lock.
     bus: OnceLock<Arc<Bus>>,
+    pub(crate) homes: OnceLock<HomeState>,
 }
 
 impl Extensions {

@@ -8,6 +8,8 @@
 
 mod window;
 
+use crate::home;
+use proto::id::WorkspaceId;
 use crate::channel::load;
 use crate::router::Router;
 use actors_store::peer_codec::decode_log;
@@ -98,9 +100,17 @@ impl HistoryCache {
         let mut windows = self.windows.lock();
         let Some(mut window) = windows.take(&append.log) else { return };
         if !window.apply(append) {
-            window = windows.empty_window(append.epoch, append.tail + append.events.len() as u64);
+            window = windows.empty_window(home::slot_epoch(append.epoch), append.tail + append.events.len() as u64);
         }
         windows.put(&append.log, window);
+    }
+
+    /// Drops a workspace's windows.
+    pub(crate) fn forget(&self, workspace: &WorkspaceId) {
+        let mut windows = self.windows.lock();
+        for log in home::logs_in(&windows.by_log, workspace) {
+            windows.take(&log);
+        }
     }
 
     /// Returns the encoded rows of a page, or else the id of the window that a store read may fill.

@@ -13,6 +13,7 @@ pub mod consumer;
 pub mod extensions;
 pub mod fairness;
 pub mod history;
+pub mod home;
 pub mod mailbox_limiter;
 pub mod overload;
 pub mod ownership;

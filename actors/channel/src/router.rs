@@ -7,7 +7,9 @@ mod deadline;
 mod evidence;
 mod fairness;
 mod forward;
+pub(crate) mod homes;
 mod presence;
+mod query;
 mod retry_budget;
 mod unreachable_owners;
 
@@ -19,7 +21,6 @@ use crate::config::Config;
 use crate::consumer::changes::ChangeFeed;
 use crate::extensions::Extensions;
 use crate::mailbox_limiter::{MailboxLimiter, QueueHighWater};
-use crate::ownership::ReadMode;
 use crate::peer_client::Peers;
 use crate::peer_protocol::PeerNotice;
 use crate::slot::{SlotArgs, SlotMessage, SlotSupervisor};
@@ -203,6 +204,10 @@ impl Router {
             return Err(Refusal::Unavailable(format!("slot {slot} is not owned by this node")));
         };
         let mut handle = self.0.slots[usize::from(slot.number())].lock();
+        // Under the lock, so that no message follows the one that makes the slot forget the workspace.
+        if self.is_known_elsewhere(&log.workspace) {
+            return Err(Refusal::Unavailable(crate::home::ELSEWHERE.into()));
+        }
         let alive = handle
             .as_ref()
             .is_some_and(|handle| handle.epoch == epoch && handle.actor.get_status() <= ActorStatus::Running);
@@ -267,13 +272,14 @@ impl Router {
         if cluster::planted!(FreshKeyOnResend) && command.attempt > 0 {
             command = self.keyed(Command { key: String::new(), ..command });
         }
-        let mut reply = Some(reply);
+        let (mut reply, is_resent) = (Some(reply), command.attempt > 0);
         let sent = self.send(log, |permit| {
             let reply = reply.take().unwrap_or_else(|| Box::new(oneshot::channel().0));
             SlotMessage::Do(log.clone(), command, reply, permit)
         });
         if let (Err(refusal), Some(reply)) = (sent, reply) {
-            reply.answer(Err(refusal));
+            let is_unknown = is_resent && crate::home::is_elsewhere(&refusal);
+            reply.answer(Err(if is_unknown { Refusal::Unknown } else { refusal }));
         }
     }
 
@@ -393,44 +399,6 @@ impl Router {
             (tail, None) => Ok(tail),
             (_, Some(_)) => Err(StoreError::Unavailable("the log's owner cannot reach the store".into())),
         }
-    }
-
-    /// Queries a slot under the fresh-claim rule (F6). If the claim is stale, also returns when it was last confirmed.
-    async fn query_as_owner<T>(
-        &self,
-        log: &LogId,
-        send: impl Fn(oneshot::Sender<Result<T, StoreError>>) -> Result<(), Refusal>,
-    ) -> Result<(T, Option<Micros>), StoreError> {
-        let refused = |why: &str| Err(StoreError::Unavailable(why.into()));
-        let stale_since = match self.0.appender.tenure.read_mode(Self::slot(log)).await {
-            ReadMode::Sure => None,
-            ReadMode::Stale(since) => Some(since),
-            ReadMode::Silent => {
-                return refused("the channel's owner cannot reach the store, but other nodes can");
-            }
-            ReadMode::Replaced => return refused("another node owns this channel now"),
-        };
-        self.retry(send).await.map(|found| (found, stale_since))
-    }
-
-    /// Retries a request with backoff while the mailbox is full or the reply is lost.
-    async fn retry<T>(
-        &self,
-        send: impl Fn(oneshot::Sender<Result<T, StoreError>>) -> Result<(), Refusal>,
-    ) -> Result<T, StoreError> {
-        for tries in 0..RESENDS_MAX {
-            let (reply, answer) = oneshot::channel();
-            match send(reply) {
-                Err(Refusal::Busy { .. }) => {}
-                Err(refusal) => return Err(StoreError::Unavailable(refusal.to_string())),
-                Ok(()) => match answer.await {
-                    Ok(Err(StoreError::Busy)) | Err(_) => {}
-                    Ok(result) => return result,
-                },
-            }
-            self.0.appender.host.sleep(back_off(tries)).await;
-        }
-        Err(StoreError::Busy)
     }
 
     /// Unsubscribes this node's gateway after its last subscriber to a log has left.

@@ -7,6 +7,7 @@
 //! Never does: wait for the store or for another actor.
 
 mod departures;
+mod forget;
 mod idle_tails;
 mod presence;
 
@@ -27,7 +28,7 @@ use cluster::host::FaultPoint;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
 use idle_tails::IdleTailCache;
-use proto::id::UserId;
+use proto::id::{ChannelId, UserId};
 use proto::refusal::Refusal;
 use proto::v1::Head;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorRuntime, ActorStatus, SupervisionEvent};
@@ -75,7 +76,8 @@ pub enum SlotMessage {
     ByHand(LogId, bool),
     /// The manual away status, as read from the store.
     HandRead(LogId, bool),
-    /// A timer to re-evaluate the presence of this log's user.
+    /// A timer to re-evaluate the presence of this log's user. For a workspace's own log, it means that the workspace
+    /// has left this region.
     Look(LogId),
     /// The stored tail of a channel, read while this node believes that it is the owner.
     TailSeen(LogId, u64),
@@ -204,6 +206,7 @@ impl Actor for SlotSupervisor {
             SlotMessage::HandRead(log, is_away) => {
                 state.update_presence(&log, |watched| watched.init_manual_away(is_away))
             }
+            SlotMessage::Look(LogId { channel: ChannelId::Workspace(id), .. }) => state.forget(&id),
             SlotMessage::Look(log) => state.update_presence(&log, |_| ()),
             SlotMessage::TailSeen(log, tail) => state.tail_seen(&log, tail),
             SlotMessage::Passive(log, actor, tail, taken) => state.passivate(&log, &actor, tail, taken),
@@ -464,7 +467,7 @@ impl SlotState {
         if entry.hot.as_ref().is_some_and(|hot| hot.actor.get_id() == *actor) {
             (entry.hot, entry.tail) = (None, None);
         }
-        let Some(error) = error else { return };
+        let Some(error) = error else { return self.evict_if_idle(&log) };
         metrics::counter!("waggle_channel_panics_total").increment(1);
         tracing::error!(channel = ?log, %error, "channel actor failed; it will be restarted from the store");
         entry.panics += 1;

@@ -1,13 +1,17 @@
 //! Recovers slots that this node has acquired or whose actor has failed. It completes their channels' unfinished work
 //! and announces appends that went unnoticed. The cost depends on those slots, not on the size of the cluster.
 
+use actors_channel::home;
+use cluster::jobs::JobError;
+use futures::FutureExt;
+use proto::id::WorkspaceId;
 use actors_channel::channel::load;
 use actors_channel::peer_client::Peers;
 use actors_channel::relay_message::RelayMessage;
 use actors_channel::router::Router;
 use actors_channel::router::activation::{ACTIVATION_TASK, LATE_APPEND_CHECKS, backoffs};
 use actors_context::Context;
-use actors_store::{ACTIVE_ROWS_MAX, LogId, StoreError};
+use actors_store::{ACTIVE_ROWS_MAX, LogId, READ_ROWS_MAX, StoreError};
 use cluster::host::Host;
 use cluster::node::Node as Me;
 use cluster::ownership::claimant::{CellView, ClaimantError, Claimed, claim_slots};
@@ -17,6 +21,10 @@ use cluster::ownership::slots::changed::ChangedSlots;
 use proto::v1::Head;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::mpsc;
+
+/// In a workspace that arrives, follow-ups are repeated at once in the logs with events this close to its last one, in
+/// microseconds. Other logs repeat theirs when they are next used.
+const RECENT_US: u64 = 3600 * 1_000_000;
 
 /// Claims a starting node's slots. A standalone node has no peers, so it also takes the slots that other nodes have
 /// left in the store: after a restore, a copy or a change of its name. If one still runs, the fence protects the logs.
@@ -97,13 +105,9 @@ async fn active_logs(context: &Context, slots: &BTreeSet<Slot>) -> Result<Vec<(L
 /// Returns the recently active channels that this node has not written to. Retries the read with backoff.
 async fn last_active(context: &Context, slots: &BTreeSet<Slot>) -> Vec<(LogId, Head)> {
     for backoff in backoffs() {
-        match active_logs(context, slots).await {
-            Ok(mut logs) => {
-                let table = context.router.table().now().clone();
-                let epoch = |slot| table.owner(slot).map_or(0, |owner| owner.epoch);
-                logs.retain(|(log, head)| head.epoch < epoch(Router::slot(log)));
-                return logs;
-            }
+        let read = async { written_by_others(context, active_logs(context, slots).await?).await };
+        match read.await {
+            Ok(logs) => return logs,
             Err(error) => {
                 tracing::warn!(%error, "failed to read the recently active channels");
                 if matches!(error, StoreError::Damaged(_)) {
@@ -116,13 +120,72 @@ async fn last_active(context: &Context, slots: &BTreeSet<Slot>) -> Vec<(LogId, H
     Vec::new()
 }
 
+/// Keeps the logs that this region serves, and whose last append came from an earlier owner or home.
+async fn written_by_others(
+    context: &Context,
+    mut logs: Vec<(LogId, Head)>,
+) -> Result<Vec<(LogId, Head)>, StoreError> {
+    let mut standings = BTreeMap::new();
+    if context.router.has_homes() {
+        let workspaces = logs.iter().map(|(log, _)| log.workspace.clone()).collect();
+        standings = context.router.standings(workspaces).await?;
+    }
+    let table = context.router.table().now().clone();
+    logs.retain(|(log, head)| {
+        let claim = table.owner(Router::slot(log)).map_or(0, |owner| owner.epoch);
+        match standings.get(&log.workspace) {
+            Some(standing) => standing.is_served() && head.epoch < home::epoch(standing.generation(), claim),
+            None => home::slot_epoch(head.epoch) < claim,
+        }
+    });
+    Ok(logs)
+}
+
+/// Loads the schedules and repeats the unfinished follow-ups of each workspace that this region begins to serve.
+fn follow_homes(context: &Context) {
+    let shared = context.clone();
+    context.router.spawn_home_job("channel", move |workspace, standing| {
+        recover_workspace(shared.clone(), workspace, standing).boxed()
+    });
+}
+
+/// Lists the conversations, because the slots' recent activity is that of other workspaces after a long outage.
+async fn recover_workspace(
+    context: Context,
+    workspace: WorkspaceId,
+    standing: home::Standing,
+) -> Result<(), JobError> {
+    let (Context { router, store, .. }, mut slots) = (&context, home::slots(&workspace));
+    slots.retain(|slot| router.is_local(*slot));
+    if slots.is_empty() || !standing.is_served() {
+        return Ok(());
+    }
+    router.timers().request_load(slots);
+    let rows = load::all_pages(|after| store.conversations(&workspace, after, READ_ROWS_MAX)).await?;
+    let mut logs: Vec<LogId> = rows.into_iter().map(|(id, _)| LogId::new(workspace.clone(), id)).collect();
+    logs.push(LogId::of_workspace(&workspace));
+    logs.retain(|log| router.is_local(Router::slot(log)));
+    let mut found: Vec<(LogId, Head)> = Vec::new();
+    for page in logs.chunks(READ_ROWS_MAX) {
+        let heads = store.heads(page.to_vec()).await?;
+        found.extend(page.iter().cloned().zip(heads.into_iter().map(Option::unwrap_or_default)));
+    }
+    let mut found = written_by_others(&context, found).await?;
+    let last_us = found.iter().map(|(_, head)| head.last_us).max().unwrap_or(0);
+    found.retain(|(log, head)| !load::is_settled(log, head) && head.last_us + RECENT_US >= last_us);
+    let pending = found.into_iter().map(|(log, _)| log).collect();
+    let failed = router.try_activate(pending).await;
+    failed.first().map_or(Ok(()), |log| Err(format!("cannot activate {log:?}").into()))
+}
+
 /// Recovers slots whose actor has ended. The relays of this node and its peers resubscribe at the new actor, and the
-/// recently active channels are activated.
+/// recently active channels are activated. It also starts the recovery of workspaces that arrive from other regions.
 pub(super) async fn recover_lost_slots(
     context: Context,
     lost: ChangedSlots,
     (relay, peers): (mpsc::Sender<RelayMessage>, Option<Peers>),
 ) {
+    follow_homes(&context);
     loop {
         let slots = lost.next().await;
         peers.iter().for_each(|peers| peers.request_resubscribe(&slots));

@@ -86,7 +86,12 @@ async fn fire(gateway: Gateway, log: LogId, _permit: OwnedSemaphorePermit) {
         // The new owner loads the schedule itself.
         return;
     }
-    if Notifier::is_awaited_by(context, &log) {
+    let is_served = context.router.serves(&log.workspace).await;
+    if is_served == Ok(false) {
+        // The schedule is loaded again when this region serves the workspace.
+        return;
+    }
+    if is_served.is_err() || Notifier::is_awaited_by(context, &log) {
         return context.router.timers().schedule(&log, [FireTime::After(RETRY_DELAY)], &context.host);
     }
     metrics::counter!("waggle_rings_total").increment(1);

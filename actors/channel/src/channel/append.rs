@@ -1,6 +1,7 @@
 //! Runs one append until its outcome is known, carrying out the fence's decisions. It runs in its own task, so the
 //! channel actor never waits for the store.
 
+use crate::home;
 use super::reply_guard::ReplyGuard;
 use super::{ChannelMessage, ChannelState, file_names};
 use crate::ownership::OwnershipCheck;
@@ -72,6 +73,13 @@ impl ChannelState {
         let guard = ReplyGuard::new(&self.myself, ChannelMessage::Landed(AppendOutcome::Reload));
         let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
         self.args.pilot.host.spawn("channel append", async move {
+            // This precedes the turn, so that a paused workspace holds up no other.
+            if router.has_homes()
+                && let Err(error) = router.wait_until_writable(&append.log.workspace).await
+            {
+                guard.send(ChannelMessage::Landed(AppendOutcome::NotWritten(error)));
+                return;
+            }
             if file_names::has_deletion(&append)
                 && let Err(error) = Box::pin(file_names::add_redactions(&*appender.store, &mut append)).await
             {
@@ -111,14 +119,8 @@ impl Appender {
     }
 
     async fn append_shared(&self, append: Arc<Append>, stalled: impl FnOnce(StoreError)) -> AppendOutcome {
-        let slot = append.slot;
-        let mut pending = PendingAppend::new(Attempt {
-            tail: append.tail,
-            epoch: append.epoch,
-            first_us: append.events.first().map_or(0, |event| event.us),
-            batch: append.batch.0,
-        });
-        let mut claim = ClaimStatus::Believed { epoch: append.epoch };
+        let (slot, mut pending) = (append.slot, PendingAppend::new(to_attempt(&append)));
+        let mut claim = ClaimStatus::Believed { epoch: pending.attempt().epoch };
         let mut wait = RESEND_FIRST;
         if !self.may_write(slot).await {
             return AppendOutcome::StepDown;
@@ -128,6 +130,9 @@ impl Appender {
         let (mut outcome, mut cause) = self.send(&append).await;
         loop {
             let next = pending.settle(outcome, claim);
+            if is_overtaken_by_move(outcome, next, cause.as_ref()) {
+                return AppendOutcome::Reload;
+            }
             if matches!(next, AppendStep::Resend | AppendStep::VerifyClaim)
                 && self.host.monotonic().saturating_sub(open_since) >= STALL_TIMEOUT
                 && let Some(stalled) = stalled.take()
@@ -197,7 +202,7 @@ impl Appender {
         match self.store.append_shared(append.clone()).await {
             Ok(Appended::Applied) => (TryOutcome::Applied, None),
             Ok(Appended::Already) => (TryOutcome::Already, None),
-            Ok(Appended::Refused(head)) => (TryOutcome::Refused(head.as_ref().map(to_fence_head)), None),
+            Ok(Appended::Refused(head)) => (TryOutcome::Refused(head.as_ref().map(|head| to_fence_head(head, append))), None),
             Err(StoreError::Unknown(_)) => (TryOutcome::Unknown, None),
             Err(error) => (TryOutcome::NotWritten, Some(error)),
         }
@@ -205,7 +210,7 @@ impl Appender {
 
     async fn read_head(&self, append: &Append) -> TryOutcome {
         match self.store.head(&append.log).await {
-            Ok(head) => TryOutcome::HeadRead(head.as_ref().map(|(_, head)| to_fence_head(head))),
+            Ok(head) => TryOutcome::HeadRead(head.as_ref().map(|(_, head)| to_fence_head(head, append))),
             Err(_) => TryOutcome::Unknown,
         }
     }
@@ -245,10 +250,33 @@ fn unexplained_error(verb: &str) -> StoreError {
     StoreError::Unavailable(format!("the store {verb} an append"))
 }
 
-/// Extracts the fields of a head that the fence checks.
-fn to_fence_head(head: &Head) -> ObservedHead {
+/// Returns whether a change of the workspace's home ends an append. The reload then finds the new standing.
+fn is_overtaken_by_move(outcome: TryOutcome, next: AppendStep, cause: Option<&StoreError>) -> bool {
+    match (outcome, next) {
+        (TryOutcome::Refused(Some(head)) | TryOutcome::HeadRead(Some(head)), _) => {
+            home::generation(head.epoch) > 0
+        }
+        (_, AppendStep::Refuse) => cause.is_some_and(home::is_paused_error),
+        (_, AppendStep::Resend) => cause.is_some_and(home::is_elsewhere_error),
+        _ => false,
+    }
+}
+
+fn to_attempt(append: &Append) -> Attempt {
+    Attempt {
+        tail: append.tail,
+        epoch: home::slot_epoch(append.epoch),
+        first_us: append.events.first().map_or(0, |event| event.us),
+        batch: append.batch.0,
+    }
+}
+
+/// Extracts the fields of a head that the fence checks. The fence compares the epochs of this region's slots, so the
+/// head's epoch is counted from the start of the append's generation.
+fn to_fence_head(head: &Head, append: &Append) -> ObservedHead {
+    let epoch = head.epoch.saturating_sub(home::epoch(home::generation(append.epoch), 0));
     let mut batch = [0; 16];
     let bytes = head.batch.len().min(16);
     batch[..bytes].copy_from_slice(&head.batch[..bytes]);
-    ObservedHead { tail: head.tail, epoch: head.epoch, last_us: head.last_us, batch }
+    ObservedHead { tail: head.tail, epoch, last_us: head.last_us, batch }
 }

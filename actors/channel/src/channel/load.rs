@@ -1,5 +1,6 @@
 //! Activates a channel by loading its state from the store, for each of the three kinds of logs.
 
+use crate::home;
 use super::dedup::DedupWindow;
 use super::log::LogWriter;
 use super::lookups;
@@ -95,6 +96,9 @@ pub(super) async fn load_lists(
         if is_partial {
             aggregate.set_partial();
         }
+        // A store that is used without its peer regions continues in each log's last generation.
+        let last_generation = begun.map_or(0, |head| home::generation(head.epoch));
+        let epoch = epoch.max(home::epoch(last_generation, home::slot_epoch(epoch)));
         let log = LogWriter::new(id.clone(), slot, epoch, begun, window);
         let follow = follow_ups(&*store, &id, &mut aggregate, unfollowed, tail).await?;
         if is_single_read || store.head(&id).await? == head {

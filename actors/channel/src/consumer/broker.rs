@@ -4,6 +4,7 @@
 //! if the broker's events do not continue at a sink's cursor, the consumer reads the missing ones from the store. A
 //! broker may therefore repeat, expire or lose events.
 
+use crate::home;
 use super::{Batch, Consumer, ConsumerError, ROUND_INTERVAL, Scope, Sink};
 use crate::router::Router;
 use actors_store::{LogId, Store};
@@ -143,7 +144,14 @@ impl Consumer {
             return Ok(false);
         }
         let mut by_log: BTreeMap<&LogId, Vec<Option<&Event>>> = BTreeMap::new();
-        records.iter().for_each(|record| by_log.entry(&record.log).or_default().push(record.event.as_ref()));
+        for Record { log, event } in records {
+            let standing = shared.router.standing(&log.workspace).await?;
+            // An event of an earlier generation may be beyond its log's cut.
+            let is_current = |event: &&Event| home::generation(event.epoch) >= standing.generation();
+            if standing.is_served() {
+                by_log.entry(log).or_default().push(event.as_ref().filter(is_current));
+            }
+        }
         let cursors = shared.sink.cursors(by_log.keys().map(|log| (*log).clone()).collect()).await?;
         let mut batches = Vec::new();
         for ((log, published), after) in by_log.into_iter().zip(cursors) {

@@ -129,6 +129,11 @@ impl ChangeFeed {
         }
     }
 
+    /// Records an append that this node has applied to a standby's copy, whichever node owns the log.
+    pub fn record_copied(&self, log: &LogId) {
+        self.record_late(log);
+    }
+
     /// Like [`Self::record_takeover_of`], for all slots.
     pub fn record_takeover(&self) {
         self.record_takeover_of(&Slot::all().collect());

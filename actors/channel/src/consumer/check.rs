@@ -262,7 +262,11 @@ impl Check {
         };
         let matters = |log: &LogId| is_consumed(log) || matches!(log.channel, ChannelId::Workspace(_));
         let logs: BTreeSet<LogId> = page.rows.iter().map(|(_, log)| log.clone()).filter(matters).collect();
-        let heads = sweep::heads(consumer, logs.into_iter().collect()).await?;
+        let mut logs = Vec::from_iter(logs);
+        // These logs are not in the slot's sum, so it differs once their workspace has arrived.
+        let left_out = consumer.left_out(&logs).await?;
+        logs.retain(|log| !left_out.contains(&log.workspace));
+        let heads = sweep::heads(consumer, logs).await?;
         self.after = page.rows.last().filter(|_| page.more).cloned();
         if self.after.is_none() {
             self.from.clear();

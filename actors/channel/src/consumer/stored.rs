@@ -1,6 +1,7 @@
 //! Cursors in the store, for a sink that cannot look up its own. They are items in user logs of ids that no user has,
 //! so a backup holds them together with the logs that they refer to.
 
+use crate::home::{Position, Standing};
 use super::ConsumerError;
 use crate::channel::load;
 use crate::router::Router;
@@ -20,6 +21,11 @@ use xxhash_rust::xxh3::xxh3_64;
 const CLUSTER: &str = "TCURSORS";
 /// Maximum number of concurrent reads or writes. Writes to one log share appends.
 const REQUESTS_MAX: usize = 32;
+
+/// Returns the log of all sinks' cursors in a workspace, on a node with peer regions. It moves with the workspace.
+pub fn shared_log(workspace: &WorkspaceId) -> LogId {
+    LogId::of_user(workspace, &UserId::parse("UCURSORSSHARED").expect("the constant is a valid id"))
+}
 
 /// One sink's cursors. A write is unconditional: a late one only causes repeats.
 pub struct StoredCursors {
@@ -56,23 +62,66 @@ impl StoredCursors {
 
     /// Returns the cursors of conversations, or 0, in the order given.
     pub async fn of_logs(&self, logs: &[LogId]) -> Result<Vec<u64>, ConsumerError> {
+        let mut cursors = self.read(logs, false).await?;
+        if self.router.has_homes() {
+            let (shared, mut unshared) = (self.read(logs, true).await?, BTreeMap::new());
+            for ((log, cursor), shared) in logs.iter().zip(&mut cursors).zip(shared) {
+                if shared != 0 {
+                    *cursor = shared;
+                } else if *cursor != 0 {
+                    unshared.insert(log.clone(), *cursor);
+                }
+            }
+            Box::pin(self.save_logs(&unshared)).await?;
+        }
+        Ok(cursors)
+    }
+
+    /// Returns the cursor for a seq that was just read: an encoded [`Position`].
+    pub async fn cursor_at(&self, log: &LogId, seq: u64) -> Result<u64, ConsumerError> {
+        Ok(Position::new(self.router.require_home(&log.workspace).await?, seq).encode())
+    }
+
+    /// Returns the seq after which a sink with this cursor continues.
+    pub async fn seq_at(&self, log: &LogId, mut cursor: u64) -> Result<u64, ConsumerError> {
+        let current = self.router.standing(&log.workspace).await?.generation();
+        if Position::decode(cursor).generation < current {
+            // Another region may have continued meanwhile.
+            cursor = cursor.max(self.read(std::slice::from_ref(log), true).await?[0]);
+        }
+        Ok(Position::decode(cursor).seq_in(current, &*self.store, log).await?)
+    }
+
+    /// Returns the log and the id of the item with a conversation's cursor.
+    fn place(&self, log: &LogId, is_shared: bool) -> (LogId, String) {
+        match is_shared {
+            true => (shared_log(&log.workspace), format!("{}:{}", self.user, log.channel)),
+            false => (LogId::of_user(&log.workspace, &self.user), log.channel.to_string()),
+        }
+    }
+
+    async fn read(&self, logs: &[LogId], is_shared: bool) -> Result<Vec<u64>, ConsumerError> {
         let mut cursors = Vec::new();
         for logs in logs.chunks(REQUESTS_MAX) {
             let mut reads = Vec::new();
             for log in logs {
-                let holder = LogId::of_user(&log.workspace, &self.user);
-                reads.push(self.store.item(&holder, ItemKind::Preference, &log.channel.to_string()));
+                let (holder, id) = self.place(log, is_shared);
+                reads.push(self.store.item(&holder, ItemKind::Preference, &id));
             }
             cursors.extend(try_join_all(reads).await?.iter().map(|item| number(item.as_ref())));
         }
         Ok(cursors)
     }
 
-    /// Stores the cursors of conversations.
+    /// Stores the cursors of conversations, except those whose workspace has left since they were read.
     pub async fn save_logs(&self, cursors: &BTreeMap<LogId, u64>) -> Result<(), ConsumerError> {
         let mut items = Vec::new();
-        for (log, seq) in cursors {
-            items.push((LogId::of_user(&log.workspace, &self.user), log.channel.to_string(), *seq));
+        for (log, cursor) in cursors {
+            let current = Standing::Served { generation: Position::decode(*cursor).generation };
+            if self.router.standing(&log.workspace).await? == current {
+                let (holder, id) = self.place(log, self.router.has_homes());
+                items.push((holder, id, *cursor));
+            }
         }
         self.save(items).await
     }

@@ -5,6 +5,7 @@
 //! that the next owner looks up the key first (the speculative-append rule, F4b). A node that replies that it is not
 //! the owner has applied nothing.
 
+use crate::home;
 use super::deadline::Deadline;
 use super::evidence::AttemptTimer;
 use super::{Router, back_off};
@@ -52,6 +53,8 @@ enum AttemptOutcome {
 impl AttemptOutcome {
     fn from_result(result: Result<CommandResult, Refusal>) -> Self {
         match result {
+            // The owner may not have learned yet that the workspace has arrived.
+            Err(refusal) if home::is_elsewhere(&refusal) => Self::NotApplied,
             Err(refusal @ (Refusal::OutOfReach(_) | Refusal::Unknown)) => Self::StoreUnreachable(refusal),
             result => Self::Final(result),
         }
@@ -171,6 +174,9 @@ impl Router {
                         command = self.keyed(Command { key: String::new(), ..command });
                     }
                 }
+            }
+            if let Some(why) = self.obstacle(&log.workspace).await {
+                return reply.answer(Err(command.refused(Refusal::Unavailable(why.into()))));
             }
             if cluster::planted!(ForwardLoop) {
                 next = self.attempt(peers, &log, &command);
@@ -389,6 +395,9 @@ impl Router {
                     Err(error) => tracing::debug!(%node, %error, "the channel's owner did not respond"),
                 },
                 Route::Unowned => {}
+            }
+            if let Some(why) = self.obstacle(&log.workspace).await {
+                return Err(StoreError::Unavailable(why.into()));
             }
             if deadline.is_expired(self.host().monotonic()) || self.is_owner_unreachable(log) {
                 break;

@@ -1,6 +1,7 @@
 //! Caches the tails of channels that have no subscribers and no actor, so that a burst of reconnecting clients needs no
 //! store reads. Tails expire, so that a dormant workspace leaves nothing on the nodes that own its logs.
 
+use proto::id::WorkspaceId;
 use actors_store::LogId;
 use cluster::host::Host;
 use parking_lot::{Mutex, MutexGuard};
@@ -94,6 +95,10 @@ impl IdleTailCache {
                 sweep_until_empty(self.host.clone(), self.sweep_interval, Arc::downgrade(&self.tails));
             self.host.spawn("idle tails", sweeps);
         }
+    }
+
+    pub(super) fn forget(&mut self, workspace: &WorkspaceId) {
+        lock(&self.tails).change(|by_log| by_log.retain(|log, _| log.workspace != *workspace));
     }
 
     /// Removes and returns a tail. The caller becomes responsible for keeping it current.

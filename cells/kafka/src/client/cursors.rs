@@ -21,6 +21,7 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cursor {
     pub(super) version: u64,
+    /// The seq, with the workspace's generation in the high bits.
     pub(super) seq: u64,
 }
 

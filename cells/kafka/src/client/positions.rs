@@ -60,7 +60,11 @@ impl Positions {
         }
         let stored = self.stored.of_logs(&unknown).await?;
         found.extend(unknown.into_iter().zip(stored));
-        Ok(logs.iter().map(|log| found[log]).collect())
+        let mut seqs = Vec::with_capacity(logs.len());
+        for log in &logs {
+            seqs.push(self.stored.seq_at(log, found[log]).await?);
+        }
+        Ok(seqs)
     }
 
     fn are_copied(&self, logs: &[LogId]) -> bool {
@@ -77,9 +81,10 @@ impl Positions {
     }
 
     /// Returns a cursor that replaces the log's current one.
-    pub(super) fn next(&self, name: &str, seq: u64) -> Cursor {
+    pub(super) async fn next(&self, log: &LogId, name: &str, seq: u64) -> Result<Cursor, ConsumerError> {
+ let seq = self.stored.cursor_at(log, seq).await?;
         let version = self.recent.get(name).unwrap_or_default().version.saturating_add(1);
-        Cursor { version: version.max(self.topics.host.now_us()), seq }
+        Ok(Cursor { version: version.max(self.topics.host.now_us()), seq })
     }
 
     pub(super) fn record(&self, log: &LogId, cursor: Cursor) {

@@ -62,13 +62,14 @@ impl Publisher {
     async fn publish(&self, producer: &FutureProducer, batches: &[Batch]) -> Result<(), ConsumerError> {
         let names: Vec<String> = batches.iter().map(|batch| log_name(&batch.log)).collect();
         let (mut events, mut cursors) = (Vec::new(), Vec::new());
-        for (batch, name) in batches.iter().zip(names.iter().map(String::as_str)) {
+        for (batch, name) in batches.iter().zip(&names) {
+let name = name.as_str();
             events.extend(batch.has_gap.then(|| (name, Vec::new())));
             for event in &batch.events {
                 let fits = event.encoded_len() <= EVENT_BYTES_MAX;
                 events.push((name, if fits { event.encode_to_vec() } else { Vec::new() }));
             }
-            cursors.push((name, self.positions.next(name, batch.end())));
+            cursors.push((name, self.positions.next(&batch.log, name, batch.end()).await?));
         }
         self.send(producer, &self.topics.config.topic, events).await?;
         let records = cursors.iter().map(|(name, cursor)| (*name, cursor.encode().into_bytes())).collect();
