@@ -79,10 +79,12 @@ pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusa
     let hash = hash_of(context, token)?;
     let (cache, read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
     if let Some((row, user)) = cache.as_ref().and_then(|cache| cache.find(&hash)) {
+        check_home(context, &row.workspace).await?;
         return identity(hash, row, Some(user))
             .inspect(|me| Dormancy::of(context).record_use(&me.login.workspace));
     }
     let row = context.store.token(&hash).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
+    check_home(context, &row.workspace).await?;
     let (workspace, user) = bearer(&row)?;
     Dormancy::of(context).record_use(&workspace);
     let found = context.store.user(&workspace, &user).await.map_err(refusal)?;
@@ -91,6 +93,15 @@ pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusa
         cache.offer(hash, Context::user(&workspace, &user), (row, me.user.clone()), read_at);
     }
     Ok(me)
+}
+
+/// Refuses, as unavailable, unless this region is the workspace's home. A standby's rows may lack a revocation.
+async fn check_home(context: &Context, workspace: &str) -> Result<(), Refusal> {
+    if context.router.has_homes() {
+        let workspace = WorkspaceId::parse(workspace).map_err(|_| INVALID_AUTH)?;
+        context.router.require_home(&workspace).await.map_err(refusal)?;
+    }
+    Ok(())
 }
 
 /// Checks a token's format and returns the hash under which its row is stored.
@@ -149,10 +160,12 @@ pub enum LoginSource {
 pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login, LoginSource), Refusal> {
     let hash = hash_of(context, token)?;
     if let Some(cached) = context.returns.find(&hash) {
+        check_home(context, cached.login.workspace.as_str()).await?;
         return Ok((cached.login.clone(), LoginSource::Earlier));
     }
     let LoginSnapshot { token, user, own, stays } =
         context.arrivals.look_up(hash.clone()).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
+    check_home(context, &token.workspace).await?;
     let login = identity(hash, token, user)?.login;
     Dormancy::of(context).record_use(&login.workspace);
     if !login.scopes.has(SOCKET_SCOPE) {
@@ -177,6 +190,7 @@ pub async fn check_token(context: &Context, login: &Login) -> Result<(), Refusal
 
 /// Like [`check_token`], and returns whether the user is a guest now.
 pub async fn revalidate(context: &Context, login: &Login) -> Result<bool, Refusal> {
+    check_home(context, login.workspace.as_str()).await?;
     if login.token_hash.is_empty() {
         return Ok(login.is_guest);
     }
@@ -194,6 +208,7 @@ pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<()
 
 /// Like [`check_token_and_user`], and returns whether the user is a guest now.
 pub async fn confirm(context: &Context, login: &Login) -> Result<bool, Refusal> {
+    check_home(context, login.workspace.as_str()).await?;
     let arrival = match login.token_hash.as_str() {
         "" => None,
         hash => context.arrivals.look_up(hash.to_owned()).await.map_err(refusal)?,

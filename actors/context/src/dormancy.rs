@@ -57,6 +57,8 @@ struct Shared {
     awake: RwLock<BTreeMap<WorkspaceId, Arc<Activity>>>,
     changed: Arc<Notify>,
     listeners: Mutex<Vec<Listener>>,
+    /// The workspaces whose change of home the listeners have yet to learn.
+    moved: Mutex<BTreeSet<WorkspaceId>>,
 }
 
 /// The job that makes workspaces dormant.
@@ -93,8 +95,8 @@ impl Dormancy {
 
     fn start(context: &Context) -> Self {
         let (host, after) = (context.host.clone(), Duration::from_millis(context.config.dormant_after_ms));
-        let (awake, changed, listeners) = Default::default();
-        let this = Self(Arc::new(Shared { host, after, awake, changed, listeners }));
+        let (awake, changed, listeners, moved) = Default::default();
+        let this = Self(Arc::new(Shared { host, after, awake, changed, listeners, moved }));
         let (returns, rates, tickets) =
             (context.returns.clone(), context.rates.clone(), context.tickets.clone());
         let limiter = context.router.fairness().limiter.clone();
@@ -105,11 +107,28 @@ impl Dormancy {
             tickets.forget_expired();
         });
         context.router.extensions().insert(this.clone());
+        this.follow_homes(context);
         if !after.is_zero() {
             Job::on_demand("dormancy")
                 .spawn(&context.host, Sweep { dormancy: this.clone(), has_candidates: true });
         }
         this
+    }
+
+    /// Notifies the listeners of awake workspaces whose home records change, because their logs may be rewound.
+    fn follow_homes(&self, context: &Context) {
+        let this = self.clone();
+        context.router.on_home_change(move |workspace, _| {
+            if this.is_awake(workspace) && this.0.moved.lock().insert(workspace.clone()) {
+                let shared = this.0.clone();
+                // Listeners scan their tables, so the workspaces of one failover share a call.
+                this.0.host.spawn("moved workspaces", async move {
+                    let listeners = shared.listeners.lock();
+                    let moved = std::mem::take(&mut *shared.moved.lock());
+                    listeners.iter().filter(|_| !moved.is_empty()).for_each(|listener| listener(&moved));
+                });
+            }
+        });
     }
 
     /// Adds a listener that drops its state for workspaces that have become dormant.

@@ -20,7 +20,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
-use proto::id::UserId;
+use proto::id::{UserId, WorkspaceId};
 use proto::v1::event::Body;
 use proto::v1::{IdentityAnswer, IdentityCall, IdentityStep, TokenRow, UserRow};
 use std::collections::BTreeMap;
@@ -52,6 +52,8 @@ struct Tables {
     changed: BTreeMap<LogId, Duration>,
     /// When a change last found that table full. It counts as a change of every user.
     overflowed: Option<Duration>,
+    /// When each workspace was last reported to be in another region. It counts as a change of all its users.
+    left: BTreeMap<WorkspaceId, Duration>,
     /// When the link to each node was lost, and perhaps an invalidation with it.
     unlinked: BTreeMap<NodeId, Duration>,
     /// The nodes that cache each user, and when they registered.
@@ -61,19 +63,20 @@ struct Tables {
 
 impl Tables {
     fn changed_at(&self, log: &LogId) -> Option<Duration> {
-        self.changed.get(log).copied().max(self.overflowed)
+        self.changed.get(log).max(self.left.get(&log.workspace)).copied().max(self.overflowed)
     }
 
     /// Drops what has expired, and returns whether anything remains.
     fn sweep(&mut self, now: Duration) -> bool {
         self.entries.retain(|_, entry| is_recent(entry.read_at, now));
         self.changed.retain(|_, at| is_recent(*at, now));
+        self.left.retain(|_, at| is_recent(*at, now));
         self.unlinked.retain(|_, at| is_recent(*at, now));
         self.holders.retain(|_, nodes| {
             nodes.retain(|_, at| is_recent(*at, now));
             !nodes.is_empty()
         });
-        self.is_sweeping = self.entries.len() + self.changed.len() + self.holders.len() > 0;
+        self.is_sweeping = self.entries.len() + self.changed.len() + self.left.len() + self.holders.len() > 0;
         self.is_sweeping
     }
 }
@@ -101,6 +104,12 @@ impl IdentityCache {
         let shared =
             Arc::new(Shared { host: router.host().clone(), rpc: rpc.cloned(), tables: Mutex::default() });
         router.extensions().insert(shared.clone());
+        let cache = Self { shared: shared.clone(), router: router.clone() };
+        router.on_home_change(move |workspace, standing| {
+            if standing.is_elsewhere() {
+                cache.tables_to_extend().left.insert(workspace.clone(), cache.now());
+            }
+        });
         if let Some(rpc) = rpc {
             let service = Arc::new(Self { shared, router: router.clone() });
             rpc.register(IDENTITY_SERVICE, Roles::of(&[Role::Gateway, Role::Channels]), service);

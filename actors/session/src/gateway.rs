@@ -74,7 +74,7 @@ impl SessionPermit {
         if !self.is_pinned {
             self.has_client = true;
             let GatewayInner { relocations, context, .. } = &*self.gateway.0;
-            self._registration = relocations.register(&context.placement, workspace, connection);
+            self._registration = relocations.register(context, workspace, connection);
             self._awake = Some(Dormancy::of(context).keep_awake(workspace));
         }
     }
@@ -169,8 +169,10 @@ impl Gateway {
         let active = metrics::gauge!("ws_connections_active", "region" => region, "gateway_id" => gateway);
         let (next, closed, suspended) = Default::default();
         let node = node.into();
+        crate::write_behind::other_region::serve(&context);
         Self(Arc::new(GatewayInner {
             admission: Admission::new(&context, shards.len()),
+            relocations: Relocations::following_homes(&context),
             context,
             shards,
             watches,
@@ -183,7 +185,6 @@ impl Gateway {
             next,
             closed,
             suspended,
-            relocations: Relocations::default(),
             disconnects: Disconnects::default(),
         }))
     }

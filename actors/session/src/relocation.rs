@@ -1,4 +1,4 @@
-//! Moves connections to another gateway when their workspace's home cell changes, or when this gateway is drained.
+//! Moves connections to another gateway when their workspace's home cell or region changes, or on a drain.
 //!
 //! Owns: the index from workspaces to this gateway's client connections.
 //! Promises: each affected connection is asked to leave once, at its own time, and all have left after five seconds.
@@ -58,6 +58,10 @@ struct Index {
     /// The connections that were asked to leave and are still open.
     departing: BTreeSet<u64>,
     last_number: u64,
+    /// The workspace of each connection, on a node with peer regions.
+    workspaces: BTreeMap<u64, WorkspaceId>,
+    /// The open connections of the workspaces that have left this region.
+    left: BTreeSet<(WorkspaceId, u64)>,
     /// The time at which this gateway learned that it is fully drained.
     drained_since: Option<Duration>,
     /// The version of the cells and drains at the last review.
@@ -104,6 +108,9 @@ impl Drop for Registration {
     fn drop(&mut self) {
         let mut index = self.relocations.index();
         index.departing.remove(&self.number);
+        if let Some(workspace) = index.workspaces.remove(&self.number) {
+            index.left.remove(&(workspace, self.number));
+        }
         let Some(group) = index.groups.get_mut(&self.slot) else { return };
         group.connections.remove(&self.number);
         if group.connections.is_empty() {
@@ -117,15 +124,57 @@ impl Relocations {
         self.0.lock()
     }
 
-    /// Adds a connection of this workspace. Returns `None` on a standalone node, whose clients never move.
+    /// Adds a connection of this workspace. Returns `None` on a node whose clients never move.
     pub(crate) fn register(
         &self,
-        placement: &Placement,
+        context: &Context,
         workspace: &WorkspaceId,
         connection: Connection,
     ) -> Option<Registration> {
-        let slot = placement.is_clustered().then(|| Placement::slot_of(workspace))?;
-        Some(self.insert(slot, || placement.home_of(slot), connection))
+        let Context { placement, router, host, .. } = context;
+        let slot = (placement.is_clustered() || router.has_homes()).then(|| Placement::slot_of(workspace))?;
+        let registration = self.insert(slot, || placement.home_of(slot), connection);
+        if router.has_homes() {
+            self.index().workspaces.insert(registration.number, workspace.clone());
+            if router.is_known_elsewhere(workspace) {
+                self.send_workspace_away(host, workspace);
+            }
+        }
+        Some(registration)
+    }
+
+    /// Creates the state of a gateway, which sends away the connections of each workspace that leaves the region.
+    pub(crate) fn following_homes(context: &Context) -> Self {
+        let this = Self::default();
+        let (relocations, host) = (this.clone(), context.host.clone());
+        context.router.on_home_change(move |workspace, standing| {
+            if standing.is_elsewhere() {
+                relocations.send_workspace_away(&host, workspace);
+            }
+        });
+        this
+    }
+
+    fn send_workspace_away(&self, host: &Host, workspace: &WorkspaceId) {
+        let Index { groups, workspaces, departing, left, .. } = &mut *self.index();
+        let Some(Group { connections, .. }) = groups.get_mut(&Placement::slot_of(workspace)) else { return };
+        let numbers: Vec<u64> =
+            connections.keys().copied().filter(|number| workspaces.get(number) == Some(workspace)).collect();
+        let departures: Vec<_> = numbers.iter().filter_map(|number| connections.remove(number)).collect();
+        left.extend(numbers.iter().map(|number| (workspace.clone(), *number)));
+        departing.extend(numbers);
+        if !departures.is_empty() {
+            metrics::counter!("waggle_connections_moved_total").increment(departures.len() as u64);
+            host.spawn("departures", send_away(host.clone(), departures));
+        }
+    }
+
+    /// Returns whether connections remain from before a workspace left this region. The relay's positions last as long
+    /// as they do, and would hide events of a rewound log from a new session.
+    pub(crate) fn has_leftovers(&self, workspace: &WorkspaceId) -> bool {
+        let index = self.index();
+        !index.left.is_empty()
+            && index.left.range((workspace.clone(), 0)..).next().is_some_and(|(id, _)| id == workspace)
     }
 
     fn insert(

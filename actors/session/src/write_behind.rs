@@ -7,6 +7,7 @@
 //! Never does: assign a position, deliver an event, or hold more than `actors.write_behind_bytes_max`.
 
 mod flush;
+pub(crate) mod other_region;
 pub mod setting;
 
 use actors_context::Context;

@@ -80,13 +80,17 @@ pub(super) async fn check_user_limit<S: FrameSocket>(
     Err(code.into())
 }
 
-/// Waits for the subscription budget. A client that exceeds it learns when and where to try again.
+/// Waits for the subscription budget. A client that exceeds it learns when and where to try again. A client
+/// also has to try again if its workspace has only just come back to this region.
 pub(super) async fn wait_for_budget<S: FrameSocket>(
     permit: &SessionPermit,
     socket: &mut S,
     (re, form): (u64, WireForm),
     login: &Login,
 ) -> Result<(), Rejection> {
+    if permit.context().router.has_homes() && permit.gateway().relocations().has_leftovers(&login.workspace) {
+        return Err(CloseCode::Restarting.into());
+    }
     if permit.is_pinned() {
         return Ok(());
     }

@@ -1,5 +1,6 @@
 //! A session's part of write-behind: moves posts that are overdue or cannot be served now into the node's journal.
 
+use actors_channel::home::Standing;
 use super::in_flight::PendingCommand;
 use super::mailbox::MailboxSender;
 use super::{Session, ToSession};
@@ -103,7 +104,10 @@ impl Session {
         };
         // The owner finds an old key only by its timestamp, and only if that is not far ahead of the append.
         let is_searchable = key::time_us(&command.key).is_some_and(|us| us <= now + SKEW_US / 2);
+        // The client of a workspace that is leaving resends its post to the new home.
+        let standing = self.context().router.known_standing(&log.workspace);
         is_searchable
+            && standing.is_none_or(Standing::is_served)
             && key::check(&command.key, now).is_ok()
             && self.cursors.follows(&log.channel)
             && check_content(content, &limits).is_ok()

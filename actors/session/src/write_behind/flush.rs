@@ -1,6 +1,7 @@
 //! Appends one sender's journaled posts to one conversation.
 
-use super::{QueueId, WriteBehind};
+use actors_channel::home::Standing;
+use super::{QueueId, WriteBehind, other_region};
 use actors_channel::router::back_off;
 use actors_context::Context;
 use actors_conversations::create_conversation::open_direct;
@@ -48,6 +49,14 @@ pub(super) async fn run(queues: WriteBehind, queue: QueueId) {
 /// Sends posts without waiting for each other. Each names its predecessor, so the owner appends them in order.
 async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Round {
     let context = &queues.0.context;
+    if context.router.standing(&queue.0.workspace).await.is_ok_and(Standing::is_elsewhere) {
+        let Some(command) = queues.peek(queue, 1).pop() else { return Round::Done };
+        let result = Box::pin(other_region::send(context, &queue.0, &command)).await;
+        if !is_final(&result) {
+            return Round::Failed;
+        }
+        return if queues.finish(queue, result) { Round::Progress } else { Round::Done };
+    }
     let (mut after, mut sent) = (String::new(), Vec::new());
     for command in queues.peek(queue, window) {
         let (reply, result) = oneshot::channel();
@@ -71,13 +80,13 @@ async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Ro
     round
 }
 
-fn is_final(result: &Result<CommandResult, Refusal>) -> bool {
+pub(super) fn is_final(result: &Result<CommandResult, Refusal>) -> bool {
     !Command::is_out_of_order(result) && !result.as_ref().is_err_and(|refusal| refusal.retry_after_ms() > 0)
 }
 
 /// Returns a refused post's text to its sender, in their conversation with themselves. They may have disconnected since
 /// the post was accepted.
-async fn tell_sender(
+pub(super) async fn tell_sender(
     context: &Context,
     (log, sender): &QueueId,
     command: &Command,
