@@ -3,6 +3,8 @@
 //! Each change of the language starts a new *generation*. The index keeps the generation in the high bits of cursors
 //! and versions. A cursor of an older generation counts as 0, so the workspace is indexed again, and a late write in
 //! the previous language loses against every write in the new one. No node has to be paused or even told.
+//!
+//! A region also starts a generation when it discards its copy of the workspace, because the logs may be rewound.
 
 pub(crate) mod indexer;
 
@@ -24,11 +26,16 @@ const GENERATION_MAX: u64 = 99_999;
 /// The number of bits that hold the seq in a cursor or version.
 const SEQ_BITS: u32 = 44;
 
+/// The step of the generation when a copy is discarded. It exceeds the changes of language that a rewind can undo.
+const DISCARD_STEP: u64 = 64;
+
 /// A workspace's language since one change.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Generation {
     pub(crate) number: u64,
     pub(crate) language: Language,
+    /// The number of times that this region has discarded its copy of the workspace.
+    discards: u32,
 }
 
 impl Generation {
@@ -38,11 +45,22 @@ impl Generation {
         Ok(page.rows.first().and_then(|(id, item)| Self::of_item(id, item)).unwrap_or_default())
     }
 
+    /// Turns the stored setting into this region's generation.
+    pub(crate) fn after_discards(self, discards: u32) -> Self {
+        Self { number: self.number + DISCARD_STEP * u64::from(discards), discards, ..self }
+    }
+
+    /// Returns the tag of the documents of the current copy, unless it is the first.
+    pub(crate) fn copy_tag(self) -> Option<String> {
+        (self.discards > 0).then(|| format!("copy:{}", self.discards))
+    }
+
     fn of_item(id: &str, item: &ItemRow) -> Option<Self> {
         let number = GENERATION_MAX.checked_sub(id.strip_prefix(ITEM_PREFIX)?.parse().ok()?)?;
         let Some(What::Preference(stored)) = &item.what else { return None };
         Some(Self {
             number,
+            discards: 0,
             language: Language::parse(stored.value.trim_matches('"')).unwrap_or(Language::NONE),
         })
     }

@@ -117,6 +117,7 @@ impl Search {
         let (mut indexed, mut unindexed) = (Hits::default(), Vec::new());
         let mut to_scan: Vec<_> = scope.conversations.iter().cloned().collect();
         let generation = Generation::read(&*scope.context.store, scope.workspace).await?;
+        let generation = generation.after_discards(scope.context.router.discards(scope.workspace).await?);
         if let Some((indexing, indexer)) = &self.0 {
             indexer.learn(scope.workspace, generation);
             let search = Box::pin(indexing.find(scope, generation, condition, order, limit));
@@ -157,7 +158,9 @@ impl Indexing {
         let mut plan = self.plan(scope, generation, condition).await?;
         let readable = Condition::AnyTag(plan.indexed.iter().map(tag::conversation).collect());
         let superseded = Condition::AnyTag(std::mem::take(&mut plan.superseded));
-        let condition = Condition::All(vec![condition.clone(), readable, superseded.negated()]);
+        let mut all = vec![condition.clone(), readable, superseded.negated()];
+        all.extend(generation.copy_tag().map(Condition::tag));
+        let condition = Condition::All(all);
         let request = Request { workspace: scope.workspace.clone(), condition, order, limit };
         let hits = if plan.indexed.is_empty() { Hits::default() } else { self.index.search(request).await? };
         Ok((hits, plan))
@@ -181,6 +184,8 @@ impl Indexing {
             .zip(&heads)
             .any(|(cursor, head)| *cursor > head.as_ref().map_or(0, |head| head.tail))
         {
+            // The logs of a workspace that has just left may have been reset.
+            context.router.require_home(workspace).await?;
             self.index.invalidate().await?;
         }
         let (mut plan, mut budget) = (Plan::default(), UNINDEXED_MAX);

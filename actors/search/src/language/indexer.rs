@@ -13,7 +13,7 @@ use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use proto::id::WorkspaceId;
+use proto::id::{ConversationId, WorkspaceId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +30,7 @@ type Generations = BTreeMap<WorkspaceId, Generation>;
 /// The sink of a node's search consumer.
 pub(crate) struct StemmingIndexer {
     host: Host,
+    router: Router,
     store: Arc<dyn Store>,
     index: Arc<dyn Index>,
     stems: Arc<Mutex<Stems>>,
@@ -40,7 +41,7 @@ pub(crate) struct StemmingIndexer {
 impl StemmingIndexer {
     pub(crate) fn new(context: &Context, index: Arc<dyn Index>) -> Self {
         let (host, store) = (context.host.clone(), context.store.clone());
-        Self { host, store, index, stems: Arc::default(), known: Mutex::default() }
+        Self { host, router: context.router.clone(), store, index, stems: Arc::default(), known: Mutex::default() }
     }
 
     /// Records a generation that was just read. Returns the newest one known.
@@ -84,7 +85,8 @@ impl StemmingIndexer {
         workspace: WorkspaceId,
         seen: u64,
     ) -> Result<(WorkspaceId, Generation), StoreError> {
-        let known = self.known.lock().get(&workspace).copied();
+        let discards = self.router.discards(&workspace).await?;
+        let known = self.known.lock().get(&workspace).copied().filter(|(known, _)| known.discards == discards);
         if let Some((known, _)) =
             known.filter(|(known, until)| known.number >= seen && self.host.monotonic() < *until)
         {
@@ -95,9 +97,24 @@ impl StemmingIndexer {
             Err(StoreError::Damaged(_)) => Generation::default(),
             read => read?,
         };
+        let read = read.after_discards(discards);
         // A deleted workspace has lost its setting, but its cursors must still move.
         let generation = self.learn(&workspace, Generation { number: read.number.max(seen), ..read });
         Ok((workspace, generation))
+    }
+
+    /// Removes the documents of a workspace's discarded copies, once. A late repeat spares those of the current copy.
+    async fn remove_discarded(&self, workspace: &WorkspaceId, generation: Generation) -> Result<(), ConsumerError> {
+        let Some(tag) = generation.copy_tag().filter(|_| !self.index.is_forwarded()) else { return Ok(()) };
+        // The index keeps the count as the cursor of a conversation that does not exist.
+        let name = ConversationId::parse("CDISCARDEDCOPIES").expect("the constant is a valid id");
+        let (key, discards) = (LogId::new(workspace.clone(), name), u64::from(generation.discards));
+        let removed = self.index.cursors(vec![key.clone()]).await?.pop().unwrap_or(0);
+        if removed < discards {
+            self.index.remove(workspace.clone(), Condition::tag(tag).negated()).await?;
+            self.index.apply(Vec::new(), vec![(key, removed, discards)]).await?;
+        }
+        Ok(())
     }
 
     async fn generations(&self, seen: BTreeMap<WorkspaceId, u64>) -> Result<Generations, StoreError> {
@@ -107,6 +124,19 @@ impl StemmingIndexer {
 }
 
 impl Sink for StemmingIndexer {
+    fn reads_copies(&self) -> bool {
+        true
+    }
+
+    fn homed_elsewhere(&self, workspace: WorkspaceId) -> SinkFuture<'_, ()> {
+        self.expire(&workspace);
+        async move {
+            let generation = Generation::default().after_discards(self.router.discards(&workspace).await?);
+            self.remove_discarded(&workspace, generation).await
+        }
+        .boxed()
+    }
+
     fn slot_cursors(&self, slots: Vec<Slot>) -> SinkFuture<'_, Vec<u64>> {
         let indexer = self.plain();
         async move { indexer.slot_cursors(slots).await }.boxed()
@@ -161,10 +191,20 @@ impl Sink for StemmingIndexer {
         self.deliver_undamaged(batches).map_ok(drop).boxed()
     }
 
-    fn deliver_undamaged(&self, batches: Vec<Batch>) -> SinkFuture<'_, Vec<(LogId, ConsumerError)>> {
+    fn deliver_undamaged(&self, mut batches: Vec<Batch>) -> SinkFuture<'_, Vec<(LogId, ConsumerError)>> {
         let workspaces = batches.iter().map(|batch| (batch.log.workspace.clone(), 0)).collect();
         async move {
             let generations = self.generations(workspaces).await?;
+            for (workspace, generation) in &generations {
+                if !self.router.standing(workspace).await?.has_logs() {
+                    // The logs may have been reset during the read.
+                    batches.retain(|batch| batch.log.workspace != *workspace);
+                } else if generation.discards > 0
+                    && batches.iter().any(|batch| batch.after == 0 && batch.log.workspace == *workspace)
+                {
+                    self.remove_discarded(workspace, *generation).await?;
+                }
+            }
             let index =
                 Arc::new(Delivery { index: self.index.clone(), stems: self.stems.clone(), generations });
             let indexer = Indexer { store: self.store.clone(), index };
@@ -210,6 +250,7 @@ impl Index for Delivery {
             change.version = generation.stamp(change.version);
             if let Some(document) = &mut change.document {
                 self.stems.lock().add_to(document, generation.language);
+                document.tags.extend(generation.copy_tag());
             }
         }
         async move {
