@@ -29,7 +29,7 @@ pub(crate) async fn call(call: &Call, action: &str) -> ApiResult {
 /// Describes the means by which the server can notify the caller.
 async fn info(call: &Call) -> ApiResult {
     let notifier = Notifier::of(&call.context).ok_or_else(|| Failure::named("service_unavailable"))?;
-    let push_key = notifier.push_key().await?;
+    let push_key = notifier.push_key_of(call.workspace()).await?;
     let devices = devices::list(&call.context, call.workspace(), call.user()).await?.len();
     let address = account::address(&call.context, (call.workspace(), call.user()), &call.me.user).await?;
     let email = if call.me.user.email.is_empty() { String::new() } else { address.text };

@@ -6,6 +6,7 @@
 //! interaction's acknowledgement is saved immediately, so that the app does not run it twice.
 //! Never does: stay subscribed without connections, or write to the store for each event.
 
+mod home;
 mod lanes;
 
 use crate::event_filter::EventFilter;
@@ -106,6 +107,8 @@ pub(crate) struct AppDispatcher {
     idle_since: Duration,
     /// Whether the app's access has been revoked.
     is_revoked: bool,
+    /// The workspace's generation when the progress was read.
+    generation: u32,
     /// The deadline for stopping once the log moves to another node. The dispatcher stops earlier if no acknowledgement
     /// is outstanding.
     stop_deadline: Option<Duration>,
@@ -136,6 +139,7 @@ impl AppDispatcher {
             saves_at: now + SAVE_INTERVAL,
             idle_since: now,
             is_revoked: false,
+            generation: 0,
             stop_deadline: None,
         }
     }
@@ -143,9 +147,9 @@ impl AppDispatcher {
     /// Runs until there have been no connections for a while, the log moves or the app's access is revoked.
     pub(super) async fn run(mut self, mut mailbox: mpsc::Receiver<ToAppDispatcher>) {
         let mut tick = self.context.host.tick(TICK);
-        while !self.should_stop() {
+        while !self.should_stop() && self.is_at_home().await {
             let is_leaving = self.stop_deadline.is_some();
-            if !is_leaving {
+            if !is_leaving && !self.is_paused() {
                 if self.session.is_none() && self.context.host.monotonic() >= self.subscribe_at {
                     self.subscribe().await;
                 }
@@ -177,7 +181,7 @@ impl AppDispatcher {
         if let Some(feed) = self.myself.upgrade() {
             crate::AppDispatchers::of(&self.context).remove(&self.login, &feed);
         }
-        if self.is_dirty {
+        if self.is_dirty && self.is_at_home().await {
             self.checkpoint().write().await;
         }
     }
@@ -303,7 +307,9 @@ impl AppDispatcher {
             let mut filter =
                 EventFilter::open(self.context.clone(), self.login.clone()).await.map_err(login::refusal)?;
             filter.stored_json = StoredJson::Verbatim;
-            let saved = progress::read(&self.context, &self.log()).await.map_err(login::refusal)?;
+            self.generation = self.context.router.require_home(&self.login.workspace).await?;
+            let saved =
+                progress::read(&self.context, &self.log(), self.generation).await.map_err(login::refusal)?;
             let is_known = !saved.logs.is_empty();
             self.outbox.advance_interactions_to(saved.interactions_seq);
             saved.logs.into_iter().for_each(|(channel, seq)| self.outbox.advance_to(channel, seq));
@@ -316,6 +322,7 @@ impl AppDispatcher {
         let cursor = |(channel, seq): (&ChannelId, u64)| Cursor { channel: channel.to_string(), seq };
         let hello =
             Hello { cursors: self.outbox.processed_positions().map(cursor).collect(), ..Hello::default() };
+        let hello = Hello { generation: self.generation, knows_generation: true, ..hello };
         let hello = ClientFrame { id: 1, frame: Some(Ask::Hello(hello)) };
         let (socket, tap) = socket_pair(frame::encode_client(&hello, WireForm::Proto));
         let (shard, login) = (permit.shard(), Some(self.login.clone()));
@@ -476,6 +483,11 @@ impl AppDispatcher {
     fn checkpoint(&self) -> ProgressCheckpoint {
         let log = |(channel, seq): (&ChannelId, u64)| HeardLog { channel: channel.to_string(), seq };
         let logs = self.outbox.acked_positions().map(log).chain(self.interaction_progress()).collect();
-        ProgressCheckpoint { context: self.context.clone(), log: self.log(), logs }
+        ProgressCheckpoint {
+            context: self.context.clone(),
+            log: self.log(),
+            logs,
+            generation: self.generation,
+        }
     }
 }

@@ -102,10 +102,15 @@ impl HttpDelivery {
 
     /// Returns whether a lane should go on. If the log has moved, it also stops the other lane.
     fn should_continue(&self, log: &LogId, stop: &CancellationToken) -> bool {
-        if !self.context.router.is_local(Router::slot(log)) {
+        if !self.owns(log) {
             stop.cancel();
         }
         !stop.is_cancelled()
+    }
+
+    fn owns(&self, log: &LogId) -> bool {
+        let router = &self.context.router;
+        router.is_local(Router::slot(log)) && !router.is_known_elsewhere(&log.workspace)
     }
 
     /// Sleeps until the time is up or delivery stops.
@@ -119,12 +124,12 @@ impl HttpDelivery {
         let is_changed = try_join(app_settings(&self.context, log), bot)
             .await
             .is_ok_and(|(now, bot)| now.as_ref() != Some(app) || bot.as_ref().is_some_and(is_stopped));
-        !is_changed && self.context.router.is_local(Router::slot(log))
+        !is_changed && self.owns(log)
     }
 
     /// Returns the app's settings, or `None` if this node should no longer deliver to it.
     async fn app(&self, log: &LogId) -> Option<App> {
-        while self.context.router.is_local(Router::slot(log)) {
+        while self.owns(log) {
             let bot = self.context.store.user(&self.login.workspace, &self.login.user);
             match try_join(app_settings(&self.context, log), bot).await {
                 // The bot may be reactivated.

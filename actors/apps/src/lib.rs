@@ -134,7 +134,9 @@ impl AppDispatchers {
         number: u64,
         line: mpsc::Sender<ToAppConnection>,
     ) -> Result<(mpsc::Sender<ToAppDispatcher>, usize), RegistrationError> {
-        if !gateway.context().router.is_local(slot(login)) || gateway.is_draining() {
+        let router = &gateway.context().router;
+        let is_home = router.require_home(&login.workspace).await.is_ok();
+        if !is_home || !router.is_local(slot(login)) || gateway.is_draining() {
             return Err(RegistrationError::RetryLater);
         }
         let feed = self.get_or_start(gateway, login);

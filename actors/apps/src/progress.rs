@@ -1,6 +1,7 @@
 //! Persists an app's delivery progress as items in its bot's log. Each item holds the positions of many logs.
 
 use actors_channel::channel::load;
+use actors_channel::home::Position;
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
@@ -17,6 +18,9 @@ const LOGS_PER_ITEM: usize = 1000;
 /// log's name. Without it, an unacknowledged event in that log would make later interactions repeat after a failover.
 pub(super) const INTERACTIONS: &str = "interactions";
 
+/// The name under which an item holds the workspace's generation, unless that is 0.
+const GENERATION: &str = "generation";
+
 /// An app's saved progress.
 pub(super) struct SavedProgress {
     /// The position of each log. Empty if nothing was ever delivered to the app.
@@ -25,19 +29,24 @@ pub(super) struct SavedProgress {
     pub(super) interactions_seq: u64,
 }
 
-/// Reads the last saved progress.
-pub(super) async fn read(context: &Context, log: &LogId) -> Result<SavedProgress, StoreError> {
+/// Reads the last saved progress. A position from before the `current` generation is lowered to its log's cut.
+pub(super) async fn read(context: &Context, log: &LogId, current: u32) -> Result<SavedProgress, StoreError> {
     let parts =
         load::all_pages(|after| context.store.items(log, ItemKind::Heard, after, READ_ROWS_MAX)).await?;
-    let logs = parts.into_iter().filter_map(|(_, row)| match row.what? {
-        What::Heard(heard) => Some(heard.logs),
-        _ => None,
-    });
-    let named = |log: HeardLog| Some((ChannelId::parse(&log.channel).ok()?, log.seq));
-    let logs: Vec<HeardLog> = logs.flatten().collect();
-    let interactions_seq = logs.iter().filter(|log| log.channel == INTERACTIONS).map(|log| log.seq).max();
-    let logs = logs.into_iter().filter_map(named).collect();
-    Ok(SavedProgress { logs, interactions_seq: interactions_seq.unwrap_or(0) })
+    let mut saved = SavedProgress { logs: Vec::new(), interactions_seq: 0 };
+    for (_, row) in parts {
+        let Some(What::Heard(Heard { logs })) = row.what else { continue };
+        let number = |name: &str| logs.iter().find(|log| log.channel == name).map_or(0, |log| log.seq);
+        let generation = number(GENERATION) as u32;
+        saved.interactions_seq = saved.interactions_seq.max(number(INTERACTIONS));
+        for HeardLog { channel, seq } in &logs {
+            let Ok(channel) = ChannelId::parse(channel) else { continue };
+            let of = LogId::new(log.workspace.clone(), channel);
+            let seq = Position::new(generation, *seq).seq_in(current, &*context.store, &of).await?;
+            saved.logs.push((of.channel, seq));
+        }
+    }
+    Ok(saved)
 }
 
 /// Returns the positions that an event of the bot's log saves, or `None` if it is not a checkpoint.
@@ -55,6 +64,7 @@ pub(super) struct ProgressCheckpoint {
     /// The bot's log.
     pub(super) log: LogId,
     pub(super) logs: Vec<HeardLog>,
+    pub(super) generation: u32,
 }
 
 impl ProgressCheckpoint {
@@ -71,7 +81,11 @@ impl ProgressCheckpoint {
 
     async fn put(self) -> Result<(), Refusal> {
         for (number, logs) in self.logs.chunks(LOGS_PER_ITEM).enumerate() {
-            let what = Some(What::Heard(Heard { logs: logs.to_vec() }));
+            let mut logs = logs.to_vec();
+            if self.generation > 0 {
+                logs.push(HeardLog { channel: GENERATION.to_owned(), seq: self.generation.into() });
+            }
+            let what = Some(What::Heard(Heard { logs }));
             let item = ItemRow { what, ..ItemRow::default() };
             let verb = Operation::Keep { id: number.to_string(), item, when: PutCondition::Either };
             self.context.execute(self.log.clone(), Command::system("", verb)).await?;

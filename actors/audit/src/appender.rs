@@ -1,7 +1,6 @@
 //! Appends to an audit log without owning it. An append that loses to another node's is rebuilt on the new tail.
 
 use actors_channel::home;
-use proto::id::WorkspaceId;
 use actors_channel::router::{Router, back_off};
 use actors_context::Context;
 use actors_store::row_keys::bucket_of;
@@ -9,6 +8,7 @@ use actors_store::{Append, Appended, BUCKET_ROWS, BatchId, LogId, Store, StoreEr
 use cluster::host::Host;
 use futures::channel::oneshot;
 use parking_lot::Mutex;
+use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use proto::v1::{Content, Deleted, Edited, Event, Head, MessageKind, MessageRow, Posted, event::Body};
 use std::collections::BTreeMap;

@@ -28,8 +28,8 @@ mod reply_guard;
 mod stall;
 mod write_path;
 
-use crate::home;
 use crate::config::Config;
+use crate::home;
 use crate::mailbox_limiter::{PendingReply, Permit};
 use crate::router::Router;
 use crate::slot::SlotMessage;

@@ -1,7 +1,7 @@
 //! Per-node services of higher layers, which every holder of the node's router can look up by type.
 
-use crate::router::homes::HomeState;
 use crate::bus::Bus;
+use crate::router::homes::HomeState;
 use parking_lot::RwLock;
 use std::any::Any;
 use std::sync::{Arc, OnceLock};

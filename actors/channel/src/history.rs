@@ -8,9 +8,8 @@
 
 mod window;
 
-use crate::home;
-use proto::id::WorkspaceId;
 use crate::channel::load;
+use crate::home;
 use crate::router::Router;
 use actors_store::peer_codec::decode_log;
 use actors_store::{Append, LogId, MessageRange, READ_ROWS_MAX, Store, StoreError, message_pages};
@@ -24,6 +23,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message;
+use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use proto::v1::{HistoryCall, HistoryPage, MessageRow};
 use std::collections::BTreeMap;
@@ -100,7 +100,8 @@ impl HistoryCache {
         let mut windows = self.windows.lock();
         let Some(mut window) = windows.take(&append.log) else { return };
         if !window.apply(append) {
-            window = windows.empty_window(home::slot_epoch(append.epoch), append.tail + append.events.len() as u64);
+            window = windows
+                .empty_window(home::slot_epoch(append.epoch), append.tail + append.events.len() as u64);
         }
         windows.put(&append.log, window);
     }

@@ -8,6 +8,7 @@ mod access;
 mod conversations;
 mod count;
 mod files;
+mod homes;
 mod logs;
 mod messages;
 mod records;
@@ -16,6 +17,7 @@ mod runner;
 mod steps;
 
 pub use count::{Count, count};
+pub use homes::prepare_copy;
 pub use runner::{attach_file_storage, install, timer_fired};
 
 use actors_context::Context;
@@ -109,7 +111,8 @@ pub async fn start(
         started_us: context.host.now_us(),
         ..Deletion::default()
     };
-    records::put(context, record.clone()).await?;
+    homes::request(context, workspace, &record).await?;
+    records::put(context, &records::log(), record.clone()).await?;
     let task = Task { context, workspace, subject, record: &record };
     let ended = context.host.timeout(ACCESS_WAIT_MAX, Box::pin(task.end_access())).await;
     runner::wake(context);

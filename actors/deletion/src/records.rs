@@ -28,7 +28,7 @@ pub(crate) fn log() -> LogId {
 }
 
 /// The id includes the choices, so that a second erasure of a person never narrows the first.
-fn id_of(record: &Deletion) -> String {
+pub(crate) fn id_of(record: &Deletion) -> String {
     let hash = auth::hash(&format!("{} {} {}", record.subject, record.messages, record.files));
     format!("{}:{}", record.workspace, &hash[..HASH_CHARS])
 }
@@ -37,34 +37,38 @@ fn record_of(item: ItemRow) -> Option<Deletion> {
     if let Some(What::Deletion(record)) = item.what { Some(record) } else { None }
 }
 
-pub(crate) async fn get(context: &Context, id: &str) -> Result<Option<Deletion>, StoreError> {
-    Ok(context.store.item(&log(), ItemKind::Deletion, id).await?.and_then(record_of))
+pub(crate) async fn get(context: &Context, log: &LogId, id: &str) -> Result<Option<Deletion>, StoreError> {
+    Ok(context.store.item(log, ItemKind::Deletion, id).await?.and_then(record_of))
 }
 
 /// Stores a new record, unless the same deletion is running.
-pub(crate) async fn put(context: &Context, record: Deletion) -> Result<(), Refusal> {
-    match get(context, &id_of(&record)).await? {
+pub(crate) async fn put(context: &Context, log: &LogId, record: Deletion) -> Result<(), Refusal> {
+    match get(context, log, &id_of(&record)).await? {
         Some(running) if running.finished_us == 0 => Ok(()),
-        _ => write(context, record).await,
+        _ => write(context, log, record).await,
     }
 }
 
 /// Stores progress, unless another node has done so. If both do, a step is at worst repeated.
 pub(crate) async fn advance(context: &Context, from: &Deletion, to: Deletion) -> Result<(), Refusal> {
-    if get(context, &id_of(from)).await?.as_ref() == Some(from) { write(context, to).await } else { Ok(()) }
+    if get(context, &log(), &id_of(from)).await?.as_ref() == Some(from) {
+        write(context, &log(), to).await
+    } else {
+        Ok(())
+    }
 }
 
-async fn write(context: &Context, record: Deletion) -> Result<(), Refusal> {
+async fn write(context: &Context, log: &LogId, record: Deletion) -> Result<(), Refusal> {
     let id = id_of(&record);
     let item = ItemRow { what: Some(What::Deletion(record)), ..ItemRow::default() };
     let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
-    Box::pin(context.execute(log(), keep)).await.map(drop)
+    Box::pin(context.execute(log.clone(), keep)).await.map(drop)
 }
 
 /// Removes the subject's names from the earlier versions of a record.
-pub(crate) async fn forget_names(context: &Context, record: &Deletion) -> StepResult {
+pub(crate) async fn forget_names(context: &Context, log: &LogId, record: &Deletion) -> StepResult {
     let id = id_of(record);
-    logs::redact(context, &log(), &|event| matches!(&event.body, Some(Body::ItemKept(kept)) if kept.id == id))
+    logs::redact(context, log, &|event| matches!(&event.body, Some(Body::ItemKept(kept)) if kept.id == id))
         .await
 }
 

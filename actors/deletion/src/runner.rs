@@ -5,12 +5,13 @@
 //! May lose: the work since a record was last stored, which is then repeated.
 //! Never does: let a deletion that fails hold up another.
 
-use crate::{StepResult, records, steps};
+use crate::{StepResult, homes, records, steps};
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_model::deletion::unfinished;
 use actors_store::LogId;
 use cluster::jobs::{Job, Next, Work};
+use proto::id::WorkspaceId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -44,10 +45,12 @@ pub fn attach_file_storage(context: &Context) {
     wake(context);
 }
 
-/// Resumes the deletions if the timer is that of their log.
+/// Resumes the deletions if the timer is that of their log, or of a workspace's requests.
 pub fn timer_fired(context: &Context, log: &LogId) {
     if *log == records::log() {
         wake(context);
+    } else if context.router.has_homes() && *log == homes::log(&log.workspace) {
+        context.host.spawn("deletion requests", homes::adopt(context.clone(), log.clone()));
     }
 }
 
@@ -73,7 +76,15 @@ impl Runner {
     /// Does the next part of a deletion. Returns false if that is another node's.
     async fn advance(&self, id: &str) -> StepResult<bool> {
         let context = &self.context;
-        let Some(record) = records::get(context, id).await? else { return Ok(false) };
+        let Some(record) = records::get(context, &records::log(), id).await? else { return Ok(false) };
+        let workspace = WorkspaceId::parse(&record.workspace)?;
+        let standing = context.router.standing(&workspace).await?;
+        if !standing.is_served() {
+            if standing.is_elsewhere() && context.router.is_local(Router::slot(&records::log())) {
+                Box::pin(homes::hand_over(context, &workspace, &record)).await?;
+            }
+            return Ok(false);
+        }
         let is_mine = match steps::needs_gateway(&record) {
             true => self.is_gateway(),
             false => record.finished_us == 0 && context.router.is_local(Router::slot(&records::log())),

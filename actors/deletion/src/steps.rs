@@ -1,6 +1,6 @@
 //! The order of a deletion's steps, and their division into parts after which progress is stored.
 
-use crate::{StepResult, Subject, Task, records};
+use crate::{StepResult, Subject, Task, homes, records};
 use actors_channel::channel::load::all_pages;
 use actors_context::Context;
 use actors_store::READ_ROWS_MAX;
@@ -70,7 +70,10 @@ impl Task<'_> {
                 "record"
             }
             "record" => {
-                records::forget_names(context, record).boxed().await?;
+                if context.router.has_homes() {
+                    homes::remove(context, &homes::log(workspace), record).boxed().await?;
+                }
+                records::forget_names(context, &records::log(), record).boxed().await?;
                 next.finished_us = context.host.now_us();
                 tracing::info!(%workspace, id = record.subject, kind = subject.kind(), "finished a deletion");
                 "done"

@@ -7,6 +7,7 @@ use super::directory::Directory;
 use super::{logs, run_all};
 use actors_channel::channel::replay::NO_EVENTS;
 use actors_channel::consumer::Batch;
+use actors_channel::home::{self, Position};
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{BUCKET_ROWS, LogId, StoreError};
@@ -34,6 +35,8 @@ const BUCKETS_MAX: usize = 1000;
 #[derive(Clone, Copy, Default)]
 struct Cursor {
     seq: u64,
+    /// The workspace's generation when the log was read.
+    generation: u32,
     /// The seq that this node has stored last.
     saved: u64,
     idle_intervals: u8,
@@ -58,7 +61,18 @@ pub(super) struct Cursors {
 
 impl Cursors {
     pub(super) fn new(context: &Context) -> Self {
-        Self { context: context.clone(), state: Arc::default() }
+        let state = Arc::new(Mutex::new(State::default()));
+        let this = Self { context: context.clone(), state: state.clone() };
+        context.router.on_home_change(move |workspace, standing| {
+            let mut state = state.lock();
+            state.directories.remove(workspace);
+            for log in home::logs_in(&state.cursors, workspace) {
+                if state.cursors[&log].generation != standing.generation() {
+                    state.cursors.remove(&log);
+                }
+            }
+        });
+        this
     }
 
     /// Returns a log's cursor if it is in memory.
@@ -75,6 +89,8 @@ impl Cursors {
     pub(super) async fn read(&self, log: &LogId, tail: u64, floor_us: Micros) -> Result<u64, StoreError> {
         let stored =
             logs::number(&self.context, &logs::cursors(&log.workspace), &log.channel.to_string()).await?;
+        let current = self.context.router.standing(&log.workspace).await?.generation();
+        let stored = Position::decode(stored).seq_in(current, &*self.context.store, log).await?;
         if tail.saturating_sub(stored) <= BUCKET_ROWS {
             return Ok(stored);
         }
@@ -84,7 +100,7 @@ impl Cursors {
     }
 
     /// Moves a cursor past a batch. It moves backwards only if the log does not reach it.
-    pub(super) fn advance(&self, batch: &Batch, is_direct: Option<bool>) {
+    pub(super) fn advance(&self, batch: &Batch, generation: u32, is_direct: Option<bool>) {
         let mut state = self.lock();
         if state.cursors.len() >= ENTRIES_MAX {
             state.cursors.pop_first();
@@ -92,7 +108,7 @@ impl Cursors {
         let cursor = state.cursors.entry(batch.log.clone()).or_default();
         cursor.seq = if batch.has_gap { batch.end() } else { cursor.seq.max(batch.end()) };
         cursor.is_direct = is_direct.or(cursor.is_direct);
-        cursor.idle_intervals = 0;
+        (cursor.generation, cursor.idle_intervals) = (generation, 0);
         self.start_saver(&mut state);
     }
 
@@ -157,8 +173,8 @@ impl Cursors {
             self.context.host.sleep(SAVE_INTERVAL).await;
             let Some(moved) = self.end_interval() else { return };
             let mut saves = Vec::new();
-            for (log, seq) in moved {
-                saves.push(self.save(log, seq).boxed());
+            for (log, position) in moved {
+                saves.push(self.save(log, position).boxed());
             }
             if let Err(refusal) = run_all(saves).await {
                 tracing::debug!(%refusal, "failed to store a notification cursor; retrying");
@@ -167,7 +183,7 @@ impl Cursors {
     }
 
     /// Frees the unused entries, and returns the cursors to store. Returns `None` if nothing is left.
-    fn end_interval(&self) -> Option<Vec<(LogId, u64)>> {
+    fn end_interval(&self) -> Option<Vec<(LogId, Position)>> {
         let mut state = self.lock();
         // With many cursors, the stored ones make room, so that no other one is evicted.
         let idle_max = if state.cursors.len() < ENTRIES_MAX / 2 { IDLE_INTERVALS_MAX } else { 0 };
@@ -182,16 +198,20 @@ impl Cursors {
             .cursors
             .iter()
             .filter(|(_, cursor)| cursor.seq != cursor.saved)
-            .map(|(log, cursor)| (log.clone(), cursor.seq))
+            .map(|(log, cursor)| (log.clone(), Position::new(cursor.generation, cursor.seq)))
             .collect();
         state.is_saver_running.then_some(moved)
     }
 
-    async fn save(&self, log: LogId, seq: u64) -> Result<(), Refusal> {
+    async fn save(&self, log: LogId, position: Position) -> Result<(), Refusal> {
+        if self.context.router.standing(&log.workspace).await?.generation() != position.generation {
+            self.lock().cursors.remove(&log);
+            return Ok(());
+        }
         let (to, id) = (logs::cursors(&log.workspace), log.channel.to_string());
-        logs::set(&self.context, &to, &id, seq.to_string()).await?;
+        logs::set(&self.context, &to, &id, position.encode().to_string()).await?;
         if let Some(cursor) = self.lock().cursors.get_mut(&log) {
-            cursor.saved = seq;
+            cursor.saved = position.seq;
         }
         Ok(())
     }

@@ -38,12 +38,14 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
-use proto::v1::{FellDue, ItemKind, NotificationQueue};
+use proto::v1::{FellDue, ItemKind, NotificationQueue, Preference};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OnceCell, Semaphore};
 use transport::{Mailer, Pusher};
 
+/// The id of the item with the secret from which keys are derived.
+const SECRET_ITEM_ID: &str = "secret";
 /// The id of a user's queue of emails.
 const MAIL_QUEUE: &str = "mail";
 /// The start of the id of a device's queue.
@@ -136,18 +138,26 @@ impl Notifier {
     /// Returns the public VAPID key, with which a browser subscribes, or `None` if push is off.
     pub async fn push_key(&self) -> Result<Option<String>, Refusal> {
         let Some(pusher) = &self.0.settings.pusher else { return Ok(None) };
-        Ok(pusher.public_key(&self.key("vapid").await?))
+        Ok(pusher.public_key(&self.key(None, "vapid").await?))
     }
 
-    /// Derives the key for a purpose from the cluster's secret, which the first node that needs it generates.
-    async fn key(&self, purpose: &str) -> Result<[u8; 32], Refusal> {
+    /// Like [`Self::push_key`], for a workspace that may have come from another region.
+    pub async fn push_key_of(&self, workspace: &WorkspaceId) -> Result<Option<String>, Refusal> {
+        let Some(pusher) = &self.0.settings.pusher else { return Ok(None) };
+        Ok(pusher.public_key(&self.key(Some(workspace), "vapid").await?))
+    }
+
+    /// Derives the key for a purpose from the secret that a workspace carries, or else from the cluster's.
+    async fn key(&self, workspace: Option<&WorkspaceId>, purpose: &str) -> Result<[u8; 32], Refusal> {
         let context = &self.0.context;
-        let load = || {
-            let mut random = [0; 32];
-            context.host.entropy().fill(&mut random);
-            Box::pin(logs::cluster_value(context, "secret", hex::encode(random)))
+        let carried = match workspace.filter(|_| context.router.has_homes()) {
+            Some(workspace) => logs::get(context, &logs::cursors(workspace), SECRET_ITEM_ID).await?,
+            None => None,
         };
-        let secret = self.0.secret.get_or_try_init(load).await?;
+        let secret = match &carried {
+            Some(secret) => secret,
+            None => self.0.secret.get_or_try_init(|| cluster_secret(context)).await?,
+        };
         let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes()), purpose.as_bytes());
         Ok(std::array::from_fn(|at| tag.as_ref()[at]))
     }
@@ -158,6 +168,20 @@ impl Notifier {
         let delay = if queue == MAIL_QUEUE { mail_delay } else { push_delay };
         delay.as_micros() as u64
     }
+}
+
+/// Returns the cluster's secret, which the first node that needs it generates.
+async fn cluster_secret(context: &Context) -> Result<String, Refusal> {
+    let mut random = [0; 32];
+    context.host.entropy().fill(&mut random);
+    Box::pin(logs::cluster_value(context, SECRET_ITEM_ID, hex::encode(random))).await
+}
+
+/// Makes a workspace carry the secret of its first home, so that its push subscriptions and unsubscribe links work in
+/// every later one. Call it before the workspace is copied to another region.
+pub async fn prepare_copy(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
+    let secret = What::Preference(Preference { value: cluster_secret(context).await? });
+    logs::put(context, &logs::cursors(workspace), SECRET_ITEM_ID, secret, PutCondition::Absent).await
 }
 
 /// Runs all of the work, even if some fails, and returns the first error.

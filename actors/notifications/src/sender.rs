@@ -71,6 +71,10 @@ pub(super) async fn run(notifier: Notifier, log: LogId, id: String, queue: Notif
     let Ok(permit) = shared.context.host.timeout(WAIT_TIMEOUT, attempts.acquire()).await else {
         return count_failure(medium, "busy");
     };
+    if shared.context.router.serves(&log.workspace).await == Ok(false) {
+        // The result could not be recorded. The workspace's home repeats the attempt when the lease ends.
+        return;
+    }
     let mut attempt = Attempt {
         notifier: &notifier,
         context: &shared.context,
@@ -207,7 +211,7 @@ impl Attempt<'_> {
                     mailer.send(compose::mail(notifier, workspace, (&user, row), unread).await?)
                 }
                 (Destination::Push(device), _, Some(pusher)) => {
-                    let key = notifier.key("vapid").await?;
+                    let key = notifier.key(Some(workspace), "vapid").await?;
                     pusher.send(key, device, compose::push(context, workspace, unread).await?)
                 }
                 _ => {
@@ -254,7 +258,7 @@ impl Attempt<'_> {
             let Err(refusal) = logs::put(self.context, log, self.id, what, PutCondition::Either).await else {
                 return;
             };
-            if host.now_us() > queue.lease_us {
+            if host.now_us() > queue.lease_us || self.context.router.is_known_elsewhere(self.workspace) {
                 return tracing::warn!(?log, %refusal, "failed to record a notification; it may be sent again");
             }
             host.sleep(back_off(failures)).await;

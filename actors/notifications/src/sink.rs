@@ -180,6 +180,7 @@ impl NotificationSink {
     ) -> Result<(), Refusal> {
         let (context, log, floor_us) = (self.context(), &batch.log, self.floor_us(directory, mail_since_us));
         let inbox_floor_us = self.inbox_floor_us();
+        let generation = context.router.require_home(&log.workspace).await?;
         let is_recent = |event: &&Event| !event.past && event.us >= inbox_floor_us;
         let events: Vec<&Event> = batch.events.iter().filter(is_recent).collect();
         let mut is_direct = self.cursors.is_direct(log);
@@ -210,7 +211,7 @@ impl NotificationSink {
             }
             run_all(work).await.and(recorded)?;
         }
-        self.cursors.advance(batch, is_direct);
+        self.cursors.advance(batch, generation, is_direct);
         Ok(())
     }
 

@@ -21,7 +21,7 @@ pub(super) async fn link(
     workspace: &WorkspaceId,
     user: &UserId,
 ) -> Result<String, Refusal> {
-    let signature = notifier.key(&format!("unsubscribe/{workspace}/{user}")).await?;
+    let signature = notifier.key(Some(workspace), &format!("unsubscribe/{workspace}/{user}")).await?;
     Ok(format!("{workspace}/{user}/{}", hex::encode(&signature[..SIGNATURE_BYTES])))
 }
 

@@ -41,7 +41,9 @@ async fn serve_shard(context: &Context, log: &LogId, failure: &mut LastFailure) 
     for (id, _) in
         all_pages(|after| context.store.items(log, ItemKind::Preference, after, READ_ROWS_MAX)).await?
     {
-        if due::remove(context, log.clone(), &id).await? {
+        if due::remove(context, log.clone(), &id).await?
+            && context.router.serves(&WorkspaceId::parse(&id)?).await?
+        {
             let expired = expire(context, &WorkspaceId::parse(&id)?, Micros::MAX, failure).await;
             failure.check(&id, expired);
         }

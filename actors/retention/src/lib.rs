@@ -54,6 +54,7 @@ impl LastFailure {
 /// Runs a pass at every `retention_interval_ms`, for the lifetime of the node.
 pub async fn run_periodically(context: Context) {
     let interval = Duration::from_millis(context.config.retention_interval_ms).max(INTERVAL_MIN);
+    scan::follow_homes(&context);
     // A failure does not shorten the interval, for which an import must have been still.
     let job = Job::every("retention", interval).first_after(interval.min(FIRST_DELAY_MAX));
     job.backoff(interval, interval).run(context.host.clone(), Retention::new(context)).await;

@@ -7,6 +7,7 @@ use crate::{PassResult, Period, due};
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::StoreError;
+use futures::FutureExt;
 use futures::future::try_join_all;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
@@ -89,7 +90,20 @@ pub(crate) async fn run_if_needed(context: &Context) -> PassResult {
     Ok(())
 }
 
+/// Checks each workspace that this region begins to serve, because the scan has left it out.
+pub(crate) fn follow_homes(context: &Context) {
+    let shared = context.clone();
+    context.router.spawn_home_job("retention", move |workspace, _| {
+        let context = shared.clone();
+        let is_owner = context.router.is_local(Router::slot(&Context::workspace(&workspace)));
+        async move { if is_owner { check(&context, &workspace).await } else { Ok(()) } }.boxed()
+    });
+}
+
 async fn check(context: &Context, workspace: &WorkspaceId) -> PassResult {
+    if !context.router.serves(workspace).await? {
+        return Ok(());
+    }
     match has_period(context, workspace).await {
         Ok(false) => return Ok(()),
         // The visit reports the damage, without holding up the other workspaces.

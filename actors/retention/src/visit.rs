@@ -24,6 +24,9 @@ impl Visit {
     }
 
     async fn expire_and_reschedule(&mut self) -> PassResult {
+        if !self.context.router.serves(&self.workspace).await? {
+            return Ok(());
+        }
         let seen = due::entries(&self.context, &self.workspace).await?;
         let mut next_us = None;
         if self.context.store.workspace(&self.workspace).await?.is_some() {

@@ -1,11 +1,8 @@
 //! Recovers slots that this node has acquired or whose actor has failed. It completes their channels' unfinished work
 //! and announces appends that went unnoticed. The cost depends on those slots, not on the size of the cluster.
 
-use actors_channel::home;
-use cluster::jobs::JobError;
-use futures::FutureExt;
-use proto::id::WorkspaceId;
 use actors_channel::channel::load;
+use actors_channel::home;
 use actors_channel::peer_client::Peers;
 use actors_channel::relay_message::RelayMessage;
 use actors_channel::router::Router;
@@ -13,11 +10,14 @@ use actors_channel::router::activation::{ACTIVATION_TASK, LATE_APPEND_CHECKS, ba
 use actors_context::Context;
 use actors_store::{ACTIVE_ROWS_MAX, LogId, READ_ROWS_MAX, StoreError};
 use cluster::host::Host;
+use cluster::jobs::JobError;
 use cluster::node::Node as Me;
 use cluster::ownership::claimant::{CellView, ClaimantError, Claimed, claim_slots};
 use cluster::ownership::claims::Claims;
 use cluster::ownership::slots::Slot;
 use cluster::ownership::slots::changed::ChangedSlots;
+use futures::FutureExt;
+use proto::id::WorkspaceId;
 use proto::v1::Head;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::mpsc;

@@ -1,9 +1,9 @@
 //! Runs one append until its outcome is known, carrying out the fence's decisions. It runs in its own task, so the
 //! channel actor never waits for the store.
 
-use crate::home;
 use super::reply_guard::ReplyGuard;
 use super::{ChannelMessage, ChannelState, file_names};
+use crate::home;
 use crate::ownership::OwnershipCheck;
 use actors_store::{Append, Appended, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
@@ -202,7 +202,9 @@ impl Appender {
         match self.store.append_shared(append.clone()).await {
             Ok(Appended::Applied) => (TryOutcome::Applied, None),
             Ok(Appended::Already) => (TryOutcome::Already, None),
-            Ok(Appended::Refused(head)) => (TryOutcome::Refused(head.as_ref().map(|head| to_fence_head(head, append))), None),
+            Ok(Appended::Refused(head)) => {
+                (TryOutcome::Refused(head.as_ref().map(|head| to_fence_head(head, append))), None)
+            }
             Err(StoreError::Unknown(_)) => (TryOutcome::Unknown, None),
             Err(error) => (TryOutcome::NotWritten, Some(error)),
         }

@@ -1,10 +1,10 @@
 //! Activates a channel by loading its state from the store, for each of the three kinds of logs.
 
-use crate::home;
 use super::dedup::DedupWindow;
 use super::log::LogWriter;
 use super::lookups;
 use super::outbox::FollowUp;
+use crate::home;
 use actors_model::aggregate::{Aggregate, LoadedRow, MissingRow};
 use actors_model::conversation::{Conversation, ConversationLimits};
 use actors_model::follow_ups;

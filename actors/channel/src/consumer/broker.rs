@@ -4,8 +4,8 @@
 //! if the broker's events do not continue at a sink's cursor, the consumer reads the missing ones from the store. A
 //! broker may therefore repeat, expire or lose events.
 
-use crate::home;
 use super::{Batch, Consumer, ConsumerError, ROUND_INTERVAL, Scope, Sink};
+use crate::home;
 use crate::router::Router;
 use actors_store::{LogId, Store};
 use cluster::jobs::{JobError, Next, Work};

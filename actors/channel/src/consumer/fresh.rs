@@ -28,8 +28,8 @@ pub(super) async fn read(
 ) -> Option<Batch> {
     let (router, posts) = (&consumer.0.router, consumer.backlog().take_posts(log)?);
     if router.is_known_elsewhere(&log.workspace) {
-return None;
-}
+        return None;
+    }
     let (events, tail): (Vec<Event>, u64) = if router.is_local(Router::slot(log)) {
         (
             posts.iter().filter(|post| post.seq > after).map(|post| (**post).clone()).collect(),

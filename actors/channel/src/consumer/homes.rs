@@ -41,7 +41,8 @@ impl Consumer {
             let _round = self.0.round.lock().await;
             self.0.sink.homed_elsewhere(workspace.clone()).await?;
         }
-        let slots: BTreeSet<_> = home::slots(&workspace).into_iter().filter(|slot| self.follows(*slot)).collect();
+        let slots: BTreeSet<_> =
+            home::slots(&workspace).into_iter().filter(|slot| self.follows(*slot)).collect();
         if !slots.is_empty() {
             Box::pin(super::sweep::sweep_workspace(self, &workspace, Some(&slots))).await?;
         }

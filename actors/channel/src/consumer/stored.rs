@@ -1,9 +1,9 @@
 //! Cursors in the store, for a sink that cannot look up its own. They are items in user logs of ids that no user has,
 //! so a backup holds them together with the logs that they refer to.
 
-use crate::home::{Position, Standing};
 use super::ConsumerError;
 use crate::channel::load;
+use crate::home::{Position, Standing};
 use crate::router::Router;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;

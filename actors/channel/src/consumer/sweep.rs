@@ -30,9 +30,9 @@ pub(super) async fn next_page(
     let (mut own, mut concerned, mut items) = (Vec::new(), Vec::new(), page.rows.len());
     for (workspace, _) in &page.rows {
         let slot = Router::slot(&LogId::of_workspace(workspace));
-if slots.contains(&slot) && consumer.reads_workspace(workspace).await? {
-own.push(workspace.clone());
-}
+        if slots.contains(&slot) && consumer.reads_workspace(workspace).await? {
+            own.push(workspace.clone());
+        }
         if blocks.contains(&slot.block()) || matches!(workspace.spread(), Spread::Blocks(1..)) {
             concerned.push(workspace.clone());
         }
@@ -57,8 +57,8 @@ pub(super) async fn sweep_workspace(
     slots: Option<&BTreeSet<Slot>>,
 ) -> Result<usize, ConsumerError> {
     if !consumer.reads_workspace(workspace).await? {
- return Ok(0);
-}
+        return Ok(0);
+    }
     let (mut after, mut count) = (None, 0);
     loop {
         let page = with_deleted(&*consumer.0.store).conversations(workspace, after, PAGE).await?;

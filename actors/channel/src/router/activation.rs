@@ -1,10 +1,10 @@
 //! Activates channels without a client request, because their logs may have events that no actor has fanned out or
 //! followed up.
 
-use crate::home;
 use super::Router;
 use crate::channel::load;
 use crate::channel::replay::NO_EVENTS;
+use crate::home;
 use actors_store::{LogId, StoreError};
 use futures::future::ready;
 use futures::stream::{self, StreamExt};
@@ -74,7 +74,8 @@ impl Router {
     /// Tries once to activate each channel. Returns those that failed and are worth retrying.
     pub async fn try_activate(&self, logs: Vec<LogId>) -> Vec<LogId> {
         let activations = stream::iter(logs).map(async |log| {
-            let error = self.read(&log, NO_EVENTS, 1).await.err().filter(|error| !home::is_elsewhere_error(error))?;
+            let error =
+                self.read(&log, NO_EVENTS, 1).await.err().filter(|error| !home::is_elsewhere_error(error))?;
             tracing::warn!(?log, %error, "failed to activate the channel");
             // Damage is permanent, and is reported to any caller that needs the channel.
             (!matches!(error, StoreError::Damaged(_))).then_some(log)

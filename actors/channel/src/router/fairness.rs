@@ -38,7 +38,7 @@ impl Router {
     /// Returns whether a rate limit or a change of home has delayed one of the workspace's commands just now.
     pub fn is_throttled(&self, workspace: &WorkspaceId) -> bool {
         self.fairness().limiter.is_throttled(workspace, self.host().monotonic())
-|| self.known_standing(workspace).is_some_and(|standing| !standing.is_served())
+            || self.known_standing(workspace).is_some_and(|standing| !standing.is_served())
     }
 
     /// Refuses a command if this gateway is behind with its workspace's fan-out. Otherwise returns `reply`.

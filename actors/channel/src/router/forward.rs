@@ -5,13 +5,13 @@
 //! that the next owner looks up the key first (the speculative-append rule, F4b). A node that replies that it is not
 //! the owner has applied nothing.
 
-use crate::home;
 use super::deadline::Deadline;
 use super::evidence::AttemptTimer;
 use super::{Router, back_off};
 use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
 use crate::channel::subscribers::GatewaySink;
+use crate::home;
 use crate::peer_client::{PeerCallError, Peers};
 use crate::peer_protocol::{PeerAnswer, PeerCall, PeerNotice};
 use actors_model::command::{Command, CommandResult, Reply, ReplyTo};

@@ -204,7 +204,9 @@ impl HomeJob {
             queue.workspaces.lock().insert(workspace.clone());
             queue.added.notify_one();
         });
-        Job::on_demand(format!("{name} homes")).backoff(JOB_DELAY, JOB_BACKOFF_MAX).spawn(router.host(), self);
+        Job::on_demand(format!("{name} homes"))
+            .backoff(JOB_DELAY, JOB_BACKOFF_MAX)
+            .spawn(router.host(), self);
     }
 
     async fn visit(&self, workspace: WorkspaceId) -> Result<(), JobError> {

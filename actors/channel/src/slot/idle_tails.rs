@@ -1,10 +1,10 @@
 //! Caches the tails of channels that have no subscribers and no actor, so that a burst of reconnecting clients needs no
 //! store reads. Tails expire, so that a dormant workspace leaves nothing on the nodes that own its logs.
 
-use proto::id::WorkspaceId;
 use actors_store::LogId;
 use cluster::host::Host;
 use parking_lot::{Mutex, MutexGuard};
+use proto::id::WorkspaceId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -41,7 +41,14 @@ pub(crate) struct StemmingIndexer {
 impl StemmingIndexer {
     pub(crate) fn new(context: &Context, index: Arc<dyn Index>) -> Self {
         let (host, store) = (context.host.clone(), context.store.clone());
-        Self { host, router: context.router.clone(), store, index, stems: Arc::default(), known: Mutex::default() }
+        Self {
+            host,
+            router: context.router.clone(),
+            store,
+            index,
+            stems: Arc::default(),
+            known: Mutex::default(),
+        }
     }
 
     /// Records a generation that was just read. Returns the newest one known.
@@ -86,7 +93,8 @@ impl StemmingIndexer {
         seen: u64,
     ) -> Result<(WorkspaceId, Generation), StoreError> {
         let discards = self.router.discards(&workspace).await?;
-        let known = self.known.lock().get(&workspace).copied().filter(|(known, _)| known.discards == discards);
+        let known =
+            self.known.lock().get(&workspace).copied().filter(|(known, _)| known.discards == discards);
         if let Some((known, _)) =
             known.filter(|(known, until)| known.number >= seen && self.host.monotonic() < *until)
         {
@@ -104,7 +112,11 @@ impl StemmingIndexer {
     }
 
     /// Removes the documents of a workspace's discarded copies, once. A late repeat spares those of the current copy.
-    async fn remove_discarded(&self, workspace: &WorkspaceId, generation: Generation) -> Result<(), ConsumerError> {
+    async fn remove_discarded(
+        &self,
+        workspace: &WorkspaceId,
+        generation: Generation,
+    ) -> Result<(), ConsumerError> {
         let Some(tag) = generation.copy_tag().filter(|_| !self.index.is_forwarded()) else { return Ok(()) };
         // The index keeps the count as the cursor of a conversation that does not exist.
         let name = ConversationId::parse("CDISCARDEDCOPIES").expect("the constant is a valid id");

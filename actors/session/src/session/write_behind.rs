@@ -1,11 +1,11 @@
 //! A session's part of write-behind: moves posts that are overdue or cannot be served now into the node's journal.
 
-use actors_channel::home::Standing;
 use super::in_flight::PendingCommand;
 use super::mailbox::MailboxSender;
 use super::{Session, ToSession};
 use crate::write_behind::{Observer, Progress};
 use actors_channel::channel::dedup::SKEW_US;
+use actors_channel::home::Standing;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::conversation::{ConversationLimits, check_content};
 use actors_slack::native;

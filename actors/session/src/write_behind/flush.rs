@@ -1,7 +1,7 @@
 //! Appends one sender's journaled posts to one conversation.
 
-use actors_channel::home::Standing;
 use super::{QueueId, WriteBehind, other_region};
+use actors_channel::home::Standing;
 use actors_channel::router::back_off;
 use actors_context::Context;
 use actors_conversations::create_conversation::open_direct;

@@ -16,7 +16,11 @@ use proto::v1::JournalRow;
 const SERVICE: &str = "journal.post";
 
 /// Posts in the workspace's home, which also notifies the sender of a final refusal.
-pub(super) async fn send(context: &Context, log: &LogId, command: &Command) -> Result<CommandResult, Refusal> {
+pub(super) async fn send(
+    context: &Context,
+    log: &LogId,
+    command: &Command,
+) -> Result<CommandResult, Refusal> {
     let (replication, row) = Replication::of(context).zip(row_of(log, command)).ok_or(Refusal::Unknown)?;
     let record = replication.record(&log.workspace).await?.ok_or(Refusal::Unknown)?;
     match PeerAnswer::decode(replication.call(&record.home, SERVICE, row.encode_to_vec().into()).await?) {

@@ -82,7 +82,7 @@ impl Positions {
 
     /// Returns a cursor that replaces the log's current one.
     pub(super) async fn next(&self, log: &LogId, name: &str, seq: u64) -> Result<Cursor, ConsumerError> {
- let seq = self.stored.cursor_at(log, seq).await?;
+        let seq = self.stored.cursor_at(log, seq).await?;
         let version = self.recent.get(name).unwrap_or_default().version.saturating_add(1);
         Ok(Cursor { version: version.max(self.topics.host.now_us()), seq })
     }

@@ -63,7 +63,7 @@ impl Publisher {
         let names: Vec<String> = batches.iter().map(|batch| log_name(&batch.log)).collect();
         let (mut events, mut cursors) = (Vec::new(), Vec::new());
         for (batch, name) in batches.iter().zip(&names) {
-let name = name.as_str();
+            let name = name.as_str();
             events.extend(batch.has_gap.then(|| (name, Vec::new())));
             for event in &batch.events {
                 let fits = event.encoded_len() <= EVENT_BYTES_MAX;

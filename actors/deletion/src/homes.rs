@@ -1,0 +1,78 @@
+//! Lets an unfinished deletion follow its workspace to another region.
+//!
+//! The records are regional. With peer regions, each deletion also has a request in a log of its workspace. That log's
+//! timer fires only in the home, and starts the deletion from its first step unless it is running there.
+
+use crate::{StepResult, logs, records, runner, steps};
+use actors_context::Context;
+use actors_model::command::Operation;
+use actors_model::deletion::unfinished;
+use actors_store::LogId;
+use proto::id::WorkspaceId;
+use proto::refusal::Refusal;
+use proto::v1::{Deletion, ItemKind};
+
+/// Returns the log of a workspace's requests.
+pub(crate) fn log(workspace: &WorkspaceId) -> LogId {
+    LogId::new(workspace.clone(), records::log().channel)
+}
+
+/// Stores the request for a deletion, unless it is there.
+pub(crate) async fn request(
+    context: &Context,
+    workspace: &WorkspaceId,
+    record: &Deletion,
+) -> Result<(), Refusal> {
+    if !context.router.has_homes() {
+        return Ok(());
+    }
+    context.router.require_home(workspace).await?;
+    let first =
+        Deletion { step: steps::FIRST.to_owned(), after: String::new(), visited: 0, ..record.clone() };
+    Box::pin(records::put(context, &log(workspace), first)).await
+}
+
+/// Adds the requests for deletions that began before this region had peers. Call it before the workspace is copied.
+pub async fn prepare_copy(context: &Context, workspace: &WorkspaceId) -> Result<(), Refusal> {
+    let prefix = format!("{workspace}:");
+    for record in running(context, &records::log(), &prefix).await? {
+        request(context, workspace, &record).await?;
+    }
+    Ok(())
+}
+
+async fn running(context: &Context, log: &LogId, prefix: &str) -> Result<Vec<Deletion>, Refusal> {
+    let (schedule, mut found) = (context.store.due(log).await?, Vec::new());
+    let ids: Vec<&str> = unfinished(&schedule).filter(|id| id.starts_with(prefix)).collect();
+    for id in ids {
+        let record = records::get(context, log, id).await?;
+        found.extend(record.filter(|record| record.finished_us == 0));
+    }
+    Ok(found)
+}
+
+/// Starts the requested deletions in this region.
+pub(crate) async fn adopt(context: Context, requests: LogId) {
+    let adopted = async {
+        for record in running(&context, &requests, "").await? {
+            Box::pin(records::put(&context, &records::log(), record)).await?;
+            runner::wake(&context);
+        }
+        Ok::<(), Refusal>(())
+    };
+    if let Err(refusal) = adopted.await {
+        tracing::warn!(workspace = %requests.workspace, %refusal, "cannot resume a deletion; will retry");
+    }
+}
+
+/// Removes a request or a record, with the names in its earlier versions. Until then, it keeps its log's timer going.
+pub(crate) async fn remove(context: &Context, log: &LogId, record: &Deletion) -> StepResult {
+    Box::pin(records::forget_names(context, log, record)).await?;
+    logs::remove(context, log, Operation::Drop { kind: ItemKind::Deletion, id: records::id_of(record) }).await
+}
+
+/// Ends this region's part in a deletion whose workspace has left. The operators' audit log stays here.
+pub(crate) async fn hand_over(context: &Context, workspace: &WorkspaceId, record: &Deletion) -> StepResult {
+    Box::pin(actors_audit::forget_names(context, workspace, &record.subject, &record.names)).await?;
+    remove(context, &records::log(), record).await
+}
