@@ -14,6 +14,7 @@ mod group_commit;
 mod indexes;
 mod logs;
 mod power_loss;
+mod replica;
 mod retention;
 mod views;
 mod wal;
@@ -179,6 +180,11 @@ contract! {
         changes_are_listed_from_a_minute_of_each_slot;
     erasure:
         listed_events_take_the_content_of_their_message;
+    replica:
+        the_outbox_holds_the_marked_appends_that_were_applied,
+        a_log_is_copied_while_it_grows,
+        a_reset_rewinds_every_kind_of_log_and_leaves_the_others,
+        a_conversations_row_does_not_depend_on_the_order_of_its_two_logs;
     retention:
         closed_buckets_are_dropped_by_age_and_heads_stay,
         the_newest_buckets_are_kept_whatever_their_age,

@@ -60,7 +60,10 @@ fn named(conversation: &str) -> LogId {
 pub(crate) fn is_only_entries(append: &Append) -> bool {
     append.log.workspace.as_str() == WORKSPACE
         && append.log != crate::identity::log_id()
-        && append.views.iter().all(|view| matches!(view, ViewWrite::Message(_)))
+        && append
+            .views
+            .iter()
+            .all(|view| matches!(view, ViewWrite::Message(_)) || crate::replica::is_mark(view))
 }
 
 #[cfg(test)]

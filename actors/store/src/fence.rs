@@ -185,7 +185,7 @@ pub fn assert_valid_append(append: &Append) {
     }
 }
 
-fn may_write(log: &LogId, view: &ViewWrite) -> bool {
+pub(crate) fn may_write(log: &LogId, view: &ViewWrite) -> bool {
     match view {
         ViewWrite::Joined { .. } | ViewWrite::Mark { .. } | ViewWrite::Token { .. } => {
             matches!(log.channel, ChannelId::User(_))

@@ -22,6 +22,7 @@ pub mod page;
 pub mod peer_codec;
 pub mod redaction;
 pub mod remote;
+pub mod replica;
 pub mod row_keys;
 pub mod service;
 pub mod snapshots;
@@ -442,6 +443,10 @@ pub trait Store: Send + Sync + 'static {
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize>;
     /// Drops messages, replies and reactions older than `before_us` from the views. Returns the message count.
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize>;
+    /// Serves replication between regions. Callers use the functions of [`replica`].
+    fn replica(&self, _request: replica::Request) -> StoreFuture<replica::Response> {
+        Box::pin(std::future::ready(Err(replica::unsupported())))
+    }
     /// Returns the store behind this one, if this one hides deleted rows. See [`live`].
     fn unfiltered(&self) -> Option<&dyn Store> {
         None

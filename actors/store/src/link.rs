@@ -129,6 +129,9 @@ mod tests {
         assert!(matches!(&refused, StoreError::Unavailable(said) if said.contains(why)), "{refused}");
         assert!(gateway.claim(Vec::new()).await.is_err());
         assert!(gateway.retain_views(&log, 0).await.is_err());
+        assert!(crate::replica::reset(&gateway, &log).await.is_err());
+        assert!(crate::replica::import(&gateway, &log, Vec::new(), 0).await.is_err());
+        assert!(crate::replica::drop_outbox(&gateway, vec![(log.clone(), 1)]).await.is_err());
         assert!(gateway.retain_log(&log, 0, 1).await.is_err());
         assert_eq!(gateway.log(&log, 0, 10).await.unwrap().tail, 0, "nothing was written, and reads work");
         owner.append(append.clone()).await.unwrap();

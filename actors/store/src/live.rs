@@ -4,6 +4,7 @@
 //! needs it to find the log's last events. To all other readers the row does not exist.
 
 use crate::indexes::ChangeKey;
+use crate::replica::{Request, Response};
 use crate::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
     READ_ROWS_MAX, ReactionCount, ScanFuture, Store, StoreFuture,
@@ -176,5 +177,6 @@ impl Store for LiveStore {
         last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
         retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;
         retain_views(log: &LogId, before_us: Micros) -> usize;
+        replica(request: Request) -> Response;
     }
 }

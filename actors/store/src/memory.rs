@@ -3,10 +3,12 @@
 
 mod log;
 mod reads;
+mod replica;
 mod views;
 
 use crate::indexes::ChangeKey;
 use crate::message_pages::PageSize;
+use crate::replica::{Request, Response};
 use crate::{
     ActivationSnapshot, AggregateRows, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot,
     MembershipSnapshot, MessageRange, READ_ROWS_MAX, ReactionCount, Store, StoreError, StoreFuture,
@@ -39,6 +41,8 @@ pub struct MemoryStore {
 struct State {
     logs: Logs,
     views: Views,
+    /// The marked appends, by their last seq.
+    outbox: BTreeMap<(LogId, u64), Append>,
     slots: BTreeMap<Slot, SlotRow>,
     members: BTreeSet<NodeId>,
     layout: LayoutRow,
@@ -118,7 +122,8 @@ impl Store for MemoryStore {
         self.ready_with(|state| {
             let outcome = state.logs.append(&append);
             if outcome == Appended::Applied {
-                append.views.into_iter().for_each(|view| state.views.apply(&append.log, view));
+                state.add_to_outbox(&append);
+                append.views.into_iter().for_each(|view| state.write_view(&append.log, view));
             }
             outcome
         })
@@ -287,6 +292,9 @@ impl Store for MemoryStore {
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
         self.ready_with(|state| state.views.retain(log, before_us))
+    }
+    fn replica(&self, request: Request) -> StoreFuture<Response> {
+        ready(self.with(|state| state.replica(request))).boxed()
     }
 }
 

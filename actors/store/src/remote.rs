@@ -6,6 +6,7 @@
 mod injected_bugs;
 
 use crate::indexes::{self, ChangeKey};
+use crate::replica::{Request, Response};
 use crate::wire::{
     MalformedMessage, WireResult, change_message, claim_message, count_to_wire, encode_after,
     enrolment_message, minute_message,
@@ -447,6 +448,11 @@ impl Store for RemoteStore {
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
         self.put(Call::RetainViews(StoreRetainViews { log: Some(log.into()), before_us }))
+    }
+    fn replica(&self, request: Request) -> StoreFuture<Response> {
+        let is_read = matches!(request, Request::Outbox(..) | Request::Export(..));
+        let call = Call::Replica(crate::wire::replica::encode_request(request));
+        if is_read { self.get(call) } else { self.put(call) }
     }
 }
 

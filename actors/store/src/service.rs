@@ -3,6 +3,8 @@
 //! A call that cannot be parsed, or that no store could execute, is rejected as malformed and changes nothing. It is
 //! the caller's bug, so the node that holds the store does not panic.
 
+use crate::replica::Request;
+use crate::wire::replica::decode_request;
 use crate::wire::{
     MalformedMessage, WireResult, after, change, claim, count_from_wire, each, enrolment, item_kind, log,
     minutes, partition, range, required, slot,
@@ -21,7 +23,7 @@ use proto::v1::{
     Head, StoreAnswer, StoreCall, StoreEnrol, StoreGetLastActive, StoreRefusal, StoreRefusalKind,
     store_answer,
 };
-use proto::v1::{LayoutRow, MessageRow, StoreLayoutReplaced, StoreLookup, StoreRange};
+use proto::v1::{LayoutRow, MessageRow, StoreLayoutReplaced, StoreLog, StoreLookup, StoreRange};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -51,7 +53,7 @@ impl StoreService {
 
     fn dispatch(&self, call: Bytes, may_write: bool) -> Result<ResponseFuture, MalformedMessage> {
         let call = StoreCall::decode(call)?.call.ok_or(MalformedMessage::Missing("call"))?;
-        if !may_write && is_write(&call) && !is_audit_append(&call) {
+        if !may_write && is_write(&call) && !is_audit_write(&call) {
             metrics::counter!("waggle_calls_refused_total", "why" => "role").increment(1);
             tracing::warn!("refused a write from a node whose certificate lacks the channels role");
             let why = "writing to the store requires the channels role".to_owned();
@@ -81,10 +83,8 @@ impl StoreService {
             Call::Keys(of) => respond(store.keys(&log(of.log)?, of.bucket)),
             Call::Directory(of) => respond(store.directory(&log(of.log)?, count_from_wire(of.limit))),
             Call::Due(of) => respond(store.due(&log(of.log)?)),
-            Call::AllDue(of) => {
-                let after = of.after.map(TryInto::try_into).transpose()?;
-                respond(store.all_due(after, count_from_wire(of.limit)))
-            }
+            Call::AllDue(of) => respond(store.all_due(log_after(of.after)?, count_from_wire(of.limit))),
+            Call::Replica(request) => respond(store.replica(decode_request(&request)?)),
             Call::Active(of) => respond(store.active(slot(of.slot)?, of.minute)),
             Call::LastActive(of) => respond(last_active(&**store, of)?),
             Call::Claims(of) => respond_to_claims(claims.read(partition(of.partition)?)),
@@ -146,7 +146,7 @@ fn look_up(store: Arc<dyn Store>, call: StoreLookup) -> Result<ResponseFuture, M
         }
         Lookup::DueIn(of) => {
             let (slots, until_us) = (BTreeSet::from_iter(each(of.slots, slot)?), of.until_us);
-            let after = of.after.map(LogId::try_from).transpose()?;
+            let after = log_after(of.after)?;
             respond(async move { store.due_in(&slots, until_us, after, limit).await }.boxed())
         }
         Lookup::NewestChanges(of) => {
@@ -156,6 +156,10 @@ fn look_up(store: Arc<dyn Store>, call: StoreLookup) -> Result<ResponseFuture, M
             respond(store.changed_logs(&minutes(of.starts)?, of.after.map(change).transpose()?, limit))
         }
     })
+}
+
+fn log_after(log: Option<StoreLog>) -> Result<Option<LogId>, MalformedMessage> {
+    log.map(LogId::try_from).transpose()
 }
 
 fn non_empty(text: String) -> Option<String> {
@@ -181,7 +185,7 @@ fn last_active(
     store: &dyn Store,
     of: StoreGetLastActive,
 ) -> Result<StoreFuture<ListPage<LogId, Head>>, MalformedMessage> {
-    let after = of.after.map(TryInto::try_into).transpose()?;
+    let after = log_after(of.after)?;
     // An older version sends no limit and no slots, which requests all channels in all slots.
     let limit = if of.limit == 0 { ACTIVE_ROWS_MAX } else { count_from_wire(of.limit) };
     let slots = match of.slots.is_empty() {
@@ -203,11 +207,19 @@ fn is_write(call: &Call) -> bool {
     match call {
         Call::Enrol(StoreEnrol { joins, leaves }) => !joins.is_empty() || !leaves.is_empty(),
         Call::ReplaceLayout(_) => true,
+        Call::Replica(request) => {
+            !matches!(decode_request(request), Ok(Request::Outbox(..) | Request::Export(..)))
+        }
         _ => matches!(call, Call::Append(_) | Call::RetainLog(_) | Call::RetainViews(_) | Call::Claim(_)),
     }
 }
 
-fn is_audit_append(call: &Call) -> bool {
+fn is_audit_write(call: &Call) -> bool {
+    if let Call::Replica(request) = call
+        && let Ok(Request::DropOutbox(logs)) = decode_request(request)
+    {
+        return logs.iter().all(|(log, _)| log.workspace.as_str() == crate::audit_log::WORKSPACE);
+    }
     let Call::Append(append) = call else { return false };
     append.clone().try_into().is_ok_and(|append| crate::audit_log::is_only_entries(&append))
 }

@@ -3,6 +3,7 @@
 //! Decoding validates all input, whatever its sender: ids parse, slots exist, appends are valid, and claims raise their
 //! epoch.
 
+pub mod replica;
 mod results;
 mod snapshots;
 mod views;

@@ -7,7 +7,7 @@ use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, get, open, open_header, put, put_with_body};
 use actors_store::erasure::{self, Erasures};
 use actors_store::fence::{ACTIVE_MINUTES_MAX, ACTIVE_PRUNED_MAX, BucketAction};
-use actors_store::{Append, Appended, BatchId, LogId, fence};
+use actors_store::{Append, Appended, BatchId, LogId, fence, replica};
 use cluster::ownership::slots::Slot;
 use proto::v1::{ActiveRow, BucketRow, Event, Head, LogRow};
 use redb::ReadableTable;
@@ -47,6 +47,9 @@ impl Tables<'_> {
             Err(outcome) => return Ok(outcome),
         };
         if opens_log && self.log.range::<&[u8]>(log.bytes()..log.end().as_slice())?.next().is_some() {
+            if self.body.get(BodyKey::Unfinished.key(&log).bytes())?.is_some() {
+                return Ok(Appended::Refused(None));
+            }
             return Err(damaged("head", log.bytes(), "it is missing, although the log has rows"));
         }
         if fits == BucketAction::Opens {
@@ -62,6 +65,11 @@ impl Tables<'_> {
         append.events.iter().try_for_each(|event| self.put_event(&log, event.clone(), append.batch))?;
         append.views.iter().try_for_each(|view| self.view(&append.log, &log, view))?;
         self.erase(&log, erasure::of_views(&append.views))?;
+        if replica::has_outbox(append) {
+            let mut encoded = Vec::new();
+            crate::wal::encode(append, &mut encoded);
+            self.add_to_outbox(&log, append.tail + append.events.len() as u64, encoded)?;
+        }
         Ok(Appended::Applied)
     }
 

@@ -1,6 +1,6 @@
 //! Exports and imports a store file that no node uses, as engine-neutral rows.
 
-mod export;
+pub mod export;
 
 use crate::append::newest_head;
 use crate::dump::OfflineStore;
@@ -95,7 +95,7 @@ fn all_heads(snapshot: &ReadTransaction) -> Result<Vec<(LogId, Head)>, EngineErr
 }
 
 impl Tables<'_> {
-    fn import(&mut self, part: &Part, row: Row) -> Result<(), EngineError> {
+    pub(crate) fn import(&mut self, part: &Part, row: Row) -> Result<(), EngineError> {
         match (part, row) {
             (Part::Log(log), Row::Event(row)) => {
                 let (at, seq) = (Key::log(log), row.event.as_ref().map_or(0, |event| event.seq));

@@ -3,10 +3,12 @@
 use crate::engine::{Engine, EngineError, SnapshotLease, catch_panic, close};
 use crate::keys::KeyReader;
 use crate::open::open_with_wal_file;
+use crate::replica::OutboxRow;
 use crate::tables::{Definition, defs, open, open_header};
 use crate::{OpenError, RedbStore, format, wal};
 use actors_store::StoreError;
 use proto::id::{UserId, WorkspaceId};
+use proto::record::Record;
 use proto::v1::{self, item_row::What};
 use redb::{Database, ReadTransaction, ReadableTable, ReadableTableMetadata, TableDefinition, TableHandle};
 use std::io::{self, Read};
@@ -67,6 +69,9 @@ impl RawRow {
             "message" | "thread" => open_header::<v1::MessageRow>(table, key, value).map(drop),
             "head" => open::<v1::Head>(table, key, value).map(drop),
             "directory" => open::<v1::BucketRow>(table, key, value).map(drop),
+            "body" if value.get(1) == Some(&OutboxRow::KIND) => {
+                open::<OutboxRow>(table, key, value).map(drop)
+            }
             "body" => open::<v1::BodyRow>(table, key, value).map(drop),
             "reply_of" => open::<v1::ReplyOfRow>(table, key, value).map(drop),
             "reaction" => open::<v1::ReactionRow>(table, key, value).map(drop),

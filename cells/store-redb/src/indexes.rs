@@ -22,7 +22,8 @@ fn of_name(bucket: u64) -> Key {
     Key::default().u8(0).u64(bucket)
 }
 
-fn of_tokens(workspace: &str) -> Key {
+/// Returns the key prefix of a workspace's tokens in `lookup`.
+pub fn of_tokens(workspace: &str) -> Key {
     Key::default().u8(1).text(workspace)
 }
 
@@ -118,7 +119,8 @@ fn collect<T>(
     Ok(found)
 }
 
-fn unparsed(table: Definition, key: &[u8]) -> EngineError {
+/// Returns the error for a key that does not parse.
+pub fn unparsed(table: Definition, key: &[u8]) -> EngineError {
     damaged(table.name(), key, "its key does not parse")
 }
 

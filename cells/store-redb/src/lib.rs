@@ -25,6 +25,7 @@ mod overlay;
 mod pages;
 mod pending;
 mod reads;
+mod replica;
 mod reserve;
 mod retention;
 mod rewrite;

@@ -103,7 +103,8 @@ fn only_posts(append: &Append) -> bool {
         ViewWrite::Message(row) => row.us >= fence::first_us(append) && row.encoded_len() <= INLINE_BODY_MAX,
         _ => false,
     };
-    append.views.iter().all(is_new_message)
+    let marks = usize::from(actors_store::replica::has_outbox(append));
+    append.views.iter().rev().skip(marks).all(is_new_message)
 }
 
 impl PendingLog {

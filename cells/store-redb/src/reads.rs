@@ -33,7 +33,11 @@ pub fn log(
     let at = Key::log(log);
     let tail = newest_head(&read_table(snapshot, defs::head)?, &at)?.map_or(0, |(_, head)| head.tail);
     let (rows, bodies) = (read_table(snapshot, defs::log)?, read_table(snapshot, defs::body)?);
-    let first = first_seq(&rows, &at)?.unwrap_or(tail + 1);
+    let first = first_seq(&rows, &at)?;
+    if tail == 0 && first.is_some() && bodies.get(BodyKey::Unfinished.key(&at).bytes())?.is_some() {
+        return Ok(LogPage { first: 1, ..LogPage::default() });
+    }
+    let first = first.unwrap_or(tail + 1);
     let missing = |seq: u64| damaged("log", at.clone().u64(seq).bytes(), format!("seq {seq} is missing"));
     let requested = after.saturating_add(1);
     // Rows missing before the first one matter only if the caller asked for them.

@@ -10,6 +10,7 @@ use crate::{RedbStore, indexes, pages, reads, snapshots, views};
 use actors_store::indexes::ChangeKey;
 use actors_store::message_pages::PageSize;
 use actors_store::page::rows_max;
+use actors_store::replica::{Request, Response};
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
     ReactionCount, ScanFuture, Store, StoreFuture, fence,
@@ -28,7 +29,7 @@ use std::sync::Arc;
 
 impl RedbStore {
     /// Reads one log's rows, heads or messages.
-    fn read_log<T: Send + 'static>(
+    pub(crate) fn read_log<T: Send + 'static>(
         &self,
         operation: &'static str,
         log: &LogId,
@@ -374,5 +375,8 @@ impl Store for RedbStore {
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
         let log = log.clone();
         self.retain("retain_views", move || WriteOp::RetainViews(log.clone(), before_us))
+    }
+    fn replica(&self, request: Request) -> StoreFuture<Response> {
+        self.clone().serve_replica(request).boxed()
     }
 }

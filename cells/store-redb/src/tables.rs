@@ -108,6 +108,10 @@ pub enum BodyKey {
     Message(u64),
     /// The reply with this timestamp.
     Reply(u64),
+    /// Not a body: the append in the outbox that ends at this seq.
+    Outbox(u64),
+    /// Not a body: it exists while an import or a reset leaves the log with events and without a head.
+    Unfinished,
 }
 
 impl BodyKey {
@@ -117,6 +121,8 @@ impl BodyKey {
             Self::Log(seq) => (0, seq),
             Self::Message(us) => (1, us),
             Self::Reply(us) => (2, us),
+            Self::Outbox(seq) => (3, seq),
+            Self::Unfinished => (4, 0),
         };
         log.clone().u8(tag).u64(number)
     }

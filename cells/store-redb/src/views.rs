@@ -8,6 +8,7 @@ use actors_store::row_keys::{earliest, kind_of};
 use actors_store::{LogId, ViewWrite};
 use proto::id::ChannelId;
 use proto::v1::{ItemKind, MessageRow, ReactionRow, ReplyOfRow};
+use redb::ReadableTable;
 
 impl Tables<'_> {
     /// Applies one view write of this log, whose key prefix is `at`.
@@ -75,7 +76,11 @@ impl Tables<'_> {
             (ViewWrite::Token { hash, row }, _) => self.put_token(hash, row),
             (ViewWrite::User { user, row }, _) => put(&mut self.user, &at.id(user.as_str()), row),
             (ViewWrite::Conversation { channel, row }, _) => {
-                put(&mut self.conversation, &at.id(channel.as_str()), row)
+                let key = at.id(channel.as_str());
+                let is_late = matches!(log.channel, ChannelId::Workspace(_))
+                    && self.conversation.get(key.bytes())?.is_some()
+                    && self.has_head(&LogId::of_conversation(&log.workspace, channel))?;
+                if is_late { Ok(()) } else { put(&mut self.conversation, &key, row) }
             }
             (ViewWrite::Workspace(row), _) => {
                 indexes::add_workspace(&mut self.lookup, &log.workspace, row)?;

@@ -7,6 +7,7 @@
 use crate::checkpointer::Checkpointer;
 use crate::engine::{DISK_FULL, Engine, EngineError, TransactionFailure};
 use crate::pending::Needs;
+use crate::replica::{ReplicaOutcome, ReplicaWrite};
 use crate::reserve::{Room, is_essential};
 use crate::retention::RetentionStep;
 use crate::tables::Tables;
@@ -51,6 +52,8 @@ pub enum WriteOp {
     RetainLog(LogId, Micros, usize),
     /// One retention step for a log's views.
     RetainViews(LogId, Micros),
+    /// See [`actors_store::replica`].
+    Replica(Box<ReplicaWrite>),
     /// Closes the database after all earlier jobs.
     Close,
 }
@@ -68,6 +71,8 @@ pub enum WriteOutcome {
     LayoutReplaced(bool),
     /// The result of a retention step or of closing.
     Retained(RetentionStep),
+    /// The result of a write for replication.
+    Replica(ReplicaOutcome),
 }
 
 struct WriteJob {
@@ -106,7 +111,7 @@ impl WriteOp {
             Self::Append(append) => append.events.len(),
             Self::Claim(claims) => claims.len(),
             Self::Enrol(_) | Self::FoundCell(_) | Self::ReplaceLayout(_) => 1,
-            Self::RetainLog(..) | Self::RetainViews(..) => RETAIN_WEIGHT,
+            Self::RetainLog(..) | Self::RetainViews(..) | Self::Replica(_) => RETAIN_WEIGHT,
             Self::Close => 0,
         }
     }
@@ -116,27 +121,36 @@ impl WriteOp {
         match self {
             // Each event is also written as a view row, so count it twice.
             Self::Append(append) => append.events.iter().map(|event| 2 * event.encoded_len()).sum(),
+            Self::Replica(write) => write.bytes(),
             _ => 0,
         }
     }
 
-    fn log(&self) -> Option<&LogId> {
+    fn logs(&self) -> &[LogId] {
         match self {
-            Self::Append(append) => Some(&append.log),
-            Self::RetainLog(log, ..) | Self::RetainViews(log, _) => Some(log),
-            _ => None,
+            Self::Append(append) => std::slice::from_ref(&append.log),
+            Self::RetainLog(log, ..) | Self::RetainViews(log, _) => std::slice::from_ref(log),
+            Self::Replica(write) => write.logs(),
+            _ => &[],
         }
+    }
+
+    fn resets(&self) -> bool {
+        matches!(self, Self::Replica(write) if matches!(**write, ReplicaWrite::Reset(..)))
     }
 
     fn erases(&self) -> bool {
         let is_redaction = |view: &ViewWrite| matches!(view, ViewWrite::Redact { .. });
-        matches!(self, Self::Append(append) if append.views.iter().any(is_redaction))
+        matches!(self, Self::Append(append) if append.views.iter().any(is_redaction)) || self.resets()
     }
 
     /// Returns whether the operation may run if the disk has this much room.
     fn fits(&self, room: Room) -> bool {
-        let Self::Append(append) = self else { return true };
-        room == Room::All || (room == Room::Essential && is_essential(append))
+        match self {
+            Self::Append(append) => room == Room::All || (room == Room::Essential && is_essential(append)),
+            Self::Replica(write) => room == Room::All || write.bytes() == 0,
+            _ => true,
+        }
     }
 
     /// Applies the operation. Also returns whether it wrote anything.
@@ -165,6 +179,10 @@ impl WriteOp {
             Self::RetainViews(log, before_us) => {
                 let retained = tables.retain_views(log, *before_us)?;
                 (WriteOutcome::Retained(retained), retained.touched)
+            }
+            Self::Replica(write) => {
+                let (outcome, touched) = write.run(tables)?;
+                (WriteOutcome::Replica(outcome), touched)
             }
             Self::Close => (WriteOutcome::Retained(RetentionStep::default()), false),
         })
@@ -414,7 +432,8 @@ fn was_applied(
     done: &[WriteOutcome],
     snapshot: &ReadTransaction,
 ) -> Result<Option<bool>, EngineError> {
-    for (work, done) in works.iter().zip(done).rev() {
+    // A reset removes the evidence of earlier appends.
+    for (work, done) in works.iter().zip(done).rev().take_while(|(work, _)| !work.resets()) {
         if let Some(was_applied) = work.was_applied(done, snapshot)? {
             return Ok(Some(was_applied));
         }
@@ -440,6 +459,9 @@ fn transact(
     counts: &CommitStats,
     works: &[WriteOp],
 ) -> Result<Vec<WriteOutcome>, TransactionFailure> {
+    if works.iter().any(WriteOp::resets) {
+        engine.restart_wal_with_next_commit();
+    }
     let mut wrote = false;
     let apply = |tables: &mut Tables| {
         let mut done = Vec::with_capacity(works.len());
@@ -450,7 +472,7 @@ fn transact(
         }
         Ok((done, wrote))
     };
-    let needs = || Needs::Logs(works.iter().filter_map(WriteOp::log).cloned().collect());
+    let needs = || Needs::Logs(works.iter().flat_map(WriteOp::logs).cloned().collect());
     let in_file = || engine.transact(&needs(), apply, |snapshot, done| was_applied(works, done, snapshot));
     let done = log_appends(engine, works).unwrap_or_else(in_file)?;
     let applied =

@@ -1,6 +1,7 @@
 //! A store wrapper whose hook can count, delay or fail calls, or falsify their results.
 
 use actors_store::indexes::ChangeKey;
+use actors_store::replica::{Request, Response};
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
     ReactionCount, ScanFuture, Store, StoreError, StoreFuture,
@@ -175,6 +176,7 @@ impl Rows for LogPage {
 impl<T> Rows for Option<T> {}
 impl Rows for ActivationSnapshot {}
 impl Rows for DueRow {}
+impl Rows for Response {}
 impl Rows for bool {}
 impl Rows for usize {}
 
@@ -277,6 +279,7 @@ store_behind_a_hook! {
     last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
     retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;
     retain_views(log: &LogId, before_us: Micros) -> usize;
+    replica(request: Request) -> Response;
 }
 
 impl<S: Claims, H: StoreHook> Claims for HookedStore<S, H> {

@@ -98,8 +98,9 @@ impl RandomWrites {
                 row: TokenRow { workspace: "T1".into(), user: who.to_string(), ..TokenRow::default() },
             },
             (0, 4) => ViewWrite::User { user: who, row: UserRow { updated_us: us, ..UserRow::default() } },
+            // The workspace's log writes the row only while the conversation has no log of its own.
             (1, 4) => ViewWrite::Conversation {
-                channel,
+                channel: conversation(&format!("{channel}NEW")),
                 row: ConversationRow { created_us: us, ..Default::default() },
             },
             (0..=3, _) => ViewWrite::Message(shown),

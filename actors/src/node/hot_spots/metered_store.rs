@@ -2,6 +2,7 @@
 
 use super::Meter;
 use actors_store::indexes::ChangeKey;
+use actors_store::replica::{Request, Response};
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
     ReactionCount, ScanFuture, Store, StoreError, StoreFuture,
@@ -135,5 +136,6 @@ impl Store for MeteredStore {
         last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
         retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;
         retain_views(log: &LogId, before_us: Micros) -> usize;
+        replica(request: Request) -> Response;
     }
 }

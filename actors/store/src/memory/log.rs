@@ -16,9 +16,9 @@ use std::convert::Infallible;
 
 #[derive(Default)]
 pub struct Logs {
-    rows: BTreeMap<(LogId, u64), Event>,
-    heads: BTreeMap<(LogId, u32), Head>,
-    directory: BTreeMap<(LogId, u32), BucketRow>,
+    pub(super) rows: BTreeMap<(LogId, u64), Event>,
+    pub(super) heads: BTreeMap<(LogId, u32), Head>,
+    pub(super) directory: BTreeMap<(LogId, u32), BucketRow>,
     /// The logs that were appended to, by slot and minute.
     active: BTreeMap<Slot, BTreeMap<u64, BTreeSet<LogId>>>,
 }
@@ -43,7 +43,9 @@ impl Logs {
         for event in &append.events {
             self.rows.insert((append.log.clone(), event.seq), event.clone());
         }
-        fence::minutes(append).into_iter().for_each(|minute| self.mark_active(append, minute));
+        fence::minutes(append)
+            .into_iter()
+            .for_each(|minute| self.mark_active(append.slot, minute, &append.log));
         self.redact(append);
         Appended::Applied
     }
@@ -56,10 +58,10 @@ impl Logs {
         }
     }
 
-    fn mark_active(&mut self, append: &Append, minute: u64) {
-        let minutes = self.active.entry(append.slot).or_default();
+    pub fn mark_active(&mut self, slot: Slot, minute: u64, log: &LogId) {
+        let minutes = self.active.entry(slot).or_default();
         let minute = minutes.keys().next_back().map_or(minute, |newest| minute.max(*newest));
-        if !minutes.entry(minute).or_default().insert(append.log.clone()) {
+        if !minutes.entry(minute).or_default().insert(log.clone()) {
             return;
         }
         for _ in 0..ACTIVE_PRUNED_MAX {
@@ -78,7 +80,10 @@ impl Logs {
     }
 
     pub fn page(&self, log: &LogId, after: u64, limit: usize) -> LogPage {
-        let tail = self.head(log).map_or(0, |(_, head)| head.tail);
+        // An unfinished import has rows without a head.
+        let Some((_, Head { tail, .. })) = self.head(log) else {
+            return LogPage { first: 1, ..LogPage::default() };
+        };
         let range = (log.clone(), 0)..=(log.clone(), u64::MAX);
         let first = self.rows.range(range).next().map_or(tail + 1, |((_, seq), _)| *seq);
         let mut events: Vec<Event> = Vec::new();

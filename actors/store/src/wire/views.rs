@@ -94,6 +94,9 @@ fn read(view: View) -> Result<ViewWrite, MalformedMessage> {
             item_kind(kind_of(&row).into())?;
             ViewWrite::Item { id: of.id, row }
         }
+        View::ItemGone(StoreItemGone { kind: 0, id }) if id == crate::replica::MARK_ID => {
+            ViewWrite::ItemGone { kind: proto::v1::ItemKind::Unknown, id }
+        }
         View::ItemGone(of) => ViewWrite::ItemGone { kind: item_kind(of.kind)?, id: of.id },
         View::Due(row) => ViewWrite::Due(row),
         View::Redact(StoreRedact { rows }) => {

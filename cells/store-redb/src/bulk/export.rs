@@ -1,13 +1,17 @@
-//! Reads the rows of one part of a store.
+//! Reads the rows of one part of a store, at once or in pages.
 
 use crate::engine::EngineError;
+use crate::indexes::{self, unparsed};
 use crate::keys::{Key, KeyReader};
+use crate::replica::own_token;
 use crate::slots;
 use crate::tables::{BodyKey, Definition, HasBody, damaged, defs, get, open, open_with_body, read_table};
 use actors_store::bulk::{Bucket, ChunkSender, Chunker, Part, Row};
+use actors_store::replica::{ExportCursor, Response};
 use actors_store::{LogId, ViewWrite};
 use cluster::ownership::claims::SLOTS_PER_PARTITION;
 use cluster::ownership::slots::Slot;
+use prost::Message;
 use proto::id::ChannelId;
 use proto::record::Record;
 use proto::v1::{ActiveRow, BucketRow, CellRow, ReactionRow};
@@ -16,46 +20,122 @@ use redb::{ReadTransaction, ReadableTable, TableHandle};
 struct Export<'a> {
     snapshot: &'a ReadTransaction,
     chunker: Chunker,
-    to: ChunkSender,
+    /// Without a receiver, the export ends at its first full chunk.
+    to: Option<ChunkSender>,
+    full: Option<Vec<Row>>,
+    /// The last seq to export, and the last row of the latest full chunk.
+    cursor: ExportCursor,
+    /// The number of tables that have been begun.
+    table: u32,
 }
 
 pub(super) fn export(snapshot: &ReadTransaction, part: &Part, to: ChunkSender) -> Result<(), EngineError> {
-    let mut export = Export { snapshot, chunker: Chunker::default(), to };
+    let mut cursor = ExportCursor::default();
+    cursor.head.tail = u64::MAX;
+    let mut export =
+        Export { snapshot, chunker: Chunker::default(), to: Some(to), full: None, cursor, table: 0 };
     match part {
-        Part::Log(log) => export.log(log)?,
+        Part::Log(log) => {
+            let buckets = buckets(snapshot, &Key::log(log))?;
+            export.log(log, &buckets)?;
+            export.push(Row::Buckets(buckets))?;
+        }
         Part::Shared => export.shared()?,
     }
     let last = export.chunker.take();
     export.send(last)
 }
 
-/// Visits the rows whose keys start with `at`. `visit` gets the rest of the key, the whole key and the value, and
-/// returns false if the key does not parse.
-fn scan(
+/// Implements [`actors_store::replica::export`]. Returns `None` if the cursor is outdated.
+pub fn page(
     snapshot: &ReadTransaction,
-    (table, at): (Definition, &Key),
-    mut visit: impl FnMut(KeyReader, &[u8], &[u8]) -> Result<bool, EngineError>,
-) -> Result<(), EngineError> {
-    let (rows, end) = (read_table(snapshot, table)?, at.end());
+    log: &LogId,
+    cursor: Option<ExportCursor>,
+) -> Result<Option<Response>, EngineError> {
+    let (buckets, mut last) = (buckets(snapshot, &Key::log(log))?, Vec::new());
+    if let ChannelId::Conversation(channel) = log.channel.clone() {
+        let key = Key::workspace(&log.workspace).id(channel.as_str());
+        let row = get(&read_table(snapshot, defs::conversation)?, "conversation", &key)?;
+        last.extend(row.map(|row| Row::View(ViewWrite::Conversation { channel, row })));
+    }
+    let Some(cursor) = cursor.or_else(|| ExportCursor::start(&buckets)) else {
+        return Ok(Some(Response::Rows(last, None)));
+    };
+    let Some(pinned) = cursor.pin(buckets.clone()) else { return Ok(None) };
+    last.push(Row::Buckets(pinned));
+    let mut export = Export { snapshot, chunker: Chunker::default(), to: None, full: None, cursor, table: 0 };
+    export.log(log, &buckets)?;
+    if let ChannelId::User(_) = log.channel {
+        let tokens = read_table(snapshot, defs::token)?;
+        export.scan((defs::lookup, &indexes::of_tokens(log.workspace.as_str())), |parts, _, _| {
+            Ok(own_token(&tokens, log, parts)?.map(|(hash, row)| Row::Token(hash, row)))
+        })?;
+    }
+    Ok(Some(match export.full {
+        Some(rows) => Response::Rows(rows, Some(export.cursor.encode_to_vec())),
+        None => Response::Rows(export.chunker.take().into_iter().chain(last).collect(), None),
+    }))
+}
+
+fn buckets(snapshot: &ReadTransaction, at: &Key) -> Result<Vec<Bucket>, EngineError> {
+    let (rows, heads) = (read_table(snapshot, defs::directory)?, read_table(snapshot, defs::head)?);
+    let (mut buckets, end) = (Vec::new(), at.end());
     for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())? {
         let (key, value) = row?;
-        let key = key.value();
-        if !visit(KeyReader::of(&key[at.bytes().len()..]), key, value.value())? {
-            return Err(damaged(table.name(), key, "its key does not parse"));
-        }
+        let BucketRow { first_seq, first_us, dropped, .. } = open("directory", key.value(), value.value())?;
+        let expected = at.clone().u32(buckets.len() as u32);
+        let head = get(&heads, "head", &expected)?.filter(|_| key.value() == expected.bytes());
+        let head = head.ok_or_else(|| damaged("directory", expected.bytes(), "it or its head is missing"))?;
+        buckets.push(Bucket { first_seq, first_us, dropped, head });
     }
-    Ok(())
+    Ok(buckets)
 }
 
 impl Export<'_> {
-    fn send(&self, chunk: Vec<Row>) -> Result<(), EngineError> {
+    fn send(&mut self, chunk: Vec<Row>) -> Result<(), EngineError> {
+        let Some(to) = &self.to else {
+            self.full = Some(chunk);
+            return Ok(());
+        };
         let cancelled =
             |_| EngineError::Redb(redb::Error::Io(std::io::Error::other("the export was cancelled")));
-        self.to.blocking_send(chunk).map_err(cancelled)
+        to.blocking_send(chunk).map_err(cancelled)
     }
 
     fn push(&mut self, row: Row) -> Result<(), EngineError> {
-        self.chunker.push(row).map_or(Ok(()), |chunk| self.send(chunk))
+        match row {
+            Row::Event(row) if row.event.as_ref().is_some_and(|event| event.seq > self.cursor.head.tail) => {
+                Ok(())
+            }
+            row => self.chunker.push(row).map_or(Ok(()), |chunk| self.send(chunk)),
+        }
+    }
+
+    /// Exports the rows after the cursor whose keys start with `at`. `select` gets the rest of the key, the whole key
+    /// and the value.
+    fn scan(
+        &mut self,
+        (table, at): (Definition, &Key),
+        select: impl Fn(KeyReader, &[u8], &[u8]) -> Result<Option<Row>, EngineError>,
+    ) -> Result<(), EngineError> {
+        self.table += 1;
+        if self.full.is_some() || self.table < self.cursor.table {
+            return Ok(());
+        }
+        let from =
+            if self.table == self.cursor.table { at.clone().raw(&self.cursor.key).u8(0) } else { at.clone() };
+        let (rows, end) = (read_table(self.snapshot, table)?, at.end());
+        for row in ReadableTable::range::<&[u8]>(&rows, from.bytes()..end.as_slice())? {
+            let (key, value) = row?;
+            let rest = &key.value()[at.bytes().len()..];
+            let Some(row) = select(KeyReader::of(rest), key.value(), value.value())? else { continue };
+            self.push(row)?;
+            if self.full.is_some() {
+                (self.cursor.table, self.cursor.key) = (self.table, rest.to_vec());
+                break;
+            }
+        }
+        Ok(())
     }
 
     fn rows<R: Record>(
@@ -63,9 +143,8 @@ impl Export<'_> {
         range: (Definition, &Key),
         row: impl Fn(&mut KeyReader, R) -> Option<Row>,
     ) -> Result<(), EngineError> {
-        scan(self.snapshot, range, |mut parts, key, value| {
-            let Some(row) = row(&mut parts, open(range.0.name(), key, value)?) else { return Ok(false) };
-            self.push(row).map(|()| true)
+        self.scan(range, |mut parts, key, value| {
+            row(&mut parts, open(range.0.name(), key, value)?).map(Some).ok_or_else(|| unparsed(range.0, key))
         })
     }
 
@@ -77,30 +156,15 @@ impl Export<'_> {
         row: fn(R) -> Row,
     ) -> Result<(), EngineError> {
         let bodies = read_table(self.snapshot, defs::body)?;
-        scan(self.snapshot, (table, at), |parts, key, value| {
-            let Some(number) = parts.rest().last_chunk() else { return Ok(false) };
+        self.scan((table, at), |parts, key, value| {
+            let Some(number) = parts.rest().last_chunk() else { return Err(unparsed(table, key)) };
             let body = || body(u64::from_be_bytes(*number)).key(at);
-            self.push(row(open_with_body(&bodies, table.name(), key, body, value)?)).map(|()| true)
+            Ok(Some(row(open_with_body(&bodies, table.name(), key, body, value)?)))
         })
     }
 
-    fn buckets(&self, at: &Key) -> Result<Vec<Bucket>, EngineError> {
-        let (heads, mut buckets) = (read_table(self.snapshot, defs::head)?, Vec::new());
-        scan(self.snapshot, (defs::directory, at), |_, key, value| {
-            let BucketRow { first_seq, first_us, dropped, .. } = open("directory", key, value)?;
-            let expected = at.clone().u32(buckets.len() as u32);
-            let head = get(&heads, "head", &expected)?.filter(|_| key == expected.bytes());
-            let head =
-                head.ok_or_else(|| damaged("directory", expected.bytes(), "it or its head is missing"))?;
-            buckets.push(Bucket { first_seq, first_us, dropped, head });
-            Ok(true)
-        })?;
-        Ok(buckets)
-    }
-
-    fn log(&mut self, log: &LogId) -> Result<(), EngineError> {
+    fn log(&mut self, log: &LogId, buckets: &[Bucket]) -> Result<(), EngineError> {
         let (at, view) = (&Key::log(log), |view| Some(Row::View(view)));
-        let buckets = self.buckets(at)?;
         self.rows_with_bodies((defs::log, at), BodyKey::Log, Row::Event)?;
         self.rows_with_bodies((defs::message, at), BodyKey::Message, |row| {
             Row::View(ViewWrite::Message(row))
@@ -139,7 +203,7 @@ impl Export<'_> {
                 })?;
             }
         }
-        self.push(Row::Buckets(buckets))
+        Ok(())
     }
 
     fn shared(&mut self) -> Result<(), EngineError> {

@@ -133,6 +133,12 @@ impl Engine {
         self.write(step, |_, _| Ok(None))
     }
 
+    /// Makes the next commit independent of the write-ahead log, whose replay would undo a reset. The caller holds
+    /// [`Self::lock_writes`].
+    pub fn restart_wal_with_next_commit(&self) {
+        self.state.read().progress().position = None;
+    }
+
     /// Writes all appends to the database file, and starts the write-ahead log again. Wipes the log if it may hold
     /// erased content. The caller holds [`Self::lock_writes`].
     pub fn checkpoint(&self) -> Result<(), TransactionFailure> {

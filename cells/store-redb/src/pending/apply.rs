@@ -21,11 +21,11 @@ struct EncodedAppend {
     views: Vec<EncodedView>,
 }
 
-/// A `StoreView` of a deferred append, which is always a small new message.
+/// A `StoreView` of a deferred append, which is a small new message or else the mark for the outbox.
 #[derive(Message)]
 struct EncodedView {
-    #[prost(bytes = "bytes", tag = 1)]
-    message: Bytes,
+    #[prost(bytes = "bytes", optional, tag = 1)]
+    message: Option<Bytes>,
 }
 
 /// A [`LogRow`].
@@ -61,13 +61,18 @@ impl Tables<'_> {
             self.mark_active(slot, minute, id)?;
         }
         let mut rest = Bytes::copy_from_slice(&pending.encoded);
-        while !rest.is_empty() {
+        for &(last, size) in &pending.sizes {
+            let encoded = &pending.encoded[pending.encoded.len() - rest.len()..][..size];
             let EncodedAppend { batch, events, views } =
                 EncodedAppend::decode_length_delimited(&mut rest).map_err(malformed)?;
             for event in events {
                 self.put_encoded_event(&log, EncodedLogRow { event, batch: batch.clone() })?;
             }
             for EncodedView { message } in views {
+                let Some(message) = message else {
+                    self.add_to_outbox(&log, last, encoded.to_vec())?;
+                    continue;
+                };
                 let key = key_of(&log, &message)?;
                 let copy = |bytes: &mut Vec<u8>| bytes.extend_from_slice(&message);
                 self.message
