@@ -26,6 +26,7 @@ pub fn layout(table: Table) -> Layout {
         // One row per bucket, written when the bucket opens. It maps a time to a bucket.
         Table::Directory => ("directory", ["log", "part"], "first_us", "DESC"),
         // Positions that only rise: the last append that is fully written, and how far retention has come.
+        // The scope `outbox/LOG` has the appends that another region has not confirmed, by bucket.
         Table::Progress => ("progress", ["log", "part"], "name", "ASC"),
 
         // The messages shown in a channel.
@@ -49,7 +50,7 @@ pub fn layout(table: Table) -> Layout {
         Table::Conversation => ("conversation", ["workspace", "part"], "conversation_id", "ASC"),
         // All workspaces. For lookups, each is also in a scope of its own, and is listed in the scope `name`.
         Table::Workspace => ("workspace", ["scope", "part"], "workspace_id", "ASC"),
-        // All tokens, in 256 partitions by the start of their hash. A workspace's scope lists its hashes.
+        // All tokens, in 256 partitions by the start of their hash. The scopes of workspaces and users list hashes.
         Table::Token => ("access_token", ["scope", "prefix"], "hash", "ASC"),
         // The schedules of all logs, in 16 partitions. The scope `slots` has their earliest times by slot, in 64.
         Table::Due => ("due", ["scope", "shard"], "log", "ASC"),
@@ -65,7 +66,7 @@ pub fn layout(table: Table) -> Layout {
 /// Returns the name of a register's table, and its key column.
 pub fn register(register: Register) -> (&'static str, &'static str) {
     match register {
-        // The fence of a log. Its version is the tail, and `redo` holds the plain writes of the last append.
+        // The fence of a log. Its version is the position, and `redo` holds the plain writes of the last append.
         Register::Head => ("head", "log"),
         // The claims of 64 slots.
         Register::Slots => ("slots", "slot_partition"),

@@ -9,6 +9,7 @@ mod backfill;
 mod bulk;
 mod claims;
 mod coalescer;
+mod export;
 mod gate;
 mod heads;
 mod indexes;
@@ -18,8 +19,10 @@ mod locks;
 mod logs;
 mod messages;
 mod old_versions;
+mod outbox;
 mod records;
 mod redo;
+mod replica;
 mod retention;
 mod rows;
 mod snapshots;
@@ -28,6 +31,7 @@ mod watermarks;
 use crate::statement::{Get, ReadMode, Row, Select, Statements, Table, Versioned};
 use actors_store::indexes::ChangeKey;
 use actors_store::message_pages::PageSize;
+use actors_store::replica::{Request, Response};
 use actors_store::{
     ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
     ReactionCount, ScanFuture, Store, StoreFuture,
@@ -67,6 +71,7 @@ struct Shared {
     host: Host,
     gate: Arc<Gate>,
     is_migrated: AtomicBool,
+    is_replicating: AtomicBool,
     selects: Coalescer<Select, Arc<Vec<Row>>>,
     gets: Coalescer<Get, Option<Versioned>>,
     locks: locks::Locks,
@@ -94,6 +99,7 @@ impl CassandraStore {
             host,
             gate,
             is_migrated: AtomicBool::new(false),
+            is_replicating: AtomicBool::new(false),
             locks: locks::Locks::default(),
             watermarks: watermarks::Watermarks::default(),
             heads: Mutex::default(),
@@ -323,5 +329,8 @@ impl Store for CassandraStore {
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
         on_log!(self.drop_views(log, before_us))
+    }
+    fn replica(&self, request: Request) -> StoreFuture<Response> {
+        Box::pin(self.clone().answer(request))
     }
 }

@@ -9,6 +9,11 @@ use std::path::PathBuf;
 pub enum OpenError {
     #[error("{0}")]
     Setting(String),
+    #[error(
+        "replication between regions needs schema version 2, which locks out older releases. Upgrade all nodes, run \
+         `waggle admin store migrate`, and then set replication.peers"
+    )]
+    NotMigrated,
     #[error("cannot use {1} (cassandra.{0}): {2}")]
     File(&'static str, PathBuf, String),
     #[error(

@@ -1,6 +1,7 @@
 //! Runs the Cassandra engine on a real server. The tests share one keyspace, and each sees only its own rows.
 
 mod engine;
+mod resets;
 mod writes;
 
 use super::differential;
@@ -59,6 +60,10 @@ struct Observed {
     answered: usize,
     /// The number of watermarks that it has stored.
     watermarks: usize,
+    /// If set, the database is down after this number of statements.
+    statements_left: Option<usize>,
+    /// If set, it collects all plain writes, including those that fail.
+    batches: Option<Vec<Batch>>,
 }
 
 /// One engine's connection to the rows of one test. It records statements and injects faults.
@@ -99,6 +104,10 @@ impl Connection {
     ) -> StatementFuture<T> {
         let mut observed = self.observed();
         observed.sent.push(kind);
+        match observed.statements_left {
+            Some(0) => observed.fault = Fault::Down,
+            left => observed.statements_left = left.map(|left| left - 1),
+        }
         let (fault, failure) = (observed.fault, StatementError::Unreachable("an injected failure".into()));
         match (fault, kind) {
             (Fault::Down, _) => Box::pin(std::future::ready(Err(failure))),
@@ -130,6 +139,7 @@ impl Statements for Connection {
             Change::Put(row) if row.key == b"applied\0" => "marker",
             _ => "write",
         };
+        self.observed().batches.iter_mut().for_each(|batches| batches.push(batch.clone()));
         batch.scope.insert_str(0, &self.prefix);
         let (written, connection) = (self.send(kind, SERVER.statements.write(batch)), self.clone());
         Box::pin(async move {

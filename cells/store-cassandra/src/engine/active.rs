@@ -10,10 +10,10 @@ use super::records::Progress;
 use super::rows::{FAN_OUT_MAX, Writes, all, first_page};
 use super::{CassandraStore, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Row, Select, Table};
-use actors_store::fence::{self, ACTIVE_MINUTES_MAX, LAST_ACTIVE_MINUTES};
+use actors_store::fence::{ACTIVE_MINUTES_MAX, LAST_ACTIVE_MINUTES};
 use actors_store::indexes::ChangeKey;
 use actors_store::page::rows_max;
-use actors_store::{ACTIVE_ROWS_MAX, Append, ListPage, LogId, StoreError, StoreFuture};
+use actors_store::{ACTIVE_ROWS_MAX, ListPage, LogId, StoreError, StoreFuture};
 use cluster::ownership::claims::{self, SLOTS_PER_PARTITION};
 use cluster::ownership::slots::Slot;
 use proto::v1::{ActiveRow, Head};
@@ -26,11 +26,14 @@ const FIRST_PAGE_ROWS: usize = 64;
 /// The number of rows per minute and claim that a slot's own partition takes. A quiet slot is thus read in one query.
 const OWN_ROWS_MAX: usize = 8;
 const HOUR_MINUTES: u64 = 60;
+pub const MINUTE_US: u64 = 60_000_000;
 
 /// What this process has recorded for a slot's newest minute under one claim.
 #[derive(Default)]
 pub struct SlotActivity {
     epoch: u64,
+    /// The further epochs of this minute. With replication, the workspaces of one slot have different ones.
+    other_epochs: BTreeSet<u64>,
     minute: u64,
     /// The number of rows that were sent, and the logs whose rows are confirmed.
     sent: usize,
@@ -108,10 +111,18 @@ impl SlotActivity {
 }
 
 impl CassandraStore {
-    /// Lists an append's log under its minutes, unless that is done. Reads the slot's newest minute once per claim.
-    pub(super) async fn list_as_active(&self, append: &Append) -> Result<(), StoreError> {
-        let (slot, log, epoch) = (append.slot, &append.log, append.epoch);
-        let is_known = self.0.slots.lock().get(&slot).is_some_and(|known| known.epoch == epoch);
+    /// Lists a log under these minutes, unless that is done. Reads the slot's newest minute once per claim.
+    pub(super) async fn list_as_active(
+        &self,
+        slot: Slot,
+        log: &LogId,
+        epoch: u64,
+        minutes: Vec<u64>,
+    ) -> Result<(), StoreError> {
+        // Any node applies another region's appends, which may be old, while the slot's owner advances its minute.
+        let earliest = if self.is_replicating() { self.0.host.now_us() / MINUTE_US } else { 0 };
+        let has_epoch = |known: &SlotActivity| known.epoch == epoch || known.other_epochs.contains(&epoch);
+        let is_known = self.0.slots.lock().get(&slot).is_some_and(has_epoch);
         let mut stored = None::<Progress>;
         if !is_known {
             stored = self
@@ -124,9 +135,11 @@ impl CassandraStore {
             let known = slots.entry(slot).or_default();
             let previous = known.minute.max(stored.map_or(0, |stored| stored.position));
             let minutes: BTreeSet<u64> =
-                fence::minutes(append).into_iter().map(|at| at.max(previous)).collect();
+                minutes.into_iter().map(|at| at.max(previous).max(earliest)).collect();
             for minute in minutes {
-                if (known.epoch, known.minute) != (epoch, minute) {
+                if known.minute == minute && self.is_replicating() {
+                    known.other_epochs.insert(epoch);
+                } else if (known.epoch, known.minute) != (epoch, minute) {
                     *known = SlotActivity { epoch, minute, ..SlotActivity::default() };
                 }
                 if !known.listed.contains(log) {

@@ -3,35 +3,74 @@
 use super::gate::Failure;
 use super::records::LogHead;
 use super::rows::Writes;
-use super::{CassandraStore, keys, redo};
+use super::watermarks::Numbered;
+use super::{CassandraStore, keys, outbox, redo};
 use crate::statement::{Register, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
-use actors_store::{Append, Appended, StoreError};
+use actors_store::replica::has_outbox;
+use actors_store::{Append, Appended, StoreError, ViewWrite};
 use cluster::host::FaultPoint;
 use cluster::planted;
 use proto::record::seal_at;
+use proto::v1::Head;
 use std::convert::Infallible;
 
 /// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB
 /// by default. Channels keep their appends well below this.
 const REDO_BYTES_MAX: usize = 7 * 1024 * 1024;
+/// An append takes a second swap if another process has reset the log since this one cached its head.
+const SWAPS_MAX: usize = 2;
 
 impl CassandraStore {
     pub(super) async fn run_append(&self, append: Append) -> Result<Appended, StoreError> {
         let (log, name) = (&append.log, keys::log_name(&append.log));
         self.0.gate.check_closed()?;
         let _turn = self.0.locks.turn(Register::Head, &name).await;
-        // A tail identifies its head. The condition can therefore be checked here, and the swap compares only the tail.
         let mut previous = self.0.heads.lock().get(log).cloned();
+        // A position identifies its head, so the condition is checked here, and the swap compares only the position.
         if !fits(&append, previous.as_ref()) {
             previous = self.settle_in_turn(log).await?;
             if let Some(outcome) = self.refusal(&append, previous.as_ref()).await? {
                 return Ok(outcome);
             }
         }
-        let mut head = next_head(&append, previous.as_ref());
-        let redo = redo::compile(&append, previous.as_ref());
-        let sealed = seal_at(&keys::redo_location(&name, head.head.tail), &redo);
+        for _ in 0..SWAPS_MAX {
+            let Some(refused) = self.commit(&append, &name, previous.as_ref()).await? else {
+                return Ok(Appended::Applied);
+            };
+            // The append that came first may have been an earlier try of this one.
+            let base = previous.as_ref().map_or(0, |previous| previous.base);
+            previous = self.settle_in_turn(log).await.map_err(unknown)?;
+            let outcome = self.refusal(&append, previous.as_ref()).await.map_err(unknown)?;
+            if outcome.is_none() && previous.as_ref().is_none_or(|now| now.base == base) {
+                break;
+            }
+            self.complete(&refused);
+            if let Some(outcome) = outcome {
+                return Ok(outcome);
+            }
+        }
+        Err(StoreError::Unknown("the database refused an append that fits its head".into()))
+    }
+
+    /// Swaps in an append and applies it. Returns its number if the swap was refused.
+    async fn commit(
+        &self,
+        append: &Append,
+        name: &str,
+        previous: Option<&LogHead>,
+    ) -> Result<Option<Numbered>, StoreError> {
+        let (log, expected) = (&append.log, previous.map(LogHead::position));
+        let mut head = next_head(append, previous);
+        let previous = previous.filter(|previous| !previous.is_vacant());
+        let mut redo = redo::compile(append, previous);
+        if head.base > 0 || head.outbox_from > 0 || self.is_replicating() {
+            redo.creations = Some(Box::pin(self.creations(log, &append.views)).await?);
+        }
+        let sealed = {
+            let condensed = has_outbox(append).then(|| outbox::add(append, previous, &mut redo));
+            seal_at(&keys::redo_location(name, head.position()), condensed.as_ref().unwrap_or(&redo))
+        };
         // A committed append whose writes the database rejects would block its log for ever.
         if sealed.len() > REDO_BYTES_MAX
             || redo.writes.iter().any(|write| write.key.len() > keys::KEY_BYTES_MAX)
@@ -41,13 +80,12 @@ impl CassandraStore {
                 sealed.len()
             )));
         }
-        Box::pin(self.list_as_active(&append)).await?;
-        let opens_bucket = previous.as_ref().is_none_or(|previous| previous.bucket != head.bucket);
+        Box::pin(self.list_as_active(append.slot, log, append.epoch, fence::minutes(append))).await?;
+        let opens_bucket = previous.is_none_or(|previous| previous.bucket != head.bucket);
         let numbered = self.number_head(&mut head);
         let record = seal_at(name.as_bytes(), &head);
-        let to = Versioned { version: head.head.tail, record, redo: sealed };
-        let expected = previous.map(|previous| previous.head.tail);
-        let swap = Swap { register: Register::Head, key: name.clone(), expected, to };
+        let to = Versioned { version: head.position(), record, redo: sealed };
+        let swap = Swap { register: Register::Head, key: name.to_owned(), expected, to };
         self.0.host.fault(FaultPoint::StoreCommit);
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
@@ -59,55 +97,62 @@ impl CassandraStore {
             Err(Failure::Sent(error)) => return Err(StoreError::Unknown(error.to_string())),
         };
         if !is_applied {
-            let outcome = self.after_refused_swap(&append).await.map_err(unknown)?;
-            self.complete(&numbered);
-            return Ok(outcome);
+            return Ok(Some(numbered));
         }
         self.0.host.fault(FaultPoint::StoreCommitted);
         planted!(MarkerBeforeWrites).then(|| self.complete(&numbered));
-        self.apply(log, head.head.tail, redo, Writes::default()).await.map_err(unknown)?;
+        self.apply(log, head.position(), redo, Writes::default()).await.map_err(unknown)?;
         self.0.heads.lock().insert(log, &head);
         self.complete(&numbered);
         // The marker tells a log whose head is lost from one that is empty.
         if opens_bucket {
             self.mark_settled(log, &head);
         }
-        Ok(Appended::Applied)
-    }
-
-    /// Finds out whether the append that came first was an earlier try of this one.
-    async fn after_refused_swap(&self, append: &Append) -> Result<Appended, StoreError> {
-        let head = self.settle_in_turn(&append.log).await?;
-        let outcome = self.refusal(append, head.as_ref()).await?;
-        outcome.ok_or_else(|| {
-            StoreError::Unavailable("the database refused an append that fits its head".into())
-        })
+        Ok(None)
     }
 
     /// Returns the outcome of an append that does not fit this head, or `None` if it fits.
     async fn refusal(&self, append: &Append, head: Option<&LogHead>) -> Result<Option<Appended>, StoreError> {
         let older = match head {
+            _ if is_partial(head) => return Ok(Some(Appended::Refused(None))),
             Some(head) if head.bucket > append.bucket => {
                 self.last_head_of(&append.log, head, append.bucket).await?
             }
             _ => None,
         };
-        let newest = head.map(|head| (head.bucket, head.head.clone()));
-        let Ok(checked) = fence::check_condition(append, newest, || Ok::<_, Infallible>(older));
+        let Ok(checked) = fence::check_condition(append, newest(head), || Ok::<_, Infallible>(older));
         Ok(checked.err())
     }
 }
 
+fn newest(head: Option<&LogHead>) -> Option<(u32, Head)> {
+    head.filter(|head| !head.is_vacant()).map(|head| (head.bucket, head.head.clone()))
+}
+
+/// Returns whether a reset or a copy of the log is unfinished.
+fn is_partial(head: Option<&LogHead>) -> bool {
+    head.is_some_and(|head| head.is_vacant() && head.extent > 0)
+}
+
 fn fits(append: &Append, head: Option<&LogHead>) -> bool {
-    let newest = head.map(|head| (head.bucket, head.head.clone()));
-    let Ok(checked) = fence::check_condition(append, newest, || Ok::<_, Infallible>(None));
-    matches!(checked, Ok(BucketAction::Continues | BucketAction::Opens))
+    let Ok(checked) = fence::check_condition(append, newest(head), || Ok::<_, Infallible>(None));
+    matches!(checked, Ok(BucketAction::Continues | BucketAction::Opens)) && !is_partial(head)
 }
 
 fn next_head(append: &Append, previous: Option<&LogHead>) -> LogHead {
-    let continued = previous.filter(|previous| previous.bucket == append.bucket);
+    let continued = previous.filter(|previous| previous.bucket == append.bucket && !previous.is_vacant());
     let first_us = continued.map_or_else(|| fence::first_us(append), |previous| previous.first_us);
-    LogHead { head: fence::next_head(append), bucket: append.bucket, first_us, ..LogHead::default() }
+    let mut next = LogHead { head: fence::next_head(append), bucket: append.bucket, first_us, ..LogHead::default() };
+    if let Some(previous) = previous {
+        (next.base, next.extent, next.outbox_from) = (previous.base, previous.extent, previous.outbox_from);
+    }
+    if has_outbox(append) {
+        next.holds_erased = append.views.iter().any(|view| matches!(view, ViewWrite::Redact { .. }));
+        if next.outbox_from == 0 {
+            next.outbox_from = next.head.tail;
+        }
+    }
+    next
 }
 
 /// Converts an error that occurred after the swap was sent.

@@ -4,13 +4,14 @@
 
 mod export;
 
-use super::records::{DirectoryEntry, LogHead, Progress, SlotRows};
+use super::records::{DirectoryEntry, KeyRow, LogHead, Progress, SlotRows};
 use super::redo::{self, Phase, stamp};
-use super::rows::{APPLIED, LOG_DELETED, LOG_FIRST, PAGE_ROWS_MAX, Writes, all};
+use super::rows::{LOG_DELETED, LOG_FIRST, PAGE_ROWS_MAX, Writes, all};
 use super::{CassandraStore, keys};
-use crate::statement::{Change, ReadMode, Register, Swap, Table, Versioned};
+use crate::statement::{Change, ReadMode, Register, Row as Stored, Swap, Table, Versioned};
 use actors_store::bulk::{Bucket, BulkStore, ChunkSender, Part, Row};
-use actors_store::{LogId, StoreError, StoreFuture};
+use actors_store::row_keys::bucket_of;
+use actors_store::{BUCKET_ROWS, LogId, StoreError, StoreFuture};
 use cluster::ownership::claims;
 use proto::record::{Record, seal_at};
 use proto::v1::{ActiveRow, CellRow, Head};
@@ -42,7 +43,7 @@ impl CassandraStore {
         self.swap_in(Register::Cell, COPY, (Some(BEGUN), FINISHED), &Progress::default()).await
     }
 
-    async fn swap_in<R: Record>(
+    pub(super) async fn swap_in<R: Record>(
         &self,
         register: Register,
         key: &str,
@@ -88,7 +89,11 @@ impl CassandraStore {
                 writes.add(partition, stamp(0, Phase::Rows), Change::Put(row));
             }
             self.write(writes).await?;
-            self.import_buckets(log, &buckets.unwrap_or_default()).await?;
+            if let Some(head) = self.import_buckets(log, 0, &buckets.unwrap_or_default()).await? {
+                // An earlier attempt may have written the head. The comparison after the copy detects any other.
+                self.swap_in(Register::Head, &keys::log_name(log), (None, head.position()), &head).await?;
+                self.write_marker(log, &head).await?;
+            }
         }
         for (partition, claims) in slots {
             let add = |stored: &mut SlotRows, _| stored.rows.extend(claims.rows.clone());
@@ -103,36 +108,54 @@ impl CassandraStore {
         }
     }
 
-    /// Writes a log's directory, and then the head that makes the log exist.
-    async fn import_buckets(&self, log: &LogId, buckets: &[Bucket]) -> Result<(), StoreError> {
-        let Some(last) = buckets.last() else { return Ok(()) };
+    /// Writes a log's directory, and returns the head that will make the log exist.
+    pub(super) async fn import_buckets(&self, log: &LogId, base: u64, buckets: &[Bucket]) -> Result<Option<LogHead>, StoreError> {
+        let Some(last) = buckets.last() else { return Ok(None) };
         let (mut writes, mut previous) = (Writes::default(), None);
         for (bucket, Bucket { first_seq, first_us, head, .. }) in (0..).zip(buckets.iter().cloned()) {
             let entry = DirectoryEntry { bucket, first_seq, first_us, previous: previous.replace(head) };
             writes.put(
                 keys::whole_log(Table::Directory, log),
                 keys::number(first_us),
-                stamp(0, Phase::Rows),
+                stamp(base, Phase::Rows),
                 &entry,
             );
         }
         self.write(writes).await?;
+        if buckets.iter().zip(0u64..).any(|(bucket, number)| bucket.first_seq != number * BUCKET_ROWS + 1) {
+            Box::pin(self.move_keys(log, base, buckets, last.head.tail)).await?;
+        }
         if let Some(bucket @ 1..) = buckets.iter().position(|bucket| !bucket.dropped) {
             let first = Progress { position: buckets[bucket].first_seq, bucket: bucket as u32 };
             for name in [LOG_FIRST, LOG_DELETED] {
-                self.write(Writes::progress(log, name, first)).await?;
+                self.write(Writes::progress(log, base, name, first)).await?;
             }
         }
-        let head = LogHead {
+        Ok(Some(LogHead {
             head: last.head.clone(),
             bucket: buckets.len() as u32 - 1,
             first_us: last.first_us,
+            base,
             ..LogHead::default()
-        };
-        // An earlier attempt may have written the head. The comparison after the copy detects any other.
-        self.swap_in(Register::Head, &keys::log_name(log), (None, head.head.tail), &head).await?;
-        self.write(Writes::progress(log, APPLIED, Progress { position: head.head.tail, bucket: head.bucket }))
-            .await
+        }))
+    }
+
+    /// Moves imported idempotency keys to their buckets. They arrive first, and are stored as if all buckets were full.
+    async fn move_keys(&self, log: &LogId, base: u64, buckets: &[Bucket], tail: u64) -> Result<(), StoreError> {
+        let (at, stamp) = (|bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket), stamp(base, Phase::Retention));
+        for assumed in 0..=bucket_of(tail) {
+            let (mut moved, mut removed) = (Writes::default(), Writes::default());
+            for row in self.records::<KeyRow>(at(assumed).all(PAGE_ROWS_MAX), usize::MAX).await? {
+                let (bucket, key) = (buckets.partition_point(|it| it.head.tail < row.seq) as u32, keys::number(row.seq));
+                if bucket != assumed {
+                    moved.put(at(bucket), key.clone(), stamp, &row);
+                    removed.add(at(assumed), stamp, Change::Put(Stored { key, value: Vec::new() }));
+                }
+            }
+            self.write(moved).await?;
+            self.write(removed).await?;
+        }
+        Ok(())
     }
 
     async fn read_all_heads(&self) -> Result<Vec<(LogId, Head)>, StoreError> {

@@ -5,7 +5,7 @@
 
 use super::records::{LogHead, Progress, Redo};
 use super::rows::{APPLIED, Writes};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, keys, outbox};
 use crate::statement::{Get, ReadMode, Register, Table, Versioned};
 use actors_store::row_keys::bucket_of;
 use actors_store::{LogId, StoreError, StoreFuture};
@@ -30,7 +30,7 @@ impl SettledHeads {
     }
 
     fn covers(&self, log: &LogId, head: &LogHead) -> bool {
-        self.get(log).is_some_and(|settled| settled.head.tail >= head.head.tail)
+        self.get(log).is_some_and(|settled| settled.position() >= head.position())
     }
 
     pub fn insert(&mut self, log: &LogId, head: &LogHead) {
@@ -58,18 +58,27 @@ impl CassandraStore {
     /// Returns a log's settled head.
     pub(super) fn settle(&self, log: &LogId, mode: ReadMode) -> StoreFuture<Option<LogHead>> {
         let (store, log) = (self.clone(), log.clone());
-        Box::pin(async move {
-            let Some(head) = Box::pin(store.read_head(&log, mode)).await? else { return Ok(None) };
-            if !store.0.heads.lock().covers(&log, &head) && !planted!(RepairSkipped) {
-                // If this process is appending or repairing, its result makes the repair unnecessary.
-                let _turn = store.0.locks.turn(Register::Head, &keys::log_name(&log)).await;
-                store.repair(&log, &head).await?;
-            }
-            Ok(Some(head))
-        })
+        Box::pin(async move { Ok(store.settle_any(&log, mode).await?.filter(|head| !head.is_vacant())) })
     }
 
-    /// Returns a log's settled head after a serial read, to a caller that has the log's turn.
+    /// Like [`Self::settle`], but also returns a vacant head.
+    pub(super) async fn settle_any(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
+        let Some(head) = Box::pin(self.read_head(log, mode)).await? else { return Ok(None) };
+        if !self.0.heads.lock().covers(log, &head) && !planted!(RepairSkipped) {
+            // If this process is appending or repairing, its result makes the repair unnecessary.
+            let _turn = self.0.locks.turn(Register::Head, &keys::log_name(log)).await;
+            self.repair(log, &head).await?;
+        }
+        Ok(Some(head))
+    }
+
+    /// Returns whether a log was reset after it had this head.
+    pub(super) async fn was_reset(&self, log: &LogId, head: &LogHead) -> Result<bool, StoreError> {
+        let now = self.stored_head(&keys::log_name(log), ReadMode::Quorum).await?;
+        Ok(now.is_some_and(|now| now.base != head.base))
+    }
+
+    /// Like [`Self::settle_any`] with a serial read, for a caller that has the log's turn.
     pub(super) async fn settle_in_turn(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
         let Some(head) = Box::pin(self.read_head(log, ReadMode::Serial)).await? else { return Ok(None) };
         self.repair(log, &head).await?;
@@ -79,32 +88,32 @@ impl CassandraStore {
     /// Reads a head. Caches it if a watermark or the log's marker shows that it is settled.
     async fn read_head(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
         let name = keys::log_name(log);
-        let cached = self.0.heads.lock().get(log).map_or(0, |head| head.head.tail);
+        let cached = self.0.heads.lock().get(log).map_or(0, LogHead::position);
         let head = self.stored_head(&name, mode).await?;
-        let tail = head.as_ref().map_or(0, |head| head.head.tail);
+        let (tail, position) = head.as_ref().map_or((0, 0), |head| (head.head.tail, head.position()));
         let applied = match &head {
-            Some(_) if cached == tail => tail,
-            Some(head) if self.is_below_watermark(head).await? => tail,
+            Some(head) if cached == position || head.is_vacant() => position,
+            Some(head) if self.is_below_watermark(head).await? => position,
             _ => self.progress(log, APPLIED).await?.position,
         };
-        let mut events = applied;
+        let mut reached = applied;
         // A writer that continued from an outdated head would overwrite events.
-        if mode == ReadMode::Serial && head.is_some() {
+        if mode == ReadMode::Serial && tail > 0 {
             let next = self
                 .record::<LogRow>(keys::of_log(Table::Log, log, bucket_of(tail + 1)), keys::number(tail + 1));
-            events = events.max(tail + u64::from(next.await?.is_some()));
+            reached = reached.max(position + u64::from(next.await?.is_some()));
         }
-        if events <= tail {
-            if let Some(head) = head.as_ref().filter(|_| applied == tail) {
+        if reached <= position {
+            if let Some(head) = head.as_ref().filter(|_| applied == position) {
                 self.0.heads.lock().insert(log, head);
             }
             return Ok(head);
         }
         // The marker or the row may belong to an append that followed the read of the head.
-        let newer = self.stored_head(&name, mode).await?.filter(|head| head.head.tail >= events);
-        let why = format!("it is missing or outdated, because the log has at least {events} events");
+        let newer = self.stored_head(&name, mode).await?.filter(|head| head.position() >= reached);
+        let why = format!("it is missing or outdated, because the log has reached position {reached}");
         let newer = newer.ok_or_else(|| Register::Head.damaged(&name, why))?;
-        if newer.head.tail == applied {
+        if newer.position() == applied {
             self.0.heads.lock().insert(log, &newer);
         }
         Ok(Some(newer))
@@ -113,8 +122,8 @@ impl CassandraStore {
     async fn stored_head(&self, name: &str, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
         let Some(stored) = self.get(Register::Head, name, mode).await? else { return Ok(None) };
         let head: LogHead = Register::Head.open(name, &stored.record)?;
-        if head.head.tail != stored.version {
-            return Err(Register::Head.damaged(name, "its version is not its tail"));
+        if head.position() != stored.version {
+            return Err(Register::Head.damaged(name, "its version is not its position"));
         }
         Ok(Some(head))
     }
@@ -124,10 +133,10 @@ impl CassandraStore {
         if self.0.heads.lock().covers(log, head) {
             return Ok(());
         }
-        let (name, tail) = (keys::log_name(log), head.head.tail);
-        let redo = match self.read_redo(&name, tail).await? {
+        let (name, position) = (keys::log_name(log), head.position());
+        let redo = match self.read_redo(&name, position).await? {
             Some(Ok(redo)) if planted!(RepairKeepsText) => {
-                Some(Redo { writes: redo.writes, ..Redo::default() })
+                Some(Redo { redacted: Vec::new(), revised: Vec::new(), ..redo })
             }
             Some(Ok(redo)) => Some(redo),
             Some(Err(_)) if planted!(StaleRedoTrusted) => None,
@@ -136,32 +145,33 @@ impl CassandraStore {
             // previous record. A serial read commits the whole swap to a quorum.
             Some(Err(_)) => {
                 self.get(Register::Head, &name, ReadMode::Serial).await?;
-                match self.read_redo(&name, tail).await? {
-                    // Retention clears a record only after it was applied.
+                match self.read_redo(&name, position).await? {
+                    // A record is cleared only after it was applied, and a copied head has none.
                     Some(Err(RecordError::Short(0))) => None,
                     redo => redo.transpose().map_err(|why| Register::Head.damaged(&name, why))?,
                 }
             }
         };
         if let Some(redo) = redo {
-            Box::pin(self.apply(log, tail, redo, Writes::default())).await?;
+            let redo = outbox::expand(redo).map_err(|why| Register::Head.damaged(&name, why))?;
+Box::pin(self.apply(log, position, redo, Writes::default())).await?;
             metrics::counter!("waggle_cassandra_repairs_total").increment(1);
         }
         self.mark_settled(log, head);
         Ok(())
     }
 
-    /// Reads the redo record of the append that ended at `tail`. Returns `None` if a later append has replaced it,
+    /// Reads the redo record of the append that ended at `position`. Returns `None` if a later append has replaced it,
     /// which implies that it was applied.
     async fn read_redo(
         &self,
         name: &str,
-        tail: u64,
+        position: u64,
     ) -> Result<Option<Result<Redo, RecordError>>, StoreError> {
         let stored =
-            self.get(Register::Head, name, ReadMode::WithRedo).await?.filter(|stored| stored.version >= tail);
+            self.get(Register::Head, name, ReadMode::WithRedo).await?.filter(|stored| stored.version >= position);
         let stored = stored.ok_or_else(|| Register::Head.damaged(name, "its version has fallen"))?;
-        Ok((stored.version == tail).then(|| open_at(&keys::redo_location(name, tail), &stored.redo)))
+        Ok((stored.version == position).then(|| open_at(&keys::redo_location(name, position), &stored.redo)))
     }
 
     /// Records that a head is settled: in this process at once, and in the database in the background.
@@ -173,6 +183,6 @@ impl CassandraStore {
     }
 
     pub(super) fn write_marker(&self, log: &LogId, head: &LogHead) -> StoreFuture<()> {
-        self.write(Writes::progress(log, APPLIED, Progress { position: head.head.tail, bucket: head.bucket }))
+        self.write(Writes::progress(log, 0, APPLIED, Progress { position: head.position(), bucket: head.bucket }))
     }
 }

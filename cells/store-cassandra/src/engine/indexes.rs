@@ -1,4 +1,4 @@
-//! The indexes of schema 2: workspaces by id and by name, tokens by workspace, and schedules by slot.
+//! The indexes of schema 2: workspaces by id and by name, tokens by workspace and by user, and schedules by slot.
 //!
 //! An index consists of further partitions of its table. Its entries are derived whenever a row is written, also from
 //! a redo record of an older release. Reads use them once the migration has indexed the existing rows.
@@ -13,7 +13,7 @@ use actors_store::row_keys::{ALWAYS, earliest, home_slot};
 use actors_store::{ListPage, LogId, Store, StoreError, StoreFuture};
 use cluster::ownership::claims;
 use cluster::ownership::slots::Slot;
-use proto::id::WorkspaceId;
+use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
 use proto::v1::{ActiveRow, TokenRow, WorkspaceRow};
 use std::collections::BTreeSet;
@@ -65,6 +65,9 @@ impl Writes {
     pub(super) fn index_token(&mut self, hash: &str, row: &TokenRow) {
         if let Ok(workspace) = WorkspaceId::parse(&row.workspace) {
             self.point_to(keys::of_workspace(Table::Token, &workspace), hash);
+            if let Ok(user) = UserId::parse(&row.user) {
+                self.point_to(keys::whole_log(Table::Token, &LogId::of_user(&workspace, &user)), hash);
+            }
         }
     }
 

@@ -59,13 +59,17 @@ pub fn of_token(hash: &str) -> Partition {
     global(Table::Token, (1..TOKEN_PREFIXES).take_while(reached).last().unwrap_or(0))
 }
 
+pub fn of_outbox(log: &LogId, bucket: u32) -> Partition {
+    Partition { table: Table::Progress, scope: format!("outbox/{}", log_name(log)), part: bucket.into() }
+}
+
 pub fn of_due(log: &LogId) -> Partition {
     global(Table::Due, xxhash_rust::xxh3::xxh3_64(log_name(log).as_bytes()) % DUE_SHARDS)
 }
 
-/// Returns the key to which a redo record is sealed. It opens only as the record of this tail.
-pub fn redo_location(log_name: &str, tail: u64) -> Vec<u8> {
-    number_and_text(tail, log_name)
+/// Returns the key to which a redo record is sealed. It opens only as the record of this position.
+pub fn redo_location(log_name: &str, position: u64) -> Vec<u8> {
+    number_and_text(position, log_name)
 }
 
 pub fn number(number: u64) -> Vec<u8> {

@@ -20,18 +20,19 @@ impl CassandraStore {
     ) -> Result<LogPage, StoreError> {
         let (head, first) =
             try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
-        self.log_page(log, head.map_or(0, |head| head.head.tail), first.position, after, limit).await
+        self.log_page(log, head.as_ref(), first.position, after, limit).await
     }
 
-    /// Returns a page of a log with this settled tail, from which retention had dropped the rows before `first`.
+    /// Returns a page of a log with this settled head, from which retention had dropped the rows before `first`.
     pub(super) async fn log_page(
         &self,
         log: &LogId,
-        tail: u64,
+        head: Option<&LogHead>,
         mut first: u64,
         after: u64,
         limit: usize,
     ) -> Result<LogPage, StoreError> {
+        let tail = head.map_or(0, |head| head.head.tail);
         loop {
             let from = after.saturating_add(1).max(first).max(1);
             let last = tail.min((from - 1).saturating_add(rows_max(limit) as u64));
@@ -42,6 +43,9 @@ impl CassandraStore {
             // Retention raises the first seq before it deletes rows.
             first = self.progress(log, LOG_FIRST).await?.position;
             if first <= missing {
+                if let Some(head) = head && Box::pin(self.was_reset(log, head)).await? {
+                    return Err(StoreError::Unavailable(format!("{log:?} was reset while it was read")));
+                }
                 let partition = keys::of_log(Table::Log, log, bucket_of(missing));
                 return Err(partition.damaged(&keys::number(missing), "it is missing"));
             }

@@ -1,9 +1,9 @@
 //! Erases the earlier versions of messages, and the names of deleted files, that an older release left in a log.
 //!
-//! It runs once for each log. Its writes are stamped with the tail at its start, so those of any later append win.
+//! It runs once for each log. Its writes are stamped with the position at its start, so those of any later append win.
 
 use super::CassandraStore;
-use super::records::Progress;
+use super::records::{LogHead, Progress};
 use super::redo::{Phase, stamp};
 use super::rows::{OLD_VERSIONS, Writes};
 use actors_store::erasure::{self, Erasures};
@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 impl CassandraStore {
     /// Erases a log's outdated content up to its settled tail, unless that has been done.
-    pub(super) async fn erase_old_versions(&self, log: &LogId, tail: u64) -> Result<(), StoreError> {
+    pub(super) async fn erase_old_versions(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+let tail = head.head.tail;
         if log.workspace.as_str() == audit_log::WORKSPACE
             || self.progress(log, OLD_VERSIONS).await?.position != 0
         {
@@ -21,7 +22,7 @@ impl CassandraStore {
         let (mut messages, mut names) = (BTreeSet::new(), Erasures::new());
         let (mut files, mut after) = (BTreeMap::<String, Vec<u64>>::new(), 0);
         while after < tail {
-            let page = self.log_page(log, tail, 0, after, READ_ROWS_MAX).await?;
+            let page = self.log_page(log, Some(head), 0, after, READ_ROWS_MAX).await?;
             for event in &page.events {
                 messages.extend(erasure::changed_message(event));
                 if let Some(id) = erasure::described_file(event) {
@@ -32,12 +33,12 @@ impl CassandraStore {
             }
             after = page.events.last().map_or(tail, |last| last.seq);
         }
-        let stamp = stamp(tail, Phase::Retention);
+        let stamp = stamp(head.position(), Phase::Retention);
         self.erase(log, names, stamp, Writes::default()).await?;
         for us in messages {
             let Some(row) = self.read_message(log, us).await? else { continue };
             self.erase(log, erasure::of_message(&row), stamp, Writes::default()).await?;
         }
-        self.write(Writes::progress(log, OLD_VERSIONS, Progress { position: tail, bucket: 0 })).await
+        self.write(Writes::progress(log, head.base, OLD_VERSIONS, Progress { position: tail, bucket: 0 })).await
     }
 }

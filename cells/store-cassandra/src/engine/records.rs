@@ -22,6 +22,30 @@ pub struct LogHead {
     /// The append's number in that series.
     #[prost(uint64, tag = "5")]
     pub number: u64,
+    /// The position of seq 0. It is 0 until the log is first reset or copied from another region.
+    #[prost(uint64, tag = "6")]
+    pub base: u64,
+    /// The number of buckets in which a copy or an unfinished reset may have left rows.
+    #[prost(uint32, tag = "7")]
+    pub extent: u32,
+    /// The last seq of the first append that entered the outbox, or 0.
+    #[prost(uint64, tag = "8")]
+    pub outbox_from: u64,
+    /// Whether the redo record may hold text that its own append erases.
+    #[prost(bool, tag = "9")]
+    pub holds_erased: bool,
+}
+
+impl LogHead {
+    /// Returns the head's version, from which write timestamps derive. Unlike the tail, it never falls.
+    pub fn position(&self) -> u64 {
+        self.base + self.head.tail
+    }
+
+    /// Returns whether the log has no events, because it was reset. Such a head never leaves the engine.
+    pub fn is_vacant(&self) -> bool {
+        self.head.tail == 0
+    }
 }
 
 /// A row of `progress`: the appends of a series up to `last` are complete, except for those listed.
@@ -87,6 +111,35 @@ pub struct Redo {
     /// The earlier events that take the current content of their message.
     #[prost(message, repeated, tag = "3")]
     pub revised: Vec<Revision>,
+    /// The append itself, if it enters the outbox. The stored record then leaves out all that follows from it.
+    #[prost(message, optional, boxed, tag = "4")]
+    pub source: Option<Box<Source>>,
+    /// If set, a workspace's log creates only these conversations' rows, with these timestamps.
+    #[prost(message, optional, tag = "5")]
+    pub creations: Option<Creations>,
+}
+
+/// An encoded append, and the head that it follows.
+#[derive(Clone, PartialEq, Message)]
+pub struct Source {
+    #[prost(message, required, tag = "1")]
+    pub row: OutboxRow,
+    #[prost(message, optional, tag = "2")]
+    pub previous: Option<LogHead>,
+}
+
+/// Write timestamps by conversation id.
+#[derive(Clone, PartialEq, Message)]
+pub struct Creations {
+    #[prost(btree_map = "string, uint64", tag = "1")]
+    pub stamps: BTreeMap<String, u64>,
+}
+
+/// A row of a log's outbox.
+#[derive(Clone, PartialEq, Message)]
+pub struct OutboxRow {
+    #[prost(bytes = "vec", tag = "1")]
+    pub append: Vec<u8>,
 }
 
 /// A message's current content, and the seqs of the events that take it.
@@ -128,3 +181,4 @@ macro_rules! kinds {
     };
 }
 kinds!(LogHead = 100, DirectoryEntry = 101, KeyRow = 102, Progress = 103, Redo = 104, SlotRows = 105);
+kinds!(OutboxRow = 111);

@@ -1,13 +1,14 @@
 //! Compiles an append into its redo record, and applies such records.
 //!
-//! A record holds only the final state of each row. Its writes are stamped with the log's new tail, so applying it
+//! A record holds only the final state of each row. Its writes are stamped with the log's new position, so applying it
 //! again, late or concurrently with a later append gives the same result.
 
-use super::records::{DirectoryEntry, KeyRow, LogHead, Redo, RedoWrite, Revision};
+use super::records::{Creations, DirectoryEntry, KeyRow, LogHead, Redo, RedoWrite, Revision};
 use super::rows::{Writes, all};
 use super::{CassandraStore, keys};
 use crate::statement::{Change, Partition, Register, Row, Table};
 use actors_store::erasure::{self, Erasures};
+use actors_store::replica::is_mark;
 use actors_store::row_keys::{bucket_of, kind_of};
 use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash};
 use cluster::planted;
@@ -19,10 +20,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The lowest timestamp of an ordinary write. ScyllaDB rejects timestamps in the future, and all of these are past.
 const STAMP_BASE: u64 = 1 << 48;
-/// A timestamp above those of all appends, for rows that must never return.
-pub const STAMP_FINAL: u64 = 1 << 49;
+/// A position above those of all appends to a log that was never reset.
+const POSITION_FINAL: u64 = 1 << 46;
+/// More events than a log gains while one of its writes is in flight. A log's timestamps stay in the past for more than
+/// 16 million resets, each of which skips this many positions.
+const POSITION_GAP: u64 = 1 << 24;
 
-/// The order of the writes that are stamped with one tail.
+/// The order of the writes that are stamped with one position.
 #[derive(Clone, Copy)]
 pub enum Phase {
     RangeDeletes,
@@ -30,10 +34,32 @@ pub enum Phase {
     Retention,
 }
 
-/// Returns the timestamp of a write at a log's tail.
-pub fn stamp(tail: u64, phase: Phase) -> u64 {
-    let tail = if planted!(StampIgnoresTail) { 1 } else { tail };
-    STAMP_BASE + tail * 4 + phase as u64
+/// Returns the timestamp of a write at a log's position.
+pub fn stamp(position: u64, phase: Phase) -> u64 {
+    let position = if planted!(StampIgnoresTail) { 1 } else { position };
+    STAMP_BASE + position * 4 + phase as u64
+}
+
+/// Returns the highest position that a write on behalf of this head may use. A reset continues above it.
+pub fn final_position(head: &LogHead) -> u64 {
+    if head.base == 0 { POSITION_FINAL } else { head.position() + POSITION_GAP }
+}
+
+/// Returns the timestamp for deleting rows that no append may bring back.
+pub fn final_stamp(head: &LogHead) -> u64 {
+    STAMP_BASE + final_position(head) * 4
+}
+
+/// Returns whether a write of this log to this table creates a conversation's row.
+pub fn is_creation(log: &LogId, table: Table) -> bool {
+    table == Table::Conversation && matches!(log.channel, ChannelId::Workspace(_))
+}
+
+impl Creations {
+    /// Returns the timestamp for the row with this key, or `None` if the row must not be written.
+    pub fn stamp(&self, key: &[u8]) -> Option<u64> {
+        self.stamps.get(keys::parse_text(key)?).copied()
+    }
 }
 
 /// The state that an append leaves in each row that it touches.
@@ -47,7 +73,7 @@ struct Compiler {
 /// Returns the writes of an append that follows the head `previous`.
 pub fn compile(append: &Append, previous: Option<&LogHead>) -> Redo {
     let (mut compiler, log) = (Compiler::default(), &append.log);
-    append.views.iter().for_each(|view| compiler.view(log, view));
+    append.views.iter().filter(|view| !is_mark(view)).for_each(|view| compiler.view(log, view));
     let erasures = erasure::of_views(&append.views);
     for mut event in append.events.iter().cloned() {
         if let Some(current) = erasures.get(&event.seq) {
@@ -192,11 +218,11 @@ impl Compiler {
 }
 
 impl CassandraStore {
-    /// Applies the redo record of the append that ended at `tail`, together with other writes.
+    /// Applies the redo record of the append that ended at `position`, together with other writes.
     pub(super) async fn apply(
         &self,
         log: &LogId,
-        tail: u64,
+        position: u64,
         redo: Redo,
         mut writes: Writes,
     ) -> Result<(), StoreError> {
@@ -206,12 +232,14 @@ impl CassandraStore {
                 return Err(Register::Head.damaged(&keys::log_name(log), why));
             };
             let (mut stamp, change) = match before.is_empty() {
-                true => (stamp(tail, Phase::Rows), Change::Put(Row { key, value })),
-                false => (stamp(tail, Phase::RangeDeletes), Change::DeleteRange { from: key, before }),
+                true => (stamp(position, Phase::Rows), Change::Put(Row { key, value })),
+                false => (stamp(position, Phase::RangeDeletes), Change::DeleteRange { from: key, before }),
             };
             // The workspace's log creates a conversation's row. Every write of the conversation's own log replaces it.
-            if table == Table::Conversation && matches!(log.channel, ChannelId::Workspace(_)) {
-                stamp -= STAMP_BASE;
+            if is_creation(log, table) && let Change::Put(row) = &change {
+                let lower = redo.creations.as_ref().map_or(Some(stamp - STAMP_BASE), |known| known.stamp(&row.key));
+                let Some(lower) = lower else { continue };
+                stamp = lower;
             }
             writes.add(Partition { table, scope, part }, stamp, change);
         }
@@ -219,7 +247,7 @@ impl CassandraStore {
         for Revision { seqs, content } in &redo.revised {
             erasures.extend(seqs.iter().map(|seq| (*seq, Some(content))));
         }
-        self.erase(log, erasures, stamp(tail, Phase::Rows), writes).await
+        self.erase(log, erasures, stamp(position, Phase::Rows), writes).await
     }
 
     /// Removes or replaces the content of a log's events, together with other writes.

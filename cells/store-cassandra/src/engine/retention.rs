@@ -3,7 +3,7 @@
 //! Every step can be repeated, so the next run completes an interrupted one.
 
 use super::records::{DirectoryEntry, LogHead, Progress};
-use super::redo::{Phase, STAMP_FINAL, stamp};
+use super::redo::{Phase, final_stamp, stamp};
 use super::rows::{LOG_DELETED, LOG_FIRST, PAGE_ROWS_MAX, VIEWS_FIRST, Writes};
 use super::{CassandraStore, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Register, Row, Select, Swap, Table, Versioned};
@@ -46,7 +46,7 @@ impl CassandraStore {
             };
             if let Some(entry) = entries.into_iter().find(qualifies) {
                 new_first = Progress { position: entry.first_seq, bucket: entry.bucket };
-                self.write(Writes::progress(log, LOG_FIRST, new_first)).await?;
+                self.write(Writes::progress(log, head.base, LOG_FIRST, new_first)).await?;
             }
         }
         if deleted.position < new_first.position {
@@ -54,7 +54,7 @@ impl CassandraStore {
             for bucket in deleted.bucket..new_first.bucket {
                 writes.add(
                     keys::of_log(Table::IdempotencyKey, log, bucket),
-                    STAMP_FINAL,
+                    final_stamp(&head),
                     Change::DeletePartition,
                 );
             }
@@ -62,12 +62,12 @@ impl CassandraStore {
             for part in bucket_of(deleted.position)..=bucket_of(new_first.position - 1) {
                 let change =
                     if part < boundary { Change::DeletePartition } else { delete_before(new_first.position) };
-                writes.add(keys::of_log(Table::Log, log, part), STAMP_FINAL, change);
+                writes.add(keys::of_log(Table::Log, log, part), final_stamp(&head), change);
             }
             self.write(writes).await?;
-            self.write(Writes::progress(log, LOG_DELETED, new_first)).await?;
+            self.write(Writes::progress(log, head.base, LOG_DELETED, new_first)).await?;
         }
-        Box::pin(self.erase_old_versions(log, head.head.tail)).await?;
+        Box::pin(self.erase_old_versions(log, &head)).await?;
         Ok((new_first.bucket - first.bucket) as usize)
     }
 
@@ -89,11 +89,11 @@ impl CassandraStore {
         let (boundary, mut messages) = (entry.bucket.min(head.bucket), 0);
         for bucket in first.bucket..=boundary {
             let is_whole = bucket < boundary;
-            let stamp = if is_whole { STAMP_FINAL } else { stamp(head.head.tail, Phase::Retention) };
+            let stamp = if is_whole { final_stamp(&head) } else { stamp(head.position(), Phase::Retention) };
             messages += Box::pin(self.drop_views_of(log, bucket, last_us, is_whole, stamp)).await?;
             if is_whole {
                 let next = Progress { position: u64::from(bucket) + 1, bucket: bucket + 1 };
-                self.write(Writes::progress(log, VIEWS_FIRST, next)).await?;
+                self.write(Writes::progress(log, head.base, VIEWS_FIRST, next)).await?;
             }
         }
         Ok(messages)
@@ -146,15 +146,15 @@ impl CassandraStore {
     }
 
     /// Removes the redo record of a settled head, which holds a copy of the last messages.
-    async fn clear_redo(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
-        let (key, tail) = (keys::log_name(log), head.head.tail);
+    pub(super) async fn clear_redo(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+        let (key, position) = (keys::log_name(log), head.position());
         let _turn = self.0.locks.turn(Register::Head, &key).await;
         let stored = self.get(Register::Head, &key, ReadMode::WithRedo).await?;
-        let Some(stored) = stored.filter(|stored| stored.version == tail && !stored.redo.is_empty()) else {
+        let Some(stored) = stored.filter(|stored| stored.version == position && !stored.redo.is_empty()) else {
             return Ok(());
         };
         let to = Versioned { redo: Vec::new(), ..stored };
-        let swap = Swap { register: Register::Head, key: key.clone(), expected: Some(tail), to };
+        let swap = Swap { register: Register::Head, key: key.clone(), expected: Some(position), to };
         // A refusal means that a later append has replaced the record.
         self.0.gate.run("swap", |statements| statements.swap(swap)).await?;
         Ok(())

@@ -22,7 +22,7 @@ pub const FAN_OUT_MAX: usize = 32;
 /// A batch takes no further write beyond this size in bytes. ScyllaDB rejects large batches that span tables.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
 
-/// The `progress` row with the tail up to which all plain writes are done.
+/// The `progress` row with the position up to which all plain writes are done.
 pub const APPLIED: &str = "applied";
 /// The `progress` row with the first seq and bucket that retention has left in the log.
 pub const LOG_FIRST: &str = "log_first";
@@ -57,10 +57,10 @@ impl Writes {
         self.add(partition, stamp, Change::Put(row));
     }
 
-    /// Raises one of a log's `progress` rows.
-    pub fn progress(log: &LogId, name: &str, progress: Progress) -> Self {
+    /// Raises one of a log's `progress` rows. `base` is that of the log's head.
+    pub fn progress(log: &LogId, base: u64, name: &str, progress: Progress) -> Self {
         let mut writes = Self::default();
-        writes.put(keys::whole_log(Table::Progress, log), keys::text(name), progress.position, &progress);
+        writes.put(keys::whole_log(Table::Progress, log), keys::text(name), base + progress.position, &progress);
         writes
     }
 

@@ -22,10 +22,11 @@ impl CassandraStore {
     pub(super) async fn activation_snapshot(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
         for _ in 0..ATTEMPTS_MAX {
             let (head, first) =
-                try_join(self.settle(log, ReadMode::Serial), self.progress(log, LOG_FIRST)).await?;
-            let snapshot = Box::pin(self.rows_at(log, head.as_ref(), first.position)).await?;
+                try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST)).await?;
+            let used = head.as_ref().filter(|head| !head.is_vacant());
+let snapshot = Box::pin(self.rows_at(log, used, first.position)).await?;
             let now = self.get(Register::Head, &keys::log_name(log), ReadMode::Quorum).await?;
-            if now.map(|now| now.version) == head.map(|head| head.head.tail) || planted!(SnapshotNotRechecked)
+            if now.map(|now| now.version) == head.map(|head| head.position()) || planted!(SnapshotNotRechecked)
             {
                 return Ok(snapshot);
             }
@@ -39,7 +40,7 @@ impl CassandraStore {
         head: Option<&LogHead>,
         first: u64,
     ) -> Result<ActivationSnapshot, StoreError> {
-        let (tail, followed) = head.map_or((0, 0), |head| (head.head.tail, head.head.followed));
+        let followed = head.map_or(0, |head| head.head.followed);
         let keys_before = |distance: u32| -> StoreFuture<_> {
             match head.and_then(|head| head.bucket.checked_sub(distance)) {
                 Some(bucket) => self.read_keys(log, bucket),
@@ -50,7 +51,7 @@ impl CassandraStore {
             keys_before(1),
             keys_before(0),
             self.buckets(log, head, first, READ_ROWS_MAX),
-            self.log_page(log, tail, first, followed, READ_ROWS_MAX),
+            self.log_page(log, head, first, followed, READ_ROWS_MAX),
             self.aggregate_rows(log),
         )
         .await?;
