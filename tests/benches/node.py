@@ -120,7 +120,7 @@ class Cluster(Operated):
         command += flags
         super().__init__(command + settings_of(settings), core, "cluster")
         ready = json.loads(self.line())
-        self.operator = ready["operator"]
+        self.ready, self.operator = ready, ready["operator"]
         self.pids = {node["node"]: node["pid"] for node in ready["nodes"]}
         self.gateways = {node["node"]: port_of(node["base_url"]) for node in ready["nodes"] if "gateway" in node["roles"]}
         self.store = next(port_of(node["base_url"]) for node in ready["nodes"] if "store" in node["roles"])

@@ -13,6 +13,7 @@ port=${CASSANDRA_PORT:-9042}                  # CQL; "auto" picks free ports at 
 heap=${CASSANDRA_HEAP:-512M}
 sync=${CASSANDRA_COMMITLOG_SYNC:-batch}       # batch | group | periodic
 wait_seconds=${CASSANDRA_WAIT_S:-120}
+read -ra datacenters <<<"${CASSANDRA_DATACENTERS:-}"   # the data centre of each node; without them, all are in "datacenter1"
 parent_death_signal=
 classes=$home/classpath-$(cksum <"$here/pom.xml" | cut -d' ' -f1)
 
@@ -30,7 +31,7 @@ usage: cassandra.sh VERB
   wipe            stop and delete this cluster's data
 environment: CASSANDRA_NODES 1..3, _CLUSTER waggle, _NET 127.0.0, _PORT 9042|auto, _HEAP 512M, _COMMITLOG_SYNC batch|group|periodic,
              _GROUP_MS 5, _WAIT_S 120, _DATA folder, _STATE folder, _JAVA java, _JVM_FLAGS, _LOG INFO,
-             _SETTINGS further lines for cassandra.yaml
+             _SETTINGS further lines for cassandra.yaml, _DATACENTERS one name for each node
 U
 }
 
@@ -85,12 +86,14 @@ token() {
 }
 
 settings() {
-  local i=$1 dir=$data/node$1 seeds
+  local i=$1 dir=$data/node$1 seeds snitch=SimpleSnitch
+  [ ${#datacenters[@]} = 0 ] || snitch=GossipingPropertyFileSnitch
   seeds=$(for j in $(all); do address "$j"; done | paste -sd,)
   cat "$here/cassandra.yaml"
   cat <<Y
 
 cluster_name: $cluster
+endpoint_snitch: $snitch
 initial_token: "$(token "$i")"
 listen_address: $(address "$i")
 rpc_address: $(address "$i")
@@ -160,10 +163,12 @@ start_one() {
   [ ! -e "$dir/system.log" ] || mv "$dir/system.log" "$dir/system.log.1"
   settings "$i" >"$dir/cassandra.yaml"
   log_settings "$dir" >"$dir/logback.xml"
+  printf 'dc=%s\nrack=rack1\n' "${datacenters[i - 1]:-datacenter1}" >"$dir/rackdc.properties"
   # shellcheck disable=SC2046,SC2086
   confined setsid "${CASSANDRA_JAVA:-java}" $(java_flags) -Xms"$heap" -Xmx"$heap" -Xss256k -XX:+ExitOnOutOfMemoryError -XX:+PerfDisableSharedMem \
     ${CASSANDRA_JVM_FLAGS:--XX:TieredStopAtLevel=1 -XX:+UseSerialGC} -Djava.net.preferIPv4Stack=true -Djava.io.tmpdir="$dir" \
     -Dcassandra.config="file://$dir/cassandra.yaml" -Dcassandra.storagedir="$dir" -Dlogback.configurationFile="$dir/logback.xml" \
+    -Dcassandra-rackdc.properties="file://$dir/rackdc.properties" \
     -Dcassandra.ring_delay_ms=1000 -Dcassandra.skip_wait_for_gossip_to_settle=0 -Dcassandra.superuser_setup_delay_ms=0 \
     -cp "$classes/*" org.apache.cassandra.service.CassandraDaemon </dev/null >"$dir/console.log" 2>&1 9>&- &
   echo $! >"$dir/pid"

@@ -142,7 +142,8 @@ fn fits(append: &Append, head: Option<&LogHead>) -> bool {
 fn next_head(append: &Append, previous: Option<&LogHead>) -> LogHead {
     let continued = previous.filter(|previous| previous.bucket == append.bucket && !previous.is_vacant());
     let first_us = continued.map_or_else(|| fence::first_us(append), |previous| previous.first_us);
-    let mut next = LogHead { head: fence::next_head(append), bucket: append.bucket, first_us, ..LogHead::default() };
+    let mut next =
+        LogHead { head: fence::next_head(append), bucket: append.bucket, first_us, ..LogHead::default() };
     if let Some(previous) = previous {
         (next.base, next.extent, next.outbox_from) = (previous.base, previous.extent, previous.outbox_from);
     }

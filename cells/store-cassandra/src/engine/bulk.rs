@@ -109,7 +109,12 @@ impl CassandraStore {
     }
 
     /// Writes a log's directory, and returns the head that will make the log exist.
-    pub(super) async fn import_buckets(&self, log: &LogId, base: u64, buckets: &[Bucket]) -> Result<Option<LogHead>, StoreError> {
+    pub(super) async fn import_buckets(
+        &self,
+        log: &LogId,
+        base: u64,
+        buckets: &[Bucket],
+    ) -> Result<Option<LogHead>, StoreError> {
         let Some(last) = buckets.last() else { return Ok(None) };
         let (mut writes, mut previous) = (Writes::default(), None);
         for (bucket, Bucket { first_seq, first_us, head, .. }) in (0..).zip(buckets.iter().cloned()) {
@@ -141,12 +146,20 @@ impl CassandraStore {
     }
 
     /// Moves imported idempotency keys to their buckets. They arrive first, and are stored as if all buckets were full.
-    async fn move_keys(&self, log: &LogId, base: u64, buckets: &[Bucket], tail: u64) -> Result<(), StoreError> {
-        let (at, stamp) = (|bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket), stamp(base, Phase::Retention));
+    async fn move_keys(
+        &self,
+        log: &LogId,
+        base: u64,
+        buckets: &[Bucket],
+        tail: u64,
+    ) -> Result<(), StoreError> {
+        let (at, stamp) =
+            (|bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket), stamp(base, Phase::Retention));
         for assumed in 0..=bucket_of(tail) {
             let (mut moved, mut removed) = (Writes::default(), Writes::default());
             for row in self.records::<KeyRow>(at(assumed).all(PAGE_ROWS_MAX), usize::MAX).await? {
-                let (bucket, key) = (buckets.partition_point(|it| it.head.tail < row.seq) as u32, keys::number(row.seq));
+                let (bucket, key) =
+                    (buckets.partition_point(|it| it.head.tail < row.seq) as u32, keys::number(row.seq));
                 if bucket != assumed {
                     moved.put(at(bucket), key.clone(), stamp, &row);
                     removed.add(at(assumed), stamp, Change::Put(Stored { key, value: Vec::new() }));

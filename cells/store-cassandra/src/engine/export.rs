@@ -63,7 +63,9 @@ pub fn view_partitions(log: &LogId, buckets: u32) -> Vec<Partition> {
     found.extend(kinds.map(|kind| keys::of_log(Table::Item, log, kind as u64)));
     match &log.channel {
         ChannelId::Conversation(_) => {}
-        ChannelId::User(_) => found.extend([Table::Joined, Table::Mark].map(|table| keys::whole_log(table, log))),
+        ChannelId::User(_) => {
+            found.extend([Table::Joined, Table::Mark].map(|table| keys::whole_log(table, log)))
+        }
         ChannelId::Workspace(_) => found.push(keys::of_workspace(Table::User, &log.workspace)),
     }
     found
@@ -75,7 +77,9 @@ impl Cursor {
         let mut views = view_partitions(log, self.head.bucket + 1);
         match &log.channel {
             ChannelId::Workspace(_) => views.push(keys::of_workspace(Table::Conversation, &log.workspace)),
-            ChannelId::User(_) if purpose == Purpose::Replica => views.push(keys::whole_log(Table::Token, log)),
+            ChannelId::User(_) if purpose == Purpose::Replica => {
+                views.push(keys::whole_log(Table::Token, log))
+            }
             _ => {}
         }
         let (first, tail) = (self.first, self.head.head.tail);
@@ -137,7 +141,11 @@ impl CassandraStore {
                 let Some(head) = self.settle(log, ReadMode::Quorum).await? else {
                     return Ok((Vec::from_iter(self.conversation_row(log, purpose).await?), None));
                 };
-                Cursor { head, first: self.progress(log, LOG_FIRST).await?.position.max(1), ..Cursor::default() }
+                Cursor {
+                    head,
+                    first: self.progress(log, LOG_FIRST).await?.position.max(1),
+                    ..Cursor::default()
+                }
             }
         };
         let (ranges, mut chunker) = (cursor.ranges(log, purpose), Chunker::default());
@@ -187,7 +195,8 @@ impl CassandraStore {
                 Table::ReplyOf => {
                     let parent_us = at.open::<ReplyOfRow>(stored)?.parent_us;
                     let thread = keys::of_log(Table::Thread, &log, parent_us).all(PAGE_ROWS + 1);
-                    let thread = threads.entry(parent_us).or_insert(Select { from: stored.key.clone(), ..thread });
+                    let thread =
+                        threads.entry(parent_us).or_insert(Select { from: stored.key.clone(), ..thread });
                     thread.before = keys::after(&stored.key);
                 }
                 _ => rows.push((stored.key.clone(), parse(at, stored)?)),
@@ -197,7 +206,8 @@ impl CassandraStore {
         for (row, hash) in all(reads).await?.into_iter().zip(hashes) {
             rows.extend(row.map(|row| (keys::text(&hash), Row::Token(hash, row))));
         }
-        let reads: Vec<_> = threads.into_values().map(|at| self.records::<MessageRow>(at, usize::MAX)).collect();
+        let reads: Vec<_> =
+            threads.into_values().map(|at| self.records::<MessageRow>(at, usize::MAX)).collect();
         let mut replies: Vec<MessageRow> = all(reads).await?.into_iter().flatten().collect();
         replies.sort_by_key(|row| row.us);
         rows.extend(replies.into_iter().map(|row| (keys::number(row.us), Row::View(ViewWrite::Reply(row)))));
@@ -206,13 +216,20 @@ impl CassandraStore {
     }
 
     async fn conversation_row(&self, log: &LogId, purpose: Purpose) -> Result<Option<Row>, StoreError> {
-        let (ChannelId::Conversation(channel), Purpose::Replica) = (&log.channel, purpose) else { return Ok(None) };
+        let (ChannelId::Conversation(channel), Purpose::Replica) = (&log.channel, purpose) else {
+            return Ok(None);
+        };
         let row = self.conversation(&log.workspace, channel).await?;
         Ok(row.map(|row| Row::View(ViewWrite::Conversation { channel: channel.clone(), row })))
     }
 
     /// Returns a log's single rows and its buckets, after verifying that the export has missed no event.
-    async fn last_rows(&self, log: &LogId, cursor: &Cursor, purpose: Purpose) -> Result<Vec<Row>, StoreError> {
+    async fn last_rows(
+        &self,
+        log: &LogId,
+        cursor: &Cursor,
+        purpose: Purpose,
+    ) -> Result<Vec<Row>, StoreError> {
         let mut rows = Vec::from_iter(self.conversation_row(log, purpose).await?);
         let due = self.due(log).await?;
         if !due.dues.is_empty() {

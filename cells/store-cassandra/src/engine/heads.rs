@@ -62,7 +62,11 @@ impl CassandraStore {
     }
 
     /// Like [`Self::settle`], but also returns a vacant head.
-    pub(super) async fn settle_any(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
+    pub(super) async fn settle_any(
+        &self,
+        log: &LogId,
+        mode: ReadMode,
+    ) -> Result<Option<LogHead>, StoreError> {
         let Some(head) = Box::pin(self.read_head(log, mode)).await? else { return Ok(None) };
         if !self.0.heads.lock().covers(log, &head) && !planted!(RepairSkipped) {
             // If this process is appending or repairing, its result makes the repair unnecessary.
@@ -154,7 +158,7 @@ impl CassandraStore {
         };
         if let Some(redo) = redo {
             let redo = outbox::expand(redo).map_err(|why| Register::Head.damaged(&name, why))?;
-Box::pin(self.apply(log, position, redo, Writes::default())).await?;
+            Box::pin(self.apply(log, position, redo, Writes::default())).await?;
             metrics::counter!("waggle_cassandra_repairs_total").increment(1);
         }
         self.mark_settled(log, head);
@@ -168,8 +172,10 @@ Box::pin(self.apply(log, position, redo, Writes::default())).await?;
         name: &str,
         position: u64,
     ) -> Result<Option<Result<Redo, RecordError>>, StoreError> {
-        let stored =
-            self.get(Register::Head, name, ReadMode::WithRedo).await?.filter(|stored| stored.version >= position);
+        let stored = self
+            .get(Register::Head, name, ReadMode::WithRedo)
+            .await?
+            .filter(|stored| stored.version >= position);
         let stored = stored.ok_or_else(|| Register::Head.damaged(name, "its version has fallen"))?;
         Ok((stored.version == position).then(|| open_at(&keys::redo_location(name, position), &stored.redo)))
     }
@@ -183,6 +189,11 @@ Box::pin(self.apply(log, position, redo, Writes::default())).await?;
     }
 
     pub(super) fn write_marker(&self, log: &LogId, head: &LogHead) -> StoreFuture<()> {
-        self.write(Writes::progress(log, 0, APPLIED, Progress { position: head.position(), bucket: head.bucket }))
+        self.write(Writes::progress(
+            log,
+            0,
+            APPLIED,
+            Progress { position: head.position(), bucket: head.bucket },
+        ))
     }
 }

@@ -43,7 +43,9 @@ impl CassandraStore {
             // Retention raises the first seq before it deletes rows.
             first = self.progress(log, LOG_FIRST).await?.position;
             if first <= missing {
-                if let Some(head) = head && Box::pin(self.was_reset(log, head)).await? {
+                if let Some(head) = head
+                    && Box::pin(self.was_reset(log, head)).await?
+                {
                     return Err(StoreError::Unavailable(format!("{log:?} was reset while it was read")));
                 }
                 let partition = keys::of_log(Table::Log, log, bucket_of(missing));

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 impl CassandraStore {
     /// Erases a log's outdated content up to its settled tail, unless that has been done.
     pub(super) async fn erase_old_versions(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
-let tail = head.head.tail;
+        let tail = head.head.tail;
         if log.workspace.as_str() == audit_log::WORKSPACE
             || self.progress(log, OLD_VERSIONS).await?.position != 0
         {
@@ -39,6 +39,7 @@ let tail = head.head.tail;
             let Some(row) = self.read_message(log, us).await? else { continue };
             self.erase(log, erasure::of_message(&row), stamp, Writes::default()).await?;
         }
-        self.write(Writes::progress(log, head.base, OLD_VERSIONS, Progress { position: tail, bucket: 0 })).await
+        self.write(Writes::progress(log, head.base, OLD_VERSIONS, Progress { position: tail, bucket: 0 }))
+            .await
     }
 }

@@ -52,7 +52,12 @@ impl CassandraStore {
         Ok(Some((head, first)))
     }
 
-    pub(super) async fn read_outbox(&self, log: &LogId, after: u64, limit: usize) -> Result<Vec<Append>, StoreError> {
+    pub(super) async fn read_outbox(
+        &self,
+        log: &LogId,
+        after: u64,
+        limit: usize,
+    ) -> Result<Vec<Append>, StoreError> {
         let Some((head, first)) = self.outbox_start(log).await? else { return Ok(Vec::new()) };
         let (from, tail) = (after.saturating_add(1), head.head.tail);
         let (mut appends, mut bytes, mut has_room) = (Vec::new(), 0, true);
@@ -65,7 +70,8 @@ impl CassandraStore {
                 has_room = bytes < LOG_PAGE_BYTES && appends.len() < rows_max(limit);
                 Ok(has_room)
             };
-            self.scan_large_rows(keys::of_outbox(log, bucket).between(from, tail, FIRST_PAGE_ROWS), visit).await?;
+            self.scan_large_rows(keys::of_outbox(log, bucket).between(from, tail, FIRST_PAGE_ROWS), visit)
+                .await?;
             if !has_room {
                 break;
             }

@@ -236,8 +236,11 @@ impl CassandraStore {
                 false => (stamp(position, Phase::RangeDeletes), Change::DeleteRange { from: key, before }),
             };
             // The workspace's log creates a conversation's row. Every write of the conversation's own log replaces it.
-            if is_creation(log, table) && let Change::Put(row) = &change {
-                let lower = redo.creations.as_ref().map_or(Some(stamp - STAMP_BASE), |known| known.stamp(&row.key));
+            if is_creation(log, table)
+                && let Change::Put(row) = &change
+            {
+                let lower =
+                    redo.creations.as_ref().map_or(Some(stamp - STAMP_BASE), |known| known.stamp(&row.key));
                 let Some(lower) = lower else { continue };
                 stamp = lower;
             }

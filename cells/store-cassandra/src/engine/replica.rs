@@ -36,7 +36,8 @@ fn removal(name: &str) -> Change {
 /// Returns the vacant head that follows `previous` and all of its writes.
 fn vacated(previous: Option<&LogHead>) -> LogHead {
     let previous = previous.cloned().unwrap_or_default();
-    let buckets = if previous.is_vacant() { 0 } else { previous.bucket.max(bucket_of(previous.head.tail)) + 1 };
+    let buckets =
+        if previous.is_vacant() { 0 } else { previous.bucket.max(bucket_of(previous.head.tail)) + 1 };
     let is_reset = previous.is_vacant() && previous.base > 0;
     let last = if is_reset { previous.base } else { final_position(&previous) };
     LogHead { base: last + 1, extent: previous.extent.max(buckets), ..LogHead::default() }
@@ -87,11 +88,18 @@ impl CassandraStore {
     }
 
     /// Replaces a settled head by one that has no redo record.
-    async fn replace_head(&self, log: &LogId, previous: Option<&LogHead>, next: &LogHead) -> Result<(), StoreError> {
+    async fn replace_head(
+        &self,
+        log: &LogId,
+        previous: Option<&LogHead>,
+        next: &LogHead,
+    ) -> Result<(), StoreError> {
         let (name, versions) = (keys::log_name(log), (previous.map(LogHead::position), next.position()));
         let swapped = self.swap_in(Register::Head, &name, versions, next).await;
         if !swapped.map_err(|error| StoreError::Unknown(error.to_string()))? {
-            return Err(StoreError::Unavailable(format!("{log:?} changed during its reset or copy; reset it again")));
+            return Err(StoreError::Unavailable(format!(
+                "{log:?} changed during its reset or copy; reset it again"
+            )));
         }
         self.0.heads.lock().insert(log, next);
         Ok(())
@@ -131,7 +139,12 @@ impl CassandraStore {
     }
 
     /// Swaps in a vacant head, and removes the conversation's row.
-    async fn vacate(&self, log: &LogId, previous: Option<&LogHead>, head: &LogHead) -> Result<(), StoreError> {
+    async fn vacate(
+        &self,
+        log: &LogId,
+        previous: Option<&LogHead>,
+        head: &LogHead,
+    ) -> Result<(), StoreError> {
         self.replace_head(log, previous, head).await?;
         let mut writes = Writes::default();
         if let ChannelId::Conversation(id) = &log.channel {
@@ -177,7 +190,9 @@ impl CassandraStore {
         writes.add(keys::whole_log(Table::Progress, log), head.base, Change::DeletePartition);
         // Every scan of the schedules passes a removed one until it expires, so none is written without need.
         let (index, key) = due_entry(log);
-        if self.due(log).await != Ok(DueRow::default()) || self.record::<Progress>(index, key).await != Ok(None) {
+        if self.due(log).await != Ok(DueRow::default())
+            || self.record::<Progress>(index, key).await != Ok(None)
+        {
             writes.add(keys::of_due(log), stamp, removal(&keys::log_name(log)));
         }
         match &log.channel {
@@ -201,7 +216,8 @@ impl CassandraStore {
     pub(super) async fn creations(&self, log: &LogId, views: &[ViewWrite]) -> Result<Creations, StoreError> {
         let mut reads = Vec::new();
         for view in views {
-            if let (ViewWrite::Conversation { channel, .. }, ChannelId::Workspace(id)) = (view, &log.channel) {
+            if let (ViewWrite::Conversation { channel, .. }, ChannelId::Workspace(id)) = (view, &log.channel)
+            {
                 reads.push(self.clone().creation(id.clone(), channel.clone()).boxed());
             }
         }
@@ -209,7 +225,11 @@ impl CassandraStore {
     }
 
     /// The timestamp is above the last reset of the conversation's log, and below all that the log has written since.
-    async fn creation(self, workspace: WorkspaceId, id: ConversationId) -> Result<Option<(String, u64)>, StoreError> {
+    async fn creation(
+        self,
+        workspace: WorkspaceId,
+        id: ConversationId,
+    ) -> Result<Option<(String, u64)>, StoreError> {
         let head = self.settle_any(&LogId::of_conversation(&workspace, &id), ReadMode::Quorum).await?;
         let stamp = stamp(head.map_or(0, |head| head.base), Phase::RangeDeletes);
         Ok(self.conversation(&workspace, &id).await?.is_none().then(|| (id.to_string(), stamp)))

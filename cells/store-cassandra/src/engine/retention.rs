@@ -150,7 +150,8 @@ impl CassandraStore {
         let (key, position) = (keys::log_name(log), head.position());
         let _turn = self.0.locks.turn(Register::Head, &key).await;
         let stored = self.get(Register::Head, &key, ReadMode::WithRedo).await?;
-        let Some(stored) = stored.filter(|stored| stored.version == position && !stored.redo.is_empty()) else {
+        let Some(stored) = stored.filter(|stored| stored.version == position && !stored.redo.is_empty())
+        else {
             return Ok(());
         };
         let to = Versioned { redo: Vec::new(), ..stored };

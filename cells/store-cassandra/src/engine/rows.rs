@@ -60,7 +60,12 @@ impl Writes {
     /// Raises one of a log's `progress` rows. `base` is that of the log's head.
     pub fn progress(log: &LogId, base: u64, name: &str, progress: Progress) -> Self {
         let mut writes = Self::default();
-        writes.put(keys::whole_log(Table::Progress, log), keys::text(name), base + progress.position, &progress);
+        writes.put(
+            keys::whole_log(Table::Progress, log),
+            keys::text(name),
+            base + progress.position,
+            &progress,
+        );
         writes
     }
 

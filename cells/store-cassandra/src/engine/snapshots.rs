@@ -22,11 +22,13 @@ impl CassandraStore {
     pub(super) async fn activation_snapshot(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
         for _ in 0..ATTEMPTS_MAX {
             let (head, first) =
-                try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST)).await?;
+                try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST))
+                    .await?;
             let used = head.as_ref().filter(|head| !head.is_vacant());
-let snapshot = Box::pin(self.rows_at(log, used, first.position)).await?;
+            let snapshot = Box::pin(self.rows_at(log, used, first.position)).await?;
             let now = self.get(Register::Head, &keys::log_name(log), ReadMode::Quorum).await?;
-            if now.map(|now| now.version) == head.map(|head| head.position()) || planted!(SnapshotNotRechecked)
+            if now.map(|now| now.version) == head.map(|head| head.position())
+                || planted!(SnapshotNotRechecked)
             {
                 return Ok(snapshot);
             }

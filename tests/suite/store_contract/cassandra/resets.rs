@@ -30,7 +30,10 @@ fn a_repair_fills_the_outbox_of_the_largest_append() {
         let mut append = log.posts_with_rows(&["x".repeat(128 * 1024).as_str(); 16]);
         append.views.push(ViewWrite::Redact { rows: vec![(0, 1)] });
         connection.observed().fault = Fault::DownAfterSwap;
-        assert!(matches!(connection.engine().append(with_outbox(append.clone())).await, Err(StoreError::Unknown(_))));
+        assert!(matches!(
+            connection.engine().append(with_outbox(append.clone())).await,
+            Err(StoreError::Unknown(_))
+        ));
         let store = other.engine();
         assert!(replica::outbox(&store, &log.id, 0, 9).await.unwrap() == [append]);
         assert_eq!(store.messages(&log.id, everything(99)).await.unwrap().len(), 16);
@@ -84,7 +87,9 @@ fn a_copy_outlasts_interruptions_late_writes_and_cached_heads() {
             replace(&store, &log.id, &copy).await.expect("the second attempt");
             for late in [&connection, &crashing] {
                 let batches = late.observed().batches.replace(Vec::new()).expect("they are recorded");
-                futures::future::try_join_all(batches.into_iter().map(|batch| other.write(batch))).await.unwrap();
+                futures::future::try_join_all(batches.into_iter().map(|batch| other.write(batch)))
+                    .await
+                    .unwrap();
             }
             assert_eq!(rows(&store, &log.id).await, copy, "after {statements} statements");
             assert_eq!(store.thread(&log.id, START_US, everything(9)).await, Ok(Vec::new()));
@@ -105,16 +110,24 @@ fn a_conversation_that_was_reset_is_created_again() {
     on_connection(async |connection| {
         let (team, channel) = (workspace("T1"), conversation("D1"));
         for _ in 0..2 {
-            let (store, mut listing, mut own) = (connection.engine(), LogBuilder::new("ws:T1"), LogBuilder::new("D1"));
+            let (store, mut listing, mut own) =
+                (connection.engine(), LogBuilder::new("ws:T1"), LogBuilder::new("D1"));
             for (log, members) in [(&mut listing, 0), (&mut own, 2)] {
                 let row = proto::v1::ConversationRow { members, ..Default::default() };
-                log.view(&store, vec![ViewWrite::Conversation { channel: channel.clone(), row: row.clone() }]).await;
+                log.view(
+                    &store,
+                    vec![ViewWrite::Conversation { channel: channel.clone(), row: row.clone() }],
+                )
+                .await;
                 assert_eq!(store.conversation(&team, &channel).await, Ok(Some(row)));
             }
             let mut unfinished = rows(&store, &own.id).await;
             unfinished.pop();
             replace(&store, &own.id, &unfinished).await.unwrap();
-            assert_eq!(store.append(LogBuilder::new("D1").posts(&["early"])).await, Ok(Appended::Refused(None)));
+            assert_eq!(
+                store.append(LogBuilder::new("D1").posts(&["early"])).await,
+                Ok(Appended::Refused(None))
+            );
             for log in [own, listing] {
                 replica::reset(&store, &log.id).await.unwrap();
             }
