@@ -24,13 +24,15 @@ function emoji() {
 
 /** Returns the licence notices of the packages that have code or data in the bundle. */
 function licenses(inputs) {
-  const names = inputs.flatMap((path) => path.match(/node_modules\/((?:@[^/]+\/)?[^/]+)/)?.[1] ?? []);
+  const folder = /node_modules\/((?:.*node_modules\/)?(?:@[^/]+\/)?[^/]+)/;
+  const names = inputs.flatMap((path) => path.match(folder)?.[1] ?? []);
   const notice = (name) => {
     const file = readdirSync(`node_modules/${name}`).find((file) => /^licen[cs]e/i.test(file));
     if (!file) throw new Error(`the package ${name} has no licence file`);
-    return `==== ${name} ====\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8").trim()}\n`;
+    const innermost = name.split("node_modules/").at(-1);
+    return `==== ${innermost} ====\n\n${readFileSync(`node_modules/${name}/${file}`, "utf8").trim()}\n`;
   };
-  return [...new Set([...names, "gemoji", "pdfjs-dist"])].sort().map(notice).join("\n");
+  return [...new Set([...names, "gemoji", "pdfjs-dist"].map(notice))].sort().join("\n");
 }
 
 const readPdfjs = (path) => readFileSync(`node_modules/pdfjs-dist/${path}`, "utf8");
