@@ -34,6 +34,7 @@ fn keep_only(fields: &mut Object, names: &str) {
 
 /// Reads the first screen. The cursors are read first, so a client that resumes from them misses no change.
 pub(crate) async fn read(call: &Call) -> ApiResult {
+    let generation = call.context.router.require_home(call.workspace()).await?;
     let logs = vec![Context::user(call.workspace(), call.user()), Context::workspace(call.workspace())];
     let heads = call.context.store.heads(logs.clone()).await?;
     let tails: Vec<u64> = heads.into_iter().map(|head| head.map_or(0, |head| head.tail)).collect();
@@ -43,6 +44,7 @@ pub(crate) async fn read(call: &Call) -> ApiResult {
         first_screen::entries(&call.context, &call.me.login, tails[0], ("", usize::MAX)).await?;
     let mut answer = users(call, &entries).await?;
     answer.extend(stars(call).await?);
+    answer.extend((generation > 0).then(|| ("generation".to_owned(), generation.into())));
     let described: Vec<_> = entries.iter().map(|entry| Box::pin(conversation(call, entry))).collect();
     let conversations: Vec<Object> = stream::iter(described).buffered(CONCURRENT_READS).try_collect().await?;
     let emoji = emoji::list(call).await?.remove("emoji");

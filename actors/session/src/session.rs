@@ -25,6 +25,7 @@ pub mod pings;
 mod presence;
 mod requests;
 mod resume;
+mod rewind;
 mod write_behind;
 
 use crate::activity::ConnectionActivity;

@@ -4,6 +4,7 @@ use super::admission::{Rejection, check_user_limit, reject, wait_for_budget};
 use super::candidates::{FollowCandidate, StartPosition, retain_allowed};
 use super::mailbox::Mailbox;
 use super::pings::PingState;
+use super::rewind::Rewind;
 use super::{EndReason, FrameSocket, Incoming, Session};
 use crate::gateway::SessionPermit;
 use crate::relocation::Connection;
@@ -58,7 +59,7 @@ async fn admit<S: FrameSocket>(
     login: Option<Login>,
 ) -> Result<Box<Session>, Rejection> {
     let context = permit.context();
-    let (re, hello) = match form {
+    let (re, mut hello) = match form {
         WireForm::Rtm => (0, Hello::default()),
         _ => await_hello(context, socket, form).await?,
     };
@@ -73,15 +74,18 @@ async fn admit<S: FrameSocket>(
     wait_for_budget(&permit, socket, (re, form), &login).await?;
     let _turn = permit.gateway().admission().turn_to_subscribe().await;
     let mut session = Box::new(register_session(permit, form, login, &hello).await?);
-    if let Err(refusal) = session.follow_all(&hello, source).await {
-        session.leave_shard().await;
-        return Err(reject(socket, re, &refusal, form).await);
-    }
+    let rewind = match session.follow_all(&mut hello, source).await {
+        Ok(rewind) => rewind,
+        Err(refusal) => {
+            session.leave_shard().await;
+            return Err(reject(socket, re, &refusal, form).await);
+        }
+    };
     session.context().returns.forget(&session.login.token_hash);
     session.count_reconnect(&hello);
     session.profiles = hello.profiles.then(Box::default);
     session.watch_write_behind();
-    session.send_welcome(re);
+    session.send_welcome(re, &hello, rewind);
     Ok(session)
 }
 
@@ -173,7 +177,9 @@ impl Session {
 
     /// Subscribes to the workspace log, the user's log and the user's conversations. The user's log comes first, so
     /// that a concurrent join or token revocation is received there.
-    async fn follow_all(&mut self, hello: &Hello, source: LoginSource) -> Result<(), Refusal> {
+    async fn follow_all(&mut self, hello: &mut Hello, source: LoginSource) -> Result<Rewind, Refusal> {
+        let rewind =
+            self.rewind(&mut hello.cursors, hello.knows_generation.then_some(hello.generation)).await?;
         let cursors: BTreeMap<ChannelId, u64> = hello
             .cursors
             .iter()
@@ -192,7 +198,7 @@ impl Session {
         }
         let conversations = cursors.into_iter().filter(|(channel, _)| channel.conversation().is_some());
         self.cursors.set_requested(conversations);
-        Ok(())
+        Ok(rewind)
     }
 
     /// Checks that the token is still valid, then subscribes to the conversations that the store lists for the user.
@@ -381,13 +387,24 @@ impl Session {
         }
     }
 
-    fn send_welcome(&mut self, re: u64) {
+    fn send_welcome(&mut self, re: u64, hello: &Hello, rewind: Rewind) {
         if self.form == WireForm::Rtm {
             return self.out.push(frame::text(actors_slack::rtm::hello().as_bytes()));
         }
         let config = &self.permit.context().config;
         let number = |value: usize| u32::try_from(value).unwrap_or(u32::MAX);
         let Login { workspace, user, .. } = &self.login;
+        let positions = self.cursors.positions();
+        let mut following: Vec<_> =
+            positions.map(|(channel, seq)| Cursor { channel: channel.to_string(), seq }).collect();
+        let skips = rewind.skips(&mut following, self.form);
+        if !hello.knows_generation {
+            // Only `following` lowers such a client's cursors, and it may join these conversations again.
+            let is_missing = |cursor: &&Cursor| {
+                ChannelId::parse(&cursor.channel).is_ok_and(|id| !self.cursors.follows(&id))
+            };
+            following.extend(rewind.rewound.iter().filter(is_missing).cloned());
+        }
         let welcome = Welcome {
             workspace: workspace.to_string(),
             user: user.to_string(),
@@ -400,15 +417,13 @@ impl Session {
                 ping_interval_ms: u32::try_from(config.ping_interval_ms).unwrap_or(u32::MAX),
                 follows_max: number(config.follows_max),
             }),
-            following: self
-                .cursors
-                .positions()
-                .map(|(channel, seq)| Cursor { channel: channel.to_string(), seq })
-                .collect(),
+            following,
             home: self.context().placement.preferred_url(workspace, user, "connect").unwrap_or_default(),
-            ..Welcome::default()
+            generation: rewind.generation,
+            rewound: rewind.rewound,
         };
         self.out.push(native::server_frame(re, Say::Welcome(welcome), self.form));
+        self.out.extend(skips);
     }
 
     /// Ends the session with this close code, after the buffered frames have been written.

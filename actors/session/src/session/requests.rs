@@ -3,6 +3,7 @@
 use super::candidates::FollowCandidate;
 use super::commands::{ClientRequest, parse_request, stamp_author};
 use super::mailbox::MailboxPermit;
+use super::rewind::Rewind;
 use super::write_behind::BEHIND_JOURNAL;
 use super::{ECHOES_MAX, Incoming, PendingCommand, Session, TYPING_INTERVAL, ToSession, degraded_read};
 use actors_channel::channel::replay::Replay;
@@ -288,14 +289,21 @@ impl Session {
     }
 
     pub(super) async fn run_follow_requests(&mut self) {
-        for (re, cursors) in std::mem::take(&mut self.follow_requests) {
+        for (re, mut cursors) in std::mem::take(&mut self.follow_requests) {
+            let rewind = match self.rewind(&mut cursors, None).await {
+                Ok(rewind) => rewind,
+                Err(refusal) => {
+                    self.refuse(re, &refusal);
+                    continue;
+                }
+            };
             let followed = match self.joined().await {
                 Ok(joined) => self.follow_named(&cursors, &joined).await,
                 Err(_) => self.follow_degraded(&cursors).await,
             };
             match followed {
                 Err(refusal) => self.refuse(re, &refusal),
-                Ok(named) => self.send_following(re, &named),
+                Ok(named) => self.send_following(re, &named, &rewind),
             }
         }
     }
@@ -316,19 +324,22 @@ impl Session {
         self.follow_conversations(wanted).await
     }
 
-    fn send_following(&mut self, re: u64, named: &[ChannelId]) {
+    fn send_following(&mut self, re: u64, named: &[ChannelId], rewind: &Rewind) {
         let (router, workspace) = (&self.context().router, &self.login.workspace);
         let storeless = |channel: &ChannelId| {
             router.store_unreachable_since(&LogId::new(workspace.clone(), channel.clone()))
         };
         let stale_since_us = named.iter().filter_map(storeless).min().unwrap_or_default();
         let positions = self.cursors.positions().filter(|(channel, _)| named.contains(channel));
-        let tails = positions.map(|(channel, seq)| Cursor { channel: channel.to_string(), seq }).collect();
+        let mut tails: Vec<_> =
+            positions.map(|(channel, seq)| Cursor { channel: channel.to_string(), seq }).collect();
+        let skips = rewind.skips(&mut tails, self.form);
         self.out.push(native::server_frame(
             re,
             Say::Following(Following { tails, stale_since_us }),
             self.form,
         ));
+        self.out.extend(skips);
     }
 
     fn rtm(&mut self, bytes: &Bytes) {

@@ -9,6 +9,7 @@ import { RichText } from "../blocks/RichText";
 import { Surface, SurfaceContext } from "../blocks/surface";
 import { type Message, toTs } from "../state/message";
 import { Mrkdwn } from "../text/Mrkdwn";
+import { shortTime } from "../ui/format";
 import { t } from "../ui/i18n";
 import { Files } from "./Files";
 import { LinkedMessages, Removable } from "./Previews";
@@ -61,6 +62,9 @@ export function MessageBody({ channel, message, isOwn, isQuoted }: BodyProps): J
       >
         <MessageText message={message} />
         {message.isEdited && <small class="edited">{t("(edited)")}</small>}
+        {message.writtenUs && (
+          <small class="edited">{t("(written {time})", { time: shortTime(message.writtenUs) })}</small>
+        )}
       </div>
       {objects(message.attachments).map((of) =>
         h(Removable, { channel, us, url: isOwn ? string(of.from_url) : undefined, children: h(Attachment, { of }) }),

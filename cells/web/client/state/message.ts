@@ -41,6 +41,8 @@ export interface Message {
   isBot?: boolean;
   isAction?: boolean;
   isEdited?: boolean;
+  /** The original time of a message that was recovered from a lost region. */
+  writtenUs?: number;
   isStreaming?: boolean;
   /** The parent of a reply. */
   threadUs?: number;
@@ -75,6 +77,7 @@ export interface SlackMessage {
   icons?: { image_48?: string; emoji?: string };
   bot_id?: string;
   edited?: object;
+  original_ts?: string;
   streaming_state?: string;
   thread_ts?: string;
   reactions?: Reaction[];
@@ -135,6 +138,7 @@ export function fromSlack(message: SlackMessage): Message {
     isBot: Boolean(message.bot_id),
     isAction: subtype === "me_message",
     isEdited: Boolean(message.edited) && !message.streaming_state,
+    writtenUs: toUs(message.original_ts ?? "0") || undefined,
     isStreaming: message.streaming_state === "in_progress",
     threadUs: threadUs && threadUs !== us ? threadUs : undefined,
     isBroadcast: subtype === "thread_broadcast",
@@ -168,6 +172,7 @@ export function fromContent(content: Content = {}) {
     iconEmoji: content.iconEmoji,
     isBot: Boolean(content.botId),
     isAction: content.me,
+    writtenUs: Number(content.writtenUs ?? 0) || undefined,
     isStreaming: content.streaming,
   };
 }

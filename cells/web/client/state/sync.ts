@@ -40,6 +40,7 @@ import { addPushedUsers, addUsers, isUserInUse, refreshUser, type SlackUser } fr
 
 interface Boot extends Session {
   cursors: { channel: string; seq: number }[];
+  generation?: number;
   conversations: SlackConversation[];
   users: SlackUser[];
   users_complete: boolean;
@@ -142,7 +143,7 @@ export async function start(): Promise<void> {
     .filter((view) => view.type === "modal")
     .map((view) => ({ id: view.id, body: object(view), previous: view.previous_view_id, errors: {} }));
   const positions = [...boot.cursors, ...boot.conversations.map(({ id, seq = 0 }) => ({ channel: id, seq }))];
-  const client = connect(Object.fromEntries(positions.map(({ channel, seq }) => [channel, seq])));
+  const client = connect(Object.fromEntries(positions.map(({ channel, seq }) => [channel, seq])), boot.generation);
   client.on("event", (channel, event) => {
     if (channel.startsWith("user:")) userEvent(event);
     else if (channel.startsWith("ws:")) workspaceEvent(event);
@@ -150,6 +151,8 @@ export async function start(): Promise<void> {
   });
   client.on("event", applyToPreviews);
   client.on("reset", reset);
+  // Lost messages may also be in threads, pins, previews, the inbox and the unread counts.
+  client.on("rewound", () => location.reload());
   client.on("profiles", addPushedUsers);
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);

@@ -98,10 +98,10 @@ export class Page {
   }
 
   /** Drops the socket, and accepts the client's next one. `following` overrides the client's cursors. */
-  async reconnect(following?: Cursor[]): Promise<void> {
+  async reconnect(following?: Cursor[], rewound?: Cursor[]): Promise<void> {
     this.fire("close", { code: 1006, reason: "" });
     await this.advance(1000);
-    await this.welcome(following);
+    await this.welcome(following, rewound);
   }
 
   async advance(ms: number): Promise<void> {
@@ -138,11 +138,11 @@ export class Page {
     return timeline;
   }
 
-  private async welcome(following?: Cursor[]): Promise<void> {
+  private async welcome(following?: Cursor[], rewound?: Cursor[]): Promise<void> {
     await settle();
     this.fire("open");
     const [hello] = this.sent("hello");
-    const identity = { workspace: BOOT.team.id, user: ME, node: "node" };
+    const identity = { workspace: BOOT.team.id, user: ME, node: "node", rewound };
     await this.say({ re: hello?.id, welcome: { ...identity, limits: LIMITS, following: following ?? hello?.cursors } });
   }
 

@@ -175,6 +175,15 @@ test("resumes after the last applied event of each log", async (t) => {
   assert.deepEqual(texts(timeline), ["a", "b", "c"]);
 });
 
+test("reloads the page if a failover has lost messages, and keeps a recovered one's first time", async (t) => {
+  const page = await Page.open(t);
+  const timeline = await page.show([stored(10, "recovered", { original_ts: "0.000005" })]);
+  assert.equal(timeline.find(10)?.writtenUs, 5);
+  await page.deliver(GENERAL, posted(20, "lost"));
+  await page.reconnect([{ channel: GENERAL }], [{ channel: GENERAL }]);
+  assert.deepEqual([texts(timeline), page.reloadsRequested], [["recovered"], 1]);
+});
+
 test("reads a conversation again if it cannot resume, and reloads the page if the user's log cannot", async (t) => {
   const page = await Page.open(t);
   const timeline = await page.show([stored(10, "expired")]);

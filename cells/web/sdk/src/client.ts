@@ -24,6 +24,8 @@ export interface ClientOptions {
   token: string | ((renew: boolean) => Promise<string>);
   /** The positions to resume from. Other channels start at their tail. */
   cursors?: Record<string, number>;
+  /** The `generation` of the client that `cursors` come from. */
+  generation?: number;
   /** The program's name, for the server's log. */
   name?: string;
   /** Asks for `profiles` events ahead of messages whose author or mentioned users are new to the connection. */
@@ -41,6 +43,8 @@ export interface ClientEvents {
   event(channel: string, event: LogEvent): void;
   /** The channel's position jumped, so anything derived from its events must be read again. */
   reset(channel: string): void;
+  /** A region's failover has lost the channel's events after `seq`. New events reuse their positions. */
+  rewound(channel: string, seq: number): void;
   state(state: ConnectionState, reason?: string): void;
   typing(channel: string, user: string): void;
   /** The users that the next events show. Needs the option `profiles`. */
@@ -53,10 +57,13 @@ export class Client {
   state: ConnectionState = "connecting";
   /** The latest connection's identity and limits. */
   welcome?: Welcome;
+  /** The generation to which the cursors belong. */
+  generation?: number;
 
   private readonly listeners: { [Name in keyof ClientEvents]: Set<ClientEvents[Name]> } = {
     event: new Set(),
     reset: new Set(),
+    rewound: new Set(),
     state: new Set(),
     typing: new Set(),
     profiles: new Set(),
@@ -93,6 +100,7 @@ export class Client {
     if (!options.WebSocket && typeof WebSocket === "undefined") {
       throw new TypeError("this runtime has no WebSocket; pass one in the option `WebSocket`");
     }
+    this.generation = options.generation;
     this.backoff = new Backoff(options.backoff);
     this.streams = new Streams(options.cursors ?? {}, {
       apply: (channel, event) => this.emit("event", channel, event),
@@ -241,7 +249,8 @@ export class Client {
     const cursors = Object.entries(this.cursors()).map(([channel, seq]) => ({ channel, seq }));
     // A close frame follows a refusal, and says what to do.
     const { name: client, profiles } = this.options;
-    this.request({ hello: { token, cursors, activity, client, profiles } }, ({ welcome }) => {
+    const known = this.generation === undefined ? {} : { generation: this.generation, knowsGeneration: true };
+    this.request({ hello: { token, cursors, activity, client, profiles, ...known } }, ({ welcome }) => {
       if (!welcome) return;
       this.welcome = welcome;
       this.isRedirected = false;
@@ -253,7 +262,11 @@ export class Client {
       if (this.watched.length > 0) this.write({ watch: { users: this.watched } });
       this.outbox.connected((frame, onReply) => this.request(frame, onReply), welcome.limits);
       this.reads.connected((frame, onReply) => this.request(frame, onReply));
-      this.streams.follow(welcome.following ?? []);
+      const { rewound = [], following = [], generation = 0 } = welcome;
+      this.streams.follow(rewound);
+      for (const { channel, seq } of rewound) this.emit("rewound", channel, Number(seq ?? 0));
+      this.generation = generation;
+      this.streams.follow(following);
       if (this.socket) this.setState("online");
     });
   }

@@ -36,6 +36,8 @@ export interface Content {
   me?: boolean;
   streamed?: boolean;
   streaming?: boolean;
+  /** The original time of a message that was recovered from a lost region. */
+  writtenUs?: Int64;
   files?: SharedFile[];
 }
 
@@ -104,6 +106,9 @@ export interface Welcome {
   node: string;
   limits: Limits;
   following?: Cursor[];
+  /** Rises whenever another region becomes the workspace's home. */
+  generation?: number;
+  rewound?: Cursor[];
 }
 
 /** The durable position of a command. `seq` is absent if there was nothing to do. */

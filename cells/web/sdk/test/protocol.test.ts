@@ -107,6 +107,23 @@ test("reports a jump forwards by skip_to, and one backwards by welcome", (t) => 
   assert.deepEqual(seen, ["reset C", "C10", "reset C", "C5"]);
 });
 
+test("rewinds after a failover, also a channel that it no longer follows", (t) => {
+  const { seen, last, tick, client } = scripted(t, { cursors: { C: 9, D: 4 }, generation: 0 });
+  client.on("rewound", (channel, seq) => seen.push(`${channel} ends at ${seq}`));
+  last().fire("open");
+  const [{ id, hello }] = last().sent;
+  assert.deepEqual([hello.knowsGeneration, hello.generation], [true, 0]);
+  const following = [{ channel: "C", seq: "6" }];
+  const rewound = [...following, { channel: "D" }];
+  last().say({ re: id, welcome: { limits: LIMITS, generation: 1, following, rewound } });
+  last().say({ deliver: { channel: "C", events: events(7) } });
+  last().say({ deliver: { channel: "D", events: events(1) } });
+  assert.deepEqual(seen, ["reset C", "reset D", "C ends at 6", "D ends at 0", "C7", "D1"]);
+  client.reconnect();
+  tick(0);
+  assert.equal(last().welcome().sent[0].hello.generation, 1);
+});
+
 test("reads a conversation from its join if that happened while the client was away", (t) => {
   const socket = scripted(t, { cursors: { "user:U": 1 } }).last();
   socket.welcome([

@@ -1,0 +1,97 @@
+//! Checks a client's cursors after a region's failover, which can lose the end of a log and reuse its seqs.
+
+use super::Session;
+use actors_channel::channel::load;
+use actors_channel::home;
+use actors_replication::Replication;
+use actors_slack::native;
+use actors_store::LogId;
+use bytes::Bytes;
+use proto::frame::WireForm;
+use proto::id::ChannelId;
+use proto::refusal::Refusal;
+use proto::v1::server_frame::Frame as Say;
+use proto::v1::{Cursor, SkipTo};
+use std::collections::{BTreeMap, BTreeSet};
+
+const HOUR_US: u64 = 3_600_000_000;
+
+/// The result of the check.
+#[derive(Default)]
+pub(super) struct Rewind {
+    /// The workspace's generation.
+    pub generation: u32,
+    /// The cursors that were lowered.
+    pub rewound: Vec<Cursor>,
+    /// The channels whose cursors may be from before or after the failover.
+    uncertain: BTreeSet<String>,
+}
+
+impl Rewind {
+    /// Lowers each uncertain position by one, and returns the `skip_to` frames that restore them. The client thus reads
+    /// the history again, and gets no event twice. It would ignore a `skip_to` that does not move it.
+    pub(super) fn skips(&self, positions: &mut [Cursor], form: WireForm) -> Vec<Bytes> {
+        let skip = |cursor: &mut Cursor| {
+            let skip = SkipTo { channel: cursor.channel.clone(), seq: cursor.seq + 1 };
+            cursor.seq = cursor.seq.saturating_sub(1);
+            native::server_frame(0, Say::SkipTo(skip), form)
+        };
+        positions.iter_mut().filter(|cursor| self.uncertain.contains(&cursor.channel)).map(skip).collect()
+    }
+}
+
+impl Session {
+    /// Lowers the cursors that lie beyond a cut. `known` is their generation, if the client has named it.
+    pub(super) async fn rewind(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
+        if !self.context().router.has_homes() {
+            return Ok(Rewind::default());
+        }
+        Box::pin(self.check_cursors(cursors, known)).await
+    }
+
+    async fn check_cursors(&self, cursors: &mut [Cursor], known: Option<u32>) -> Result<Rewind, Refusal> {
+        let (context, workspace) = (self.context(), &self.login.workspace);
+        let Some(replication) = Replication::of(context) else { return Ok(Rewind::default()) };
+        let generation = context.router.require_home(workspace).await?;
+        if known > Some(generation) {
+            return Err(Refusal::Unavailable(
+                "the client has seen a later generation of the workspace than this region".into(),
+            ));
+        }
+        let mut rewind = Rewind { generation, ..Rewind::default() };
+        let failover = replication.record(workspace).await?.and_then(|record| record.last_failover);
+        let Some((began, at_us)) = failover.filter(|(began, _)| known < Some(*began) && !cursors.is_empty())
+        else {
+            return Ok(rewind);
+        };
+        let is_recent =
+            context.host.now_us().saturating_sub(at_us) / HOUR_US < context.config.resume_window_hours;
+        // The last seq of which the user may learn in each log. Other logs are not read, which would reveal their size.
+        let mut readable = BTreeMap::from(
+            [ChannelId::User(self.login.user.clone()), ChannelId::Workspace(workspace.clone())]
+                .map(|own| (own, u64::MAX)),
+        );
+        for (channel, row) in self.joined().await? {
+            readable.insert(channel.into(), if row.left { row.left_seq.max(row.seq) } else { u64::MAX });
+        }
+        let store = &*context.store;
+        for cursor in cursors {
+            let Ok(channel) = ChannelId::parse(&cursor.channel) else { continue };
+            let mut seq = cursor.seq.min(readable.remove(&channel).unwrap_or_default());
+            let log = LogId::new(workspace.clone(), channel);
+            if seq > 0 && (known.is_some() || seq > load::tail(store, &log).await?) {
+                seq = seq.min(home::cut(store, &log, known.unwrap_or(began - 1)).await?);
+            } else if seq > 0 && is_recent {
+                let page = store.log(&log, seq - 1, 1).await?;
+                if page.events.iter().any(|event| home::generation(event.epoch) > 0) {
+                    rewind.uncertain.insert(cursor.channel.clone());
+                }
+            }
+            if seq < cursor.seq {
+                cursor.seq = seq;
+                rewind.rewound.push(cursor.clone());
+            }
+        }
+        Ok(rewind)
+    }
+}
