@@ -1,0 +1,148 @@
+//! Recovers the events that a failover left behind in the old home. It runs in the new home.
+//!
+//! - Owns: the workspace's report and the progress of its recoveries, which are items of one system log.
+//! - Promises: each orphaned event is recovered once, reported, or skipped because the new home derives its own.
+//! - Never does: grant access, overwrite a change made in the new home, or put users' text into the report.
+
+mod audit;
+mod commands;
+mod cuts;
+mod entries;
+mod old_home;
+mod tail;
+
+pub use cuts::check_cuts;
+pub use entries::{Entry, report};
+pub use old_home::{OldHome, answer};
+
+use actors_context::Context;
+use actors_model::command::{Command, CommandResult};
+use actors_store::LogId;
+use cluster::jobs::JobError;
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use old_home::Reader;
+use proto::id::WorkspaceId;
+use proto::refusal::Refusal;
+use proto::v1::Deletion;
+use serde::{Deserialize, Serialize};
+use std::time::Duration;
+use tail::Tail;
+
+/// Maximum number of times that a command waits for a rate limit, before the whole run fails and is repeated.
+const BUSY_WAITS_MAX: usize = 20;
+
+type Result<T = (), E = JobError> = std::result::Result<T, E>;
+
+/// What became of a workspace's orphaned events.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Summary {
+    /// Events that are in the new home, including those that their clients had resent.
+    pub recovered: u64,
+    /// Follow-ups, read marks and other state that the new home derives or does not need.
+    pub skipped: u64,
+    /// Events that are in the report.
+    pub reported: u64,
+}
+
+/// The parts of a recovery, in order.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+enum Pass {
+    /// Revocations, deactivations, removals and deletions, in all logs.
+    #[default]
+    Restrictions,
+    /// The rest of the workspace's log, which creates the conversations.
+    Workspace,
+    /// The rest of the other logs.
+    Content,
+    Done,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Progress {
+    pass: Pass,
+    cursor: String,
+    summary: Summary,
+}
+
+/// What became of one event.
+enum Outcome {
+    Recovered,
+    Skipped,
+    Reported(&'static str),
+}
+
+struct Recovery<'a> {
+    context: &'a Context,
+    workspace: &'a WorkspaceId,
+    lost: u32,
+    old: Reader<'a>,
+    /// The deletions that the old home has started.
+    deletions: Vec<Deletion>,
+}
+
+/// Recovers the orphaned tails of generation `lost`. The old home must have stopped serving, and must keep its logs
+/// until this returns `Ok`. A call can be cancelled or repeated at any time.
+pub async fn recover(
+    context: &Context,
+    old: &dyn OldHome,
+    workspace: &WorkspaceId,
+    lost: u32,
+) -> Result<Summary> {
+    let id = format!("progress:{lost}");
+    let stored = entries::get(context, workspace, &id).await?;
+    let mut progress: Progress = stored.as_deref().map(serde_json::from_str).transpose()?.unwrap_or_default();
+    let old = Reader { link: old, workspace };
+    let recovery = Recovery { context, workspace, lost, deletions: old.deletions().await?, old };
+    while progress.pass != Pass::Done && !cluster::planted!(TailsNotRecovered) {
+        recovery.advance(&mut progress).boxed().await?;
+        entries::put(context, workspace, id.clone(), serde_json::to_string(&progress)?).await?;
+    }
+    Ok(progress.summary)
+}
+
+impl Recovery<'_> {
+    /// Handles one page of logs.
+    async fn advance(&self, progress: &mut Progress) -> Result {
+        let own = LogId::of_workspace(self.workspace);
+        let (logs, next) = match progress.pass {
+            Pass::Workspace => (vec![own.clone()], None),
+            _ => self.old.diverged_logs(&*self.context.store, &progress.cursor).await?,
+        };
+        for log in logs {
+            if progress.pass != Pass::Content || log != own {
+                let mut tail = Tail::open(self, log).boxed().await?;
+                tail.recover(progress.pass == Pass::Restrictions, &mut progress.summary).boxed().await?;
+            }
+        }
+        progress.pass = match progress.pass {
+            pass if next.is_some() => pass,
+            Pass::Restrictions => Pass::Workspace,
+            Pass::Workspace => Pass::Content,
+            Pass::Content | Pass::Done => Pass::Done,
+        };
+        progress.cursor = next.unwrap_or_default();
+        Ok(())
+    }
+}
+
+/// Runs a command at the pace that the workspace's rate limits allow.
+fn execute<'a>(
+    context: &'a Context,
+    log: &'a LogId,
+    command: Command,
+) -> BoxFuture<'a, Result<CommandResult, Refusal>> {
+    Box::pin(async move {
+        let mut waits = 0;
+        loop {
+            match context.execute(log.clone(), command.clone()).await {
+                Err(Refusal::Busy { retry_after_ms }) if waits < BUSY_WAITS_MAX => {
+                    context.host.sleep(Duration::from_millis(retry_after_ms.into())).await;
+                }
+                result => return result,
+            }
+            waits += 1;
+        }
+    })
+}

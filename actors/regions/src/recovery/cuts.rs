@@ -1,0 +1,155 @@
+//! Compares the logs of a promoted workspace with each other. Each was cut on its own, so one can refer to events that
+//! another has lost.
+
+use super::{Entry, Result, entries, execute};
+use actors_channel::channel::load::all_pages;
+use actors_channel::home;
+use actors_context::Context;
+use actors_conversations::unread::mark_at_join;
+use actors_model::command::{Command, Operation};
+use actors_store::{LogId, READ_ROWS_MAX};
+use futures::FutureExt;
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::refusal::Refusal;
+use proto::v1::{ConversationRow, MarkRow};
+use std::collections::BTreeMap;
+
+/// A conversation that is younger than this may still wait for the follow-up that starts its log.
+const CREATION_US_MAX: u64 = 2_000_000;
+
+struct Check<'a> {
+    context: &'a Context,
+    workspace: &'a WorkspaceId,
+    lost: u32,
+    cuts: BTreeMap<ConversationId, u64>,
+    /// The number of each conversation's members whose own logs know of the membership.
+    members: BTreeMap<ConversationId, u32>,
+}
+
+/// Lowers the read marks that lie beyond a cut, repeats lost notices of joins and leaves, and reports the
+/// inconsistencies that only the old home's events can resolve. It needs no other region, and can be repeated.
+pub async fn check_cuts(context: &Context, workspace: &WorkspaceId, lost: u32) -> Result {
+    let id = format!("checked:{lost}");
+    if entries::get(context, workspace, &id).await?.is_some() {
+        return Ok(());
+    }
+    let mut check = Check { context, workspace, lost, cuts: BTreeMap::new(), members: BTreeMap::new() };
+    let (mut after, mut more) = (None, true);
+    while more {
+        let page = context.store.users(workspace, after, READ_ROWS_MAX).await?;
+        (after, more) = (page.rows.last().map(|(user, _)| user.clone()), page.more);
+        for (user, _) in &page.rows {
+            check.marks(user).boxed().await?;
+            check.memberships(user).boxed().await?;
+        }
+    }
+    let (mut after, mut more) = (None, true);
+    while more {
+        let page = context.store.conversations(workspace, after, READ_ROWS_MAX).await?;
+        (after, more) = (page.rows.last().map(|(channel, _)| channel.clone()), page.more);
+        for (channel, row) in &page.rows {
+            check.conversation(channel, row).boxed().await?;
+        }
+    }
+    entries::put(context, workspace, id, String::new()).await
+}
+
+impl Check<'_> {
+    async fn cut(&mut self, channel: &ConversationId) -> Result<u64> {
+        if let Some(cut) = self.cuts.get(channel) {
+            return Ok(*cut);
+        }
+        let log = LogId::of_conversation(self.workspace, channel);
+        let cut = home::cut(&*self.context.store, &log, self.lost).await?;
+        self.cuts.insert(channel.clone(), cut);
+        Ok(cut)
+    }
+
+    async fn tell(&self, user: &UserId, command: Command) -> Result {
+        match execute(self.context, &LogId::of_user(self.workspace, user), command).await {
+            Ok(_) | Err(Refusal::Named("not_in_channel")) => Ok(()),
+            Err(refusal) => Err(refusal.into()),
+        }
+    }
+
+    async fn report(&self, channel: &ConversationId, seq: u64, user: &str, reason: &str) -> Result {
+        let (log, kind, target) = (channel.to_string(), "inconsistency".to_owned(), user.to_owned());
+        let entry = Entry { generation: self.lost, log, seq, kind, target, ..Entry::default() };
+        entry.store(self.context, self.workspace, reason).await
+    }
+
+    async fn marks(&mut self, user: &UserId) -> Result {
+        let store = &*self.context.store;
+        for (channel, mark) in store.marks(self.workspace, user).await? {
+            let (log, cut) = (LogId::of_conversation(self.workspace, &channel), self.cut(&channel).await?);
+            if mark.seq <= cut {
+                continue;
+            }
+            let page = store.log(&log, mark.seq - 1, 1).await?;
+            let is_current =
+                page.events.iter().any(|event| event.us <= mark.us && event.countable == mark.countable);
+            if !is_current && mark.seq >= page.first {
+                let MarkRow { us: target_us, seq, countable, broadcast } =
+                    mark_at_join(store, &log, cut).await?;
+                self.tell(
+                    user,
+                    Command::by(user, Operation::Mark { channel, target_us, seq, countable, broadcast }),
+                )
+                .await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn memberships(&mut self, user: &UserId) -> Result {
+        let (store, workspace) = (&self.context.store, self.workspace);
+        let joined = all_pages(|after| store.joined(workspace, user, after, READ_ROWS_MAX)).await?;
+        let channels = joined.iter().map(|(channel, _)| channel.clone()).collect();
+        let members = store.memberships(workspace, user, channels).await?;
+        for ((channel, row), member) in joined.into_iter().zip(members) {
+            match member {
+                Some(_) if !row.left => *self.members.entry(channel).or_default() += 1,
+                Some(member) if member.seq < row.left_seq => {
+                    self.report(&channel, row.left_seq, user.as_str(), "leave_lost").await?;
+                }
+                None if !row.left => {
+                    if row.seq > self.cut(&channel).await? {
+                        self.report(&channel, row.seq, user.as_str(), "join_lost").await?;
+                    } else {
+                        self.tell(
+                            user,
+                            Command::system("", Operation::NoteLeft { channel, seq: row.seq + 1 }),
+                        )
+                        .await?;
+                    }
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    async fn conversation(&self, channel: &ConversationId, row: &ConversationRow) -> Result {
+        let (store, log) = (&self.context.store, LogId::of_conversation(self.workspace, channel));
+        if row.members == 0 && store.head(&log).await?.is_none() {
+            let wait_us = (row.created_us + CREATION_US_MAX).saturating_sub(self.context.host.now_us());
+            self.context.host.sleep(std::time::Duration::from_micros(wait_us.min(CREATION_US_MAX))).await;
+            if store.head(&log).await?.is_none() {
+                return self.report(channel, 1, "", "log_lost").await;
+            }
+        }
+        if self.members.get(channel).copied().unwrap_or_default() == row.members {
+            return Ok(());
+        }
+        for (user, member) in all_pages(|after| store.members(&log, after, READ_ROWS_MAX)).await? {
+            if store.user(self.workspace, &user).await?.is_none() {
+                self.report(channel, member.seq, user.as_str(), "user_lost").await?;
+            } else {
+                let note =
+                    Operation::NoteJoined { channel: channel.clone(), seq: member.seq, kind: row.kind() };
+                self.tell(&user, Command::system("", note)).await?;
+            }
+        }
+        Ok(())
+    }
+}

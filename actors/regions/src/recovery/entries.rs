@@ -1,0 +1,92 @@
+//! The report. It holds only the ids that a redacted event keeps too, so no erasure has to visit it.
+
+use super::{Result, execute};
+use actors_context::Context;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, StoreError, key_hash};
+use proto::id::{UserId, WorkspaceId};
+use proto::v1::item_row::What;
+use proto::v1::{ItemKind, ItemRow, Preference};
+use serde::{Deserialize, Serialize};
+
+/// The start of an entry's id. The log's other items sort before it.
+const PREFIX: &str = "report:";
+
+/// An orphaned event that was not recovered, or an inconsistency between the logs of a promoted workspace.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Entry {
+    /// The generation that the failover ended.
+    pub generation: u32,
+    /// The log's channel id.
+    pub log: String,
+    /// The event's seq in the old home.
+    pub seq: u64,
+    /// The name of the event's body, or `inconsistency`.
+    pub kind: String,
+    /// The sender's id. Empty for the system.
+    pub sender: String,
+    /// The id of the user or conversation that the event changes, or the kind of its item.
+    pub target: String,
+    /// The idempotency key. Empty if the sender is erased.
+    pub key: String,
+    /// Why it was not recovered.
+    pub reason: String,
+}
+
+impl Entry {
+    pub(super) fn id(&self) -> String {
+        let Self { generation, log, seq, kind, target, .. } = self;
+        let (log, what) = (key_hash(log, ""), key_hash(kind, target) as u64);
+        format!("{PREFIX}{generation:010}:{log:032x}:{seq:020}:{what:016x}")
+    }
+
+    pub(super) async fn store(mut self, context: &Context, workspace: &WorkspaceId, reason: &str) -> Result {
+        reason.clone_into(&mut self.reason);
+        put(context, workspace, self.id(), serde_json::to_string(&self)?).await
+    }
+}
+
+fn log(workspace: &WorkspaceId) -> LogId {
+    LogId::of_user(workspace, &UserId::parse("WRECOVERY").expect("the constant is a valid id"))
+}
+
+fn value(item: ItemRow) -> String {
+    if let Some(What::Preference(preference)) = item.what { preference.value } else { String::new() }
+}
+
+pub(super) async fn get(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<Option<String>> {
+    Ok(context.store.item(&log(workspace), ItemKind::Preference, id).await?.map(value))
+}
+
+pub(super) async fn put(context: &Context, workspace: &WorkspaceId, id: String, value: String) -> Result {
+    let item = ItemRow { what: Some(What::Preference(Preference { value })), ..ItemRow::default() };
+    let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
+    execute(context, &log(workspace), keep).await?;
+    Ok(())
+}
+
+/// Returns a page of a workspace's report, by generation, log and seq, and the `after` of the next page.
+pub async fn report(
+    context: &Context,
+    workspace: &WorkspaceId,
+    after: Option<String>,
+    limit: usize,
+) -> Result<(Vec<Entry>, Option<String>), StoreError> {
+    let after = after.max(Some(PREFIX.to_owned()));
+    let page = context.store.items(&log(workspace), ItemKind::Preference, after, limit).await?;
+    let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
+    let mut entries = Vec::new();
+    for (id, item) in page.rows {
+        let damaged = |error| StoreError::Damaged(format!("the entry {id} is not valid: {error}"));
+        let mut entry: Entry = serde_json::from_str(&value(item)).map_err(damaged)?;
+        if let Ok(sender) = UserId::parse(&entry.sender)
+            && context.store.user(workspace, &sender).await?.is_some_and(|row| row.erased)
+        {
+            entry.key.clear();
+        }
+        entries.push(entry);
+    }
+    Ok((entries, next))
+}
