@@ -20,7 +20,8 @@ use proto::v1::ConversationKind;
 use serde_json::{Value, json};
 
 /// The beginnings of the ids of the user logs that hold the system's own tables.
-const RESERVED_USERS: [&str; 4] = ["WFILE", "UNOTIFY", actors_store::row_keys::RETENTION_USER, "UCURSORS"];
+const RESERVED_USERS: [&str; 5] =
+    ["WRECOVERY", "WFILE", "UNOTIFY", actors_store::row_keys::RETENTION_USER, "UCURSORS"];
 /// The fields of an archive's user that grant a role.
 const ROLE_FIELDS: [&str; 3] = ["is_admin", "is_owner", "is_primary_owner"];
 /// The reason for leaving out a conversation.
