@@ -78,6 +78,9 @@ class InstallTest(unittest.TestCase):
 class Packages(InstallTest):
     @classmethod
     def setUpClass(cls) -> None:
+        if built := os.environ.get("WAGGLE_PACKAGES"):
+            cls.packages = Path(built)
+            return
         cls.packages = Path(cls.enterClassContext(tempfile.TemporaryDirectory(prefix="waggle-packages-")))
         run(ROOT / "cells/package/build", cls.packages, env={"WAGGLE_GZIP_LEVEL": "1"})
 
