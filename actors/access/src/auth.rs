@@ -105,7 +105,7 @@ async fn check_home(context: &Context, workspace: &str) -> Result<(), Refusal> {
 }
 
 /// Checks a token's format and returns the hash under which its row is stored.
-fn hash_of(context: &Context, token: &str) -> Result<String, Refusal> {
+pub fn hash_of(context: &Context, token: &str) -> Result<String, Refusal> {
     if token.is_empty() {
         return Err(Refusal::Named("not_authed"));
     }
