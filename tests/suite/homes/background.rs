@@ -1,0 +1,218 @@
+//! Timers, notifications, apps, retention and deletions run only in the home, and continue in the next one.
+
+use super::serving::{add_user, fail_over, move_to};
+use super::{Team, World};
+use actors_context::http_client::{DeliveryError, OutboundHttpClient, WebhookRequest, WebhookResponse};
+use actors_deletion::Subject;
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_notifications::transport::{Mail, Mailer, SendError};
+use actors_notifications::{Notifier, Settings, unsubscribe};
+use actors_store::{Append, BatchId, LogId, row_keys};
+use futures::future::{BoxFuture, ready};
+use parking_lot::Mutex;
+use proto::id::UserId;
+use proto::v1::event::Body;
+use proto::v1::item_row::What;
+use proto::v1::{Event, Heard, HeardLog, ItemRow, Joined, Preference};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The emails and app requests that one region has sent.
+#[derive(Default)]
+struct Sent {
+    mails: Mutex<Vec<Mail>>,
+    requests: Mutex<Vec<String>>,
+}
+
+impl Mailer for Sent {
+    fn send(&self, mail: Mail) -> BoxFuture<'_, Result<(), SendError>> {
+        self.mails.lock().push(mail);
+        Box::pin(ready(Ok(())))
+    }
+}
+
+impl OutboundHttpClient for Sent {
+    fn post(&self, request: WebhookRequest) -> BoxFuture<'static, Result<WebhookResponse, DeliveryError>> {
+        self.requests.lock().push(String::from_utf8_lossy(&request.body).into_owned());
+        Box::pin(ready(Ok(WebhookResponse { status: 200, is_final: false, body: request.body })))
+    }
+}
+
+impl Sent {
+    fn attach(world: &World, region: &str) -> Arc<Self> {
+        let (this, context, delay) =
+            (Arc::new(Self::default()), world.context(region), Duration::from_secs(20));
+        let settings =
+            Settings { mailer: Some(this.clone()), mail_delay: delay, pusher: None, push_delay: delay };
+        Notifier::start(&context, settings, true);
+        context.courier.set(this.clone());
+        this
+    }
+
+    /// Returns the numbers of emails and of app requests with this text.
+    fn count(&self, text: &str) -> (usize, usize) {
+        let mails = self.mails.lock().iter().filter(|mail| mail.text.contains(text)).count();
+        (mails, self.requests.lock().iter().filter(|body| body.contains(text)).count())
+    }
+}
+
+/// Adds a guest and an app to the channel, and returns their ids.
+async fn add_recipients(world: &World, team: &Team) -> (String, String) {
+    let (guest, _) = add_user(world, team, "gus", true).await;
+    let events = json!({ "request_url": "http://127.0.0.1/events", "bot_events": ["message.channels"] });
+    let manifest = json!({
+        "display_information": { "name": "bee" },
+        "oauth_config": { "scopes": { "bot": ["channels:history"] } },
+        "settings": { "event_subscriptions": events },
+    });
+    let app = world.operate("a", "app.create", json!({ "workspace": "acme", "manifest": manifest })).await;
+    let bot = app["user"].as_str().unwrap().to_owned();
+    let args = json!({ "channel": team.channel.as_str(), "users": format!("{guest},{bot}") });
+    assert_eq!(world.api("a", &team.token, "conversations.invite", args).await["ok"], true);
+    // The app's deliveries begin with its first timer.
+    world.sleep(Duration::from_secs(3)).await;
+    (guest, bot)
+}
+
+fn assert_no_job_failed(world: &World, region: &str) {
+    let mut jobs = world.context(region).host.jobs();
+    jobs.retain(|job| job.failures > 0 && !job.name.contains("region") && !job.name.contains("replication"));
+    assert!(jobs.is_empty(), "{jobs:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn pending_work_moves_with_the_workspace_and_is_done_once() {
+    let world = World::start(2).await;
+    let (at_a, at_b) = (Sent::attach(&world, "a"), Sent::attach(&world, "b"));
+    let team = world.team("a", "acme").await;
+    let (guest, _) = add_recipients(&world, &team).await;
+    world.post("a", &team, &format!("<@{guest}> earlier")).await;
+    world.until("the first email", async || at_a.count("earlier") == (1, 1)).await;
+    world.add_standby("a", &team, "b", "async").await;
+    let post_at = world.context("a").host.now_us() / 1_000_000 + 30;
+    let args = json!({ "channel": team.channel.as_str(), "text": "punctual", "post_at": post_at });
+    assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+    world.post("a", &team, &format!("<@{guest}> pending")).await;
+    world.sleep(Duration::from_secs(6)).await;
+    assert_eq!(at_b.count(""), (0, 0));
+
+    move_to(&world, &team, "a", "b").await;
+    world.until("the scheduled message", async || at_b.count("punctual") == (0, 1)).await;
+    world.sleep(Duration::from_secs(35)).await;
+    let counts = |sent: &Sent| ["earlier", "pending", "punctual"].map(|text| sent.count(text));
+    assert_eq!(counts(&at_a), [(1, 1), (0, 1), (0, 0)]);
+    assert_eq!(counts(&at_b), [(0, 0), (1, 0), (0, 1)]);
+    let link = at_a.mails.lock()[0].unsubscribe_url.split_once("/unsubscribe/").unwrap().1.to_owned();
+    unsubscribe::apply(&world.context("b"), &link).await.unwrap();
+    ["a", "b"].iter().for_each(|region| assert_no_job_failed(&world, region));
+}
+
+#[tokio::test(start_paused = true)]
+async fn cursors_beyond_the_cut_hide_no_event_after_a_failover() {
+    let world = World::start(2).await;
+    let (at_b, team) = (Sent::attach(&world, "b"), world.team("a", "acme").await);
+    let (guest, bot) = add_recipients(&world, &team).await;
+    // These cursors have reached the standby, and the last two events before them have not.
+    let (context, channel) = (world.context("a"), team.channel.to_string());
+    let seq = context.router.tail(&team.log()).await.unwrap() + 2;
+    let heard = What::Heard(Heard { logs: vec![HeardLog { channel: channel.clone(), seq }] });
+    let notified = What::Preference(Preference { value: seq.to_string() });
+    for (user, id, what) in [(bot.as_str(), "0".to_owned(), heard), ("UNOTIFYCURSORS", channel, notified)] {
+        let item = ItemRow { what: Some(what), ..ItemRow::default() };
+        let keep = Command::system("", Operation::Keep { id, item, when: PutCondition::Either });
+        context.execute(LogId::of_user(&team.id, &UserId::parse(user).unwrap()), keep).await.unwrap();
+    }
+    world.add_standby("a", &team, "b", "async").await;
+    world.kill("a");
+    fail_over(&world, &team).await;
+    for text in [format!("<@{guest}> reused").as_str(), "second", "third"] {
+        world.post("b", &team, text).await;
+    }
+    world.until("the email and the event", async || at_b.count("reused") == (1, 1)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restarted_home_fires_its_timers_once_the_standby_answers() {
+    let world = World::start(2).await;
+    let team = world.team("a", "acme").await;
+    world.add_standby("a", &team, "b", "async").await;
+    let post_at = world.context("a").host.now_us() / 1_000_000 + 15;
+    let args = json!({ "channel": team.channel.as_str(), "text": "late", "post_at": post_at });
+    assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+    world.kill("a");
+    world.cut("a", "b");
+    world.restart("a").await;
+    world.sleep(Duration::from_secs(20)).await;
+    let is_posted = async || world.texts("a", &team).await.contains(&"late".to_owned());
+    assert!(!is_posted().await);
+    world.heal("a", "b");
+    world.until("the scheduled message", is_posted).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn retention_and_an_unfinished_erasure_continue_in_the_new_home() {
+    let world = World::start_with(2, |config, _| config.retention_interval_ms = 2000).await;
+    let (team, a, b) = (world.team("a", "acme").await, world.context("a"), world.context("b"));
+    b.host.spawn("retention", actors_retention::run_periodically(b.clone()));
+    world.post("a", &team, "expired").await;
+    world.operate("a", "retention.set", json!({ "workspace": "acme", "period": "1s" })).await;
+    let user = UserId::parse(&add_user(&world, &team, "deirdre", false).await.0).unwrap();
+    world.operate("a", "user.deactivate", json!({ "workspace": "acme", "user": "deirdre" })).await;
+    // Without file storage, the first home cannot finish.
+    let subject = Subject::User { user, messages: true, files: true };
+    Box::pin(actors_deletion::start(&a, &team.id, &subject, vec!["deirdre".to_owned()])).await.unwrap();
+    actors_deletion::attach_file_storage(&b);
+    world.add_standby("a", &team, "b", "async").await;
+    world.sleep(Duration::from_secs(5)).await;
+    let is_expired = async || !world.texts("b", &team).await.contains(&"expired".to_owned());
+    assert!(!is_expired().await && actors_deletion::list(&b, None).await.unwrap().is_empty());
+
+    move_to(&world, &team, "a", "b").await;
+    world.until("retention", is_expired).await;
+    let is_erased =
+        async || actors_deletion::list(&b, None).await.unwrap().iter().any(|it| it.finished_us > 0);
+    world.until("the erasure", is_erased).await;
+    world.until("the hand-over", async || actors_deletion::list(&a, None).await.unwrap().is_empty()).await;
+    world.assert_same("b", "a", &team.id).await;
+    for log in
+        [LogId::of_workspace(&team.id), LogId::of_user(&team.id, &UserId::parse("WDELETIONS").unwrap())]
+    {
+        let events = a.store.log(&log, 0, 100).await.unwrap().events;
+        assert!(!events.is_empty() && !format!("{events:?}").contains("deirdre"), "{events:?}");
+    }
+    assert_no_job_failed(&world, "b");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_new_home_completes_a_follow_up_without_a_request() {
+    let world = World::start(2).await;
+    let (team, a, b) = (world.team("a", "acme").await, world.context("a"), world.context("b"));
+    let (user, _) = add_user(&world, &team, "gus", true).await;
+    world.add_standby("a", &team, "b", "sync").await;
+    // The join bypasses the channel, so the first home never tells the user's log.
+    let (bucket, head) = a.store.head(&team.log()).await.unwrap().unwrap();
+    let (tail, epoch, slot) = (head.tail, head.epoch, row_keys::home_slot(&team.log()));
+    let body = Some(Body::Joined(Joined { user: user.clone(), ..Joined::default() }));
+    let events = vec![Event { seq: tail + 1, us: a.host.now_us(), epoch, body, ..Event::default() }];
+    let (log, batch, views) = (team.log(), BatchId([7; 16]), Vec::new());
+    a.store
+        .append(Append { log, slot, bucket, tail, epoch, batch, followed: tail, events, views })
+        .await
+        .unwrap();
+    world.kill("a");
+    let user = UserId::parse(&user).unwrap();
+    let has_joined = async || {
+        b.store
+            .joined(&team.id, &user, None, 10)
+            .await
+            .unwrap()
+            .rows
+            .iter()
+            .any(|(id, _)| *id == team.channel)
+    };
+    assert!(!has_joined().await);
+    fail_over(&world, &team).await;
+    world.until("the follow-up", has_joined).await;
+}
