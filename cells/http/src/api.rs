@@ -1,5 +1,6 @@
 //! Reads Web API calls within size and time limits. The actors interpret the arguments and produce the responses.
 
+use crate::request_body::RequestBody;
 use crate::route::Route;
 use crate::upgrade::bearer;
 use crate::{Closing, Gateway, HttpResponse, count_refusal, full_body, multipart, page, uploads};
@@ -14,7 +15,6 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use hyper::{
     Request, Response, StatusCode,
-    body::Incoming,
     header::{self, HeaderName, HeaderValue},
 };
 use proto::refusal::Refusal;
@@ -70,7 +70,7 @@ impl RequestRefusal {
 pub(super) async fn call(
     gateway: &Gateway,
     method: &str,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     id: &str,
 ) -> HttpResponse {
     let (method, bearer) = (method.to_owned(), bearer(&request).map(str::to_owned));
@@ -88,13 +88,13 @@ pub(super) async fn call(
 
 /// Returns the request's idempotency key. An invalid key is refused later. An empty key counts as absent, as when a
 /// script's variable is unset.
-fn idempotency_key(request: &Request<Incoming>) -> Option<String> {
+fn idempotency_key(request: &Request<RequestBody>) -> Option<String> {
     let key = request.headers().get(IDEMPOTENCY_KEY).filter(|key| !key.is_empty())?;
     Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
 }
 
 /// Returns the OAuth client credentials from HTTP Basic authentication (RFC 6749, 2.3.1).
-fn basic_credentials(request: &Request<Incoming>) -> Option<[(String, serde_json::Value); 2]> {
+fn basic_credentials(request: &Request<RequestBody>) -> Option<[(String, serde_json::Value); 2]> {
     let (scheme, credentials) =
         request.headers().get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     let credentials =
@@ -109,7 +109,7 @@ fn basic_credentials(request: &Request<Incoming>) -> Option<[(String, serde_json
 pub(super) async fn handle_post(
     gateway: &Gateway,
     route: Route<'_>,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
 ) -> HttpResponse {
     let key = idempotency_key(&request);
     let answer = run_call(gateway, request, BodyKind::Payload, async |context, args| {
@@ -140,7 +140,7 @@ pub(super) async fn handle_post(
 /// Reads the arguments and runs the handler, within the limits on API calls.
 pub(super) async fn run_call(
     gateway: &Gateway,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     expected: BodyKind,
     handler: impl AsyncFnOnce(&Context, Args) -> HttpResponse,
 ) -> Result<HttpResponse, RequestRefusal> {
@@ -165,7 +165,7 @@ pub(super) async fn run_call(
 /// expected.
 async fn arguments(
     gateway: &Gateway,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     context: &Context,
     expected: BodyKind,
 ) -> Result<Args, RequestRefusal> {
@@ -224,7 +224,7 @@ fn separators_in(form: &[u8]) -> usize {
 }
 
 /// Reads the whole body, within the size and time limits.
-pub(super) async fn read(gateway: &Gateway, body: Incoming) -> Result<Bytes, RequestRefusal> {
+pub(super) async fn read(gateway: &Gateway, body: RequestBody) -> Result<Bytes, RequestRefusal> {
     let config = &gateway.0.config;
     let max = config.body_bytes_max;
     let too_large = || {

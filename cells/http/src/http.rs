@@ -1,5 +1,7 @@
 //! Serves HTTP/1.1 on one connection, until it closes or becomes a WebSocket.
 
+use crate::forwarding::{self, Forwarder, LocalRoutes, tunnel::Tunnel};
+use crate::request_body::RequestBody;
 use crate::linger::linger;
 use crate::movable_stream::MovableStream;
 use crate::route::Route;
@@ -43,6 +45,8 @@ pub(super) struct HttpConnection {
     pub(super) gateway: Gateway,
     /// The client's address, unless it is exempt from limits per address.
     address: Option<std::net::IpAddr>,
+    /// Whether the peer is a gateway of another storing region.
+    pub(super) is_forwarded: bool,
     permit: Mutex<ConnectionPermit>,
     answered: Arc<AtomicBool>,
     upgrade: Mutex<Option<upgrade::PendingUpgrade>>,
@@ -82,14 +86,14 @@ impl Service<Request<Incoming>> for HttpService {
 
     fn call(&self, request: Request<Incoming>) -> Self::Future {
         let http_conn = Arc::clone(&self.0);
-        Box::pin(async move { Ok(handle_request(&http_conn, request).await) })
+        Box::pin(async move { Ok(handle_request(&http_conn, request.map(RequestBody::unread)).await) })
     }
 }
 
 type ConnectionIo<S> = TokioIo<WriteTimeout<S>>;
 
 /// Serves the connection until it closes, or hands it to a shard as a session.
-pub(super) async fn serve<S: MovableStream>(gateway: Gateway, stream: S, permit: admission::HandshakePermit) {
+pub(super) async fn serve<S: MovableStream>(gateway: Gateway, stream: S, permit: admission::HandshakePermit, is_forwarded: bool) {
     let (host, config) = (gateway.0.host.clone(), &gateway.0.config);
     let head = Duration::from_millis(config.handshake_timeout_ms);
     let answered = Arc::new(AtomicBool::new(false));
@@ -107,6 +111,7 @@ pub(super) async fn serve<S: MovableStream>(gateway: Gateway, stream: S, permit:
     let http_conn = Arc::new(HttpConnection {
         gateway: gateway.clone(),
         address,
+        is_forwarded,
         permit,
         answered,
         upgrade: Mutex::default(),
@@ -162,7 +167,7 @@ fn count_error(error: &hyper::Error) {
 }
 
 /// Handles one request, under a new request id.
-async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incoming>) -> HttpResponse {
+async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<RequestBody>) -> HttpResponse {
     let gateway = &http_conn.gateway;
     let id = format!("{:016x}", gateway.0.ids.next_u64());
     let uri = request.uri().clone();
@@ -175,8 +180,10 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incomi
     let is_cross_origin = cors::is_shared(route) && request.headers().contains_key(header::ORIGIN);
     let mut answer = match http_conn.promote_to_http() {
         Ok(()) if is_cross_origin && request.method() == Method::OPTIONS => cors::preflight(),
-        Ok(()) if is_scim => Box::pin(crate::scim::serve(gateway, request)).instrument(span).await,
-        Ok(()) => serve_route(http_conn, route, request, &id).instrument(span).await,
+        Ok(()) => match gateway.forwarder() {
+            Some(forwarder) => Box::pin(serve_at_home(forwarder, http_conn, route, request, &id)).instrument(span).await,
+            None => serve_route(http_conn, route, request, &id).instrument(span).await,
+        },
         Err(full) => {
             count_refusal(full.limit());
             page::refusal(StatusCode::SERVICE_UNAVAILABLE, "too_many_connections", Some(1)).closing()
@@ -190,7 +197,8 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incomi
     }
     http_conn.answered.store(true, Ordering::Relaxed);
     let id = HeaderValue::try_from(id).expect("hexadecimal digits are a valid header value");
-    answer.headers_mut().insert(REQUEST_ID, id);
+    // A forwarded request keeps the id that is in its home's log.
+    answer.headers_mut().entry(REQUEST_ID).or_insert(id);
     let took = gateway.0.host.monotonic().saturating_sub(since);
     let status = answer.status().as_u16().to_string();
     metrics::counter!("waggle_http_requests_total", "route" => label, "status" => status).increment(1);
@@ -199,13 +207,35 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Incomi
     answer
 }
 
+/// Like [`serve_route`], in the storing region that is the workspace's home.
+async fn serve_at_home<'a>(
+    forwarder: Forwarder<'a>,
+    http_conn: &'a Arc<HttpConnection>,
+    route: Route<'a>,
+    request: Request<RequestBody>,
+    id: &'a str,
+) -> HttpResponse {
+    let local: Box<LocalRoutes<'a>> = Box::new(move |request| Box::pin(serve_route(http_conn, route, request, id)));
+    if http_conn.is_forwarded {
+        return forwarder.serve_peer(request, &*local).await;
+    }
+    let mut answer = forwarder.serve_client(request, http_conn.address, &*local).await;
+    match Tunnel::of(&mut answer) {
+        Some(tunnel) => upgrade::accept_tunnel(http_conn, tunnel, answer),
+        None => answer,
+    }
+}
+
 async fn serve_route(
     http_conn: &Arc<HttpConnection>,
     route: Route<'_>,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     id: &str,
 ) -> HttpResponse {
     let gateway = &http_conn.gateway;
+    if crate::scim::path(request.uri().path()).is_some() {
+        return Box::pin(crate::scim::serve(gateway, request)).await;
+    }
     let (method, posted) = (request.method().clone(), request.method() == Method::POST);
     let allowed = match route {
         Route::Api(_) | Route::Authorize | Route::Unsubscribe(_) => method == Method::GET || posted,
@@ -241,7 +271,10 @@ async fn serve_route(
             Box::pin(web::assets::serve(gateway, web::assets::INDEX, request.headers())).await
         }
         Route::Asset(name) => Box::pin(web::assets::serve(gateway, name, request.headers())).await,
-        Route::Web(action) => Box::pin(web::call(gateway, action, request, http_conn.address)).await,
+        Route::Web(action) => {
+            let address = if http_conn.is_forwarded { forwarding::client_address(&request) } else { http_conn.address };
+            Box::pin(web::call(gateway, action, request, address)).await
+        }
         Route::Health => page::health(),
         Route::Ready => gateway.ready(),
         Route::Metrics => gateway.metrics(),

@@ -19,10 +19,12 @@ pub mod api;
 mod cors;
 mod downloads;
 mod echo;
+pub mod forwarding;
 mod http;
 mod multipart;
 mod oauth;
 mod page;
+mod request_body;
 pub mod route;
 mod scim;
 pub mod timer;
@@ -116,6 +118,7 @@ struct Shared {
     accounts: actors_accounts::Accounts,
     assets: web::assets::Assets,
     console: OnceLock<Console>,
+    forwarding: OnceLock<forwarding::Forwarding>,
     metrics: Metrics,
     draining: CancellationToken,
     closed: CancellationToken,
@@ -158,6 +161,7 @@ impl Gateway {
             accounts: Default::default(),
             assets: Default::default(),
             console: OnceLock::new(),
+            forwarding: OnceLock::new(),
             metrics,
             draining,
             closed,
@@ -232,7 +236,7 @@ impl Gateway {
         match self.0.admission.handshake(peer.ip()) {
             Ok(permit) => match self.0.tls.get().cloned() {
                 Some(tls) => self.0.host.spawn("https", tls::serve(self.clone(), tls, stream, permit)),
-                None => self.0.host.spawn("http", http::serve(self.clone(), stream, permit)),
+                None => self.0.host.spawn("http", http::serve(self.clone(), stream, permit, false)),
             },
             Err(full) => {
                 count_refusal(full.limit());
@@ -249,7 +253,7 @@ impl Gateway {
     /// Serves a non-TCP (simulated) connection until it ends or becomes a session.
     pub async fn serve<S: MovableStream>(self, stream: S, peer: IpAddr) {
         match self.0.admission.handshake(peer) {
-            Ok(permit) => http::serve(self, stream, permit).await,
+            Ok(permit) => http::serve(self, stream, permit, false).await,
             Err(full) => count_refusal(full.limit()),
         }
     }

@@ -1,5 +1,6 @@
 //! `/oauth/v2/authorize`: the page on which a user grants an app its scopes. The actors implement the OAuth logic.
 
+use crate::request_body::RequestBody;
 use crate::web::cookie::Site;
 use crate::{Gateway, HttpResponse, api, page};
 use actors_access::session_key::{SessionKey, TOKEN_PREFIX};
@@ -13,7 +14,6 @@ use actors_slack::failure::Failure;
 use actors_slack::json;
 use hyper::{
     Method, Request, StatusCode,
-    body::Incoming,
     header::{self, HeaderValue},
 };
 
@@ -22,7 +22,7 @@ const UNCONFIRMED: &str = "The approval did not finish. The app may have been in
                            not received a token. Please try again.";
 
 /// Shows the consent page, or processes the user's decision and redirects back to the app.
-pub(super) async fn authorize(gateway: &Gateway, request: Request<Incoming>) -> HttpResponse {
+pub(super) async fn authorize(gateway: &Gateway, request: Request<RequestBody>) -> HttpResponse {
     let is_answer = request.method() == Method::POST;
     let site = Site::of(gateway);
     // Any site may link to the page, but only the page itself may answer with the cookie.

@@ -1,10 +1,11 @@
 //! `/scim/v2/…`: reads a directory's request within the limits on API calls. The actors implement SCIM.
 
+use crate::request_body::RequestBody;
 use crate::upgrade::bearer;
 use crate::{Gateway, HttpResponse, api, count_refusal, page};
 use actors_sso::scim::{self, Response};
 use hyper::header::{self, HeaderValue};
-use hyper::{Request, StatusCode, body::Incoming};
+use hyper::{Request, StatusCode};
 use std::time::Duration;
 
 /// Returns the rest of a path that belongs to SCIM.
@@ -14,7 +15,7 @@ pub(super) fn path(path: &str) -> Option<&str> {
         .filter(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-pub(super) async fn serve(gateway: &Gateway, request: Request<Incoming>) -> HttpResponse {
+pub(super) async fn serve(gateway: &Gateway, request: Request<RequestBody>) -> HttpResponse {
     let Some(node) = gateway.node() else {
         return to_http(&Response::error(503, "The server is starting. Repeat the request in a moment."));
     };

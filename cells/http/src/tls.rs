@@ -107,7 +107,7 @@ pub(super) async fn serve(gateway: Gateway, tls: Tls, stream: TcpStream, permit:
     let handshake = gateway.0.tls_turns.run(Box::pin(tls.handshake(stream)));
     let handshake = gateway.0.host.timeout(limit, handshake).await;
     match handshake.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
-        Ok(stream) => http::serve(gateway, stream, permit).await,
+        Ok(stream) => http::serve(gateway, stream, permit, false).await,
         Err(error) => {
             metrics::counter!("waggle_http_errors_total", "kind" => "tls").increment(1);
             tracing::debug!(%error, "TLS handshake failed");

@@ -1,9 +1,10 @@
 //! `/unsubscribe/…`: the link in a notification email. A POST request turns email off (RFC 8058). A GET request
 //! only shows a button, because mail scanners follow links.
 
+use crate::request_body::RequestBody;
 use crate::{Gateway, HttpResponse, api, page};
 use actors_notifications::unsubscribe;
-use hyper::{Method, Request, StatusCode, body::Incoming};
+use hyper::{Method, Request, StatusCode};
 
 const QUESTION: &str = "<p>You will get no more emails about messages in this workspace.</p>\
                         <form method=\"post\"><button name=\"List-Unsubscribe\" value=\"One-Click\">\
@@ -18,7 +19,7 @@ const UNAVAILABLE: &str = "<p>The server cannot confirm this right now, so you m
 const UNCONFIRMED: &str = "Unsubscribing is not confirmed";
 
 /// Serves a link, given its path after `/unsubscribe/`.
-pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<Incoming>) -> HttpResponse {
+pub(super) async fn serve(gateway: &Gateway, link: &str, request: Request<RequestBody>) -> HttpResponse {
     let is_confirmed = request.method() == Method::POST;
     let answer = api::run_call(gateway, request, api::BodyKind::Arguments, async |context, _| {
         let done = match is_confirmed {

@@ -1,6 +1,7 @@
 //! Turns a request into a session: performs the WebSocket handshake, authenticates the client if the request has
 //! credentials, and moves the connection to the session's shard.
 
+use crate::forwarding::tunnel::{ForwardedSocket, Tunnel};
 use crate::http::HttpConnection;
 use crate::movable_stream::MovableStream;
 use crate::route::Route;
@@ -23,7 +24,12 @@ use tungstenite::handshake::server::create_response_with_body;
 /// The result of a successful handshake: a session permit, a protocol, and possibly a login.
 pub(super) struct PendingUpgrade {
     permit: SessionPermit,
-    kind: SocketKind,
+    destination: Destination,
+}
+
+enum Destination {
+    Shard(SocketKind),
+    HomeRegion(ForwardedSocket),
 }
 
 /// The protocol and login of a socket.
@@ -41,12 +47,31 @@ pub(super) async fn upgrade<B>(
     request: &Request<B>,
 ) -> HttpResponse {
     match negotiate(&conn.gateway, route, request).await {
-        Ok((pending, answer)) => {
+        Ok((mut pending, answer)) => {
+            if let Destination::Shard(SocketKind::Session(form, None)) = pending.destination
+                && route == Route::Connect
+                && !conn.is_forwarded
+                && conn.gateway.forwarder().is_some()
+            {
+                let (mut head, ()) = Request::new(()).into_parts();
+                (head.uri, head.headers) = (request.uri().clone(), request.headers().clone());
+                pending.destination = Destination::HomeRegion(ForwardedSocket::Unidentified(form, Box::new(head)));
+            }
             conn.set_upgrade(pending);
             answer
         }
         Err(answer) => *answer,
     }
+}
+
+/// Completes a handshake that another region has answered. The socket counts as a session here too.
+pub(super) fn accept_tunnel(conn: &HttpConnection, tunnel: Tunnel, answer: HttpResponse) -> HttpResponse {
+    let Some(Ok(permit)) = conn.gateway.node().map(|node| node.gateway.try_admit()) else {
+        count_refusal("sessions_max");
+        return *unavailable();
+    };
+    conn.set_upgrade(PendingUpgrade { permit, destination: Destination::HomeRegion(ForwardedSocket::Accepted(tunnel)) });
+    answer
 }
 
 async fn negotiate<B>(
@@ -82,7 +107,7 @@ async fn negotiate<B>(
         Route::App(ticket) => SocketKind::App(tickets.redeem(ticket).await.ok_or_else(no_ticket)?),
         _ => SocketKind::Session(form, native_login(node, request).await?),
     };
-    Ok((PendingUpgrade { permit, kind }, answer))
+    Ok((PendingUpgrade { permit, destination: Destination::Shard(kind) }, answer))
 }
 
 /// Negotiates the subprotocol and adds it to the response.
@@ -122,7 +147,11 @@ async fn native_login<B>(
 
 /// Returns the token from an `Authorization: Bearer` header.
 pub(super) fn bearer<B>(request: &Request<B>) -> Option<&str> {
-    let (scheme, token) = request.headers().get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    bearer_in(request.headers())
+}
+
+pub(super) fn bearer_in(headers: &header::HeaderMap) -> Option<&str> {
+    let (scheme, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
@@ -146,13 +175,27 @@ fn unavailable() -> Box<HttpResponse> {
 impl PendingUpgrade {
     /// Moves the stream to the permit's shard and starts the session there. Call it after the handshake response is
     /// written.
-    pub(super) fn start_session<S: MovableStream>(self, gateway: &Gateway, stream: S, already_read: Bytes) {
+    pub(super) fn start_session<S: MovableStream>(self, gateway: &Gateway, mut stream: S, already_read: Bytes) {
+        let Self { permit, destination } = self;
+        let kind = match destination {
+            Destination::Shard(kind) => kind,
+            Destination::HomeRegion(socket) => {
+                let (host, gateway) = (&gateway.0.host, gateway.clone());
+                return host.spawn("forwarded socket", async move {
+                    let Some(forwarder) = gateway.forwarder() else { return };
+                    let own = Box::pin(forwarder.pass_on(socket, &mut stream, already_read.into())).await;
+                    if let Some((form, read)) = own {
+                        let destination = Destination::Shard(SocketKind::Session(form, None));
+                        Self { permit, destination }.start_session(&gateway, stream, read);
+                    }
+                });
+            }
+        };
         let packed = match stream.pack() {
             Ok(packed) => packed,
             Err(error) => return tracing::warn!(%error, "cannot move the connection to its shard"),
         };
         let limits = Arc::clone(&gateway.0.socket_limits);
-        let Self { permit, kind } = self;
         let (host, shard) = (gateway.0.host.clone(), permit.shard());
         // Use separate tasks for the move and the session. Otherwise the move's state would live as long as the
         // session.

@@ -1,6 +1,7 @@
 //! Streams file uploads, without ever holding a whole file in memory. A file arrives at its upload URL, as a raw or
 //! multipart body, or in a `files.upload` call.
 
+use crate::request_body::RequestBody;
 use crate::api::RequestRefusal;
 use crate::{Closing, Gateway, HttpResponse, count_refusal, multipart, page};
 use actors_api::args;
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use futures::{Stream, StreamExt};
 use hyper::{
     Request, StatusCode,
-    body::{Body, Incoming},
+    body::Body,
     header,
 };
 use multer::Field;
@@ -41,7 +42,7 @@ enum UploadError {
 /// A body's chunks. The stream yields to the runtime after each one, because the multipart parser reads for as long as
 /// data is ready and would buffer the whole body.
 struct BodyChunks {
-    body: Incoming,
+    body: RequestBody,
     should_yield: bool,
 }
 
@@ -68,7 +69,7 @@ impl Stream for BodyChunks {
 }
 
 /// Handles a request to an upload URL. Responds with "OK" and the size in bytes, or with an error message.
-pub(super) async fn upload(gateway: &Gateway, address: &str, request: Request<Incoming>) -> HttpResponse {
+pub(super) async fn upload(gateway: &Gateway, address: &str, request: Request<RequestBody>) -> HttpResponse {
     let Some(node) = gateway.node() else {
         return page::refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable", Some(1)).closing();
     };
@@ -113,7 +114,7 @@ async fn receive_file(
     gateway: &Gateway,
     context: &Actors,
     address: &str,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
 ) -> Result<u64, UploadError> {
     let mut file_upload = FileUpload::from_url(context, address).await?;
     let kind = request.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
@@ -183,7 +184,7 @@ pub(super) async fn fields(
     context: &Actors,
     mut token: Option<String>,
     kind: &str,
-    body: Incoming,
+    body: RequestBody,
 ) -> Result<Vec<(String, String)>, RequestRefusal> {
     let Ok(_place) = gateway.0.transfers.try_acquire() else {
         return Err(RequestRefusal::limit(

@@ -5,6 +5,8 @@ pub(super) mod console;
 pub(super) mod cookie;
 mod workspaces;
 
+use crate::forwarding::routing_key::RoutingKey;
+use crate::request_body::RequestBody;
 use crate::{Gateway, HttpResponse, api, page};
 use actors_accounts::CookieChange;
 use actors_context::Context;
@@ -13,7 +15,6 @@ use actors_slack::json::{Object, object};
 use cookie::Site;
 use hyper::{
     Request, StatusCode,
-    body::Incoming,
     header::{self, HeaderValue},
 };
 use serde_json::json;
@@ -23,7 +24,7 @@ use std::net::IpAddr;
 pub(super) async fn call(
     gateway: &Gateway,
     action: &str,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     address: Option<IpAddr>,
 ) -> HttpResponse {
     if let Some(action) = action.strip_prefix("console/") {
@@ -49,7 +50,10 @@ pub(super) async fn call(
             Some(verb) => Box::pin(administer(context, verb, &request)).await,
             None if action == "workspaces" => {
                 let (keys, channel) = (site.session_keys(&headers), request.text("channel"));
-                let listed = Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await;
+                let listed = match gateway.forwarder() {
+Some(forwarder) => Ok(Box::pin(forwarder.list_sessions(&keys, &channel)).await),
+None => Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await,
+};
                 listed.map(|listed| (listed, CookieChange::Keep))
             }
             None if action.starts_with("sso/") => {
@@ -61,10 +65,12 @@ pub(super) async fn call(
             Ok(done) => done,
             Err(why) => return failure(&why),
         };
+        if action == "info" && has_other_workspaces(gateway).await {
+            body.insert("workspace".into(), serde_json::Value::Null);
+        }
         let workspace = body.get("team").and_then(|team| team["id"].as_str()).unwrap_or_default();
-        let cookies =
-            Box::pin(workspaces::apply(context, &site, &headers, change, (request.key.as_ref(), workspace)))
-                .await;
+        let session = (request.key.as_ref(), workspace);
+        let cookies = Box::pin(workspaces::apply(gateway, context, &site, &headers, change, session)).await;
         body.insert("ok".into(), true.into());
         let mut answer = page::json(StatusCode::OK, &body.into());
         answer.headers_mut().extend(cookies);
@@ -75,6 +81,12 @@ pub(super) async fn call(
         answer.unwrap_or_else(|why| why.finish(failure(&Failure::named(why.error().to_owned()))));
     answer.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     answer
+}
+
+/// Returns whether there are several storing regions, which do not have exactly one workspace between them.
+async fn has_other_workspaces(gateway: &Gateway) -> bool {
+    let Some(forwarder) = gateway.forwarder() else { return false };
+    forwarder.workspace_of(RoutingKey::Only).await.is_none()
 }
 
 /// Handles `POST /web/admin/VERB`.
@@ -89,7 +101,7 @@ async fn administer(
     Ok((object(result), CookieChange::Keep))
 }
 
-fn failure(failure: &Failure) -> HttpResponse {
+pub(super) fn failure(failure: &Failure) -> HttpResponse {
     let status = match failure.code.as_ref() {
         "not_signed_in" => StatusCode::UNAUTHORIZED,
         "two_factor_required" | "sso_required" => StatusCode::FORBIDDEN,

@@ -31,7 +31,7 @@ impl SocketLimits {
             .max_frame_size(Some(self.frame_bytes_max))
     }
     /// Creates tungstenite's state for the next frames.
-    pub(super) fn context(&self) -> Box<WebSocketContext> {
+    pub(crate) fn context(&self) -> Box<WebSocketContext> {
         Box::new(WebSocketContext::new(Role::Server, Some(self.config())))
     }
 }

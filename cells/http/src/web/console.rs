@@ -1,12 +1,12 @@
 //! The HTTP side of the operator console: the origin check, the cookie and the limits. A [`Console`] does the rest.
 
 use super::cookie::Site;
+use crate::request_body::RequestBody;
 use crate::{Gateway, HttpResponse, api, page};
 use cookie::{Cookie, SameSite, time};
 use futures::future::BoxFuture;
 use hyper::{
     Request, StatusCode,
-    body::Incoming,
     header::{self, HeaderMap, HeaderValue},
 };
 use serde_json::{Value, json};
@@ -58,7 +58,7 @@ impl Gateway {
 pub(super) async fn call(
     gateway: &Gateway,
     action: &str,
-    request: Request<Incoming>,
+    request: Request<RequestBody>,
     address: Option<IpAddr>,
 ) -> HttpResponse {
     let site = Site::of(gateway);

@@ -14,7 +14,7 @@ const SECURE_NAME: &str = "__Host-waggle_session";
 pub(super) const WORKSPACES_MAX: usize = 20;
 
 /// Returns the id of the workspace that a request's tab shows, or an empty string.
-pub(super) fn wanted_workspace(headers: &HeaderMap) -> &str {
+pub(crate) fn wanted_workspace(headers: &HeaderMap) -> &str {
     headers.get("waggle-workspace").and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 

@@ -4,6 +4,8 @@
 //! after its workspace. A client that keeps only the main cookie therefore always has its latest session.
 
 use super::cookie::{Site, WORKSPACES_MAX, wanted_workspace};
+use crate::Gateway;
+use crate::forwarding::routing_key::RoutingKey;
 use actors_access::session_key::SessionKey;
 use actors_accounts::{CookieChange, sessions};
 use actors_context::Context;
@@ -28,6 +30,7 @@ async fn workspace_of(context: &Context, key: &SessionKey) -> Result<Option<Stri
 /// Returns the headers that apply a change. `used` is the key that the request selected, and `workspace` is that of a
 /// new session.
 pub(super) async fn apply(
+    gateway: &Gateway,
     context: &Context,
     site: &Site,
     request: &HeaderMap,
@@ -52,8 +55,9 @@ pub(super) async fn apply(
             site.set_cookie(&mut response, "", Some(value));
             let mut kept = 1;
             for (name, key) in site.session_cookies(request) {
-                let own = match name.as_str() {
-                    "" => workspace_of(context, &key).await.ok().flatten(),
+                let own = match (name.as_str(), gateway.forwarder()) {
+                    ("", Some(forwarder)) => forwarder.workspace_of(RoutingKey::Token(key.hash())).await,
+                    ("", None) => workspace_of(context, &key).await.ok().flatten(),
                     _ => Some(name.clone()),
                 };
                 if let Some(own) = own.filter(|own| own != workspace && kept < WORKSPACES_MAX) {
@@ -64,7 +68,11 @@ pub(super) async fn apply(
                     continue;
                 }
                 // The browser forgets this session, so it must not stay valid.
-                if let Err(failure) = Box::pin(sessions::sign_out(context, Some(&key))).await {
+                let ended = match gateway.forwarder() {
+Some(forwarder) => forwarder.sign_out(&key).await,
+None => Box::pin(sessions::sign_out(context, Some(&key))).await,
+};
+if let Err(failure) = ended {
                     tracing::warn!(%failure, "cannot end the session that a new sign-in replaces");
                 }
                 if !name.is_empty() {

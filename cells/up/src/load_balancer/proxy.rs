@@ -189,7 +189,7 @@ impl<'a> ClientConnection<'a> {
         let size = u32::try_from(body.size_hint().exact()?)
             .ok()
             .filter(|size| *size <= BUFFERED_REQUEST_BYTES_MAX)?;
-        let is_retryable = is_safe_to_retry(Route::of(head.uri.path()));
+        let is_retryable = Route::of(head.uri.path()).is_safe_to_retry();
         if is_retryable { self.balancer.retry_buffer.clone().try_acquire_many_owned(size).ok() } else { None }
     }
 
@@ -300,19 +300,6 @@ async fn buffer_response(answer: Response<Incoming>) -> hyper::Result<ProxyRespo
     let body =
         if is_small { Said::Left(Full::new(body.collect().await?.to_bytes())) } else { Said::Right(body) };
     Ok(Response::from_parts(head, body))
-}
-
-/// Returns whether a call that is retried under its key takes effect once. A file would be uploaded twice, an OAuth
-/// code is valid only once, and a revoked token cannot repeat its call.
-fn is_safe_to_retry(route: Route<'_>) -> bool {
-    match route {
-        Route::Upload(_) => false,
-        Route::Api(method) => {
-            !matches!(method, "files.upload" | "auth.revoke" | "apps.uninstall")
-                && !method.starts_with("oauth.")
-        }
-        _ => true,
-    }
 }
 
 fn may_write(head: &request::Parts) -> bool {

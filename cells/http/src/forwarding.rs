@@ -1,0 +1,330 @@
+//! Sends each request to the storing region that is its workspace's home. It runs in front of the routes.
+//!
+//! Owns: a cache of homes, and connections to other regions' gateways.
+//! Promises: a request is repeated only if it had no effect, or under the same `Idempotency-Key`. An unreachable region
+//! never makes a token invalid.
+//! May lose: forwarded sockets when a link ends or this node drains; clients reconnect.
+//! Never does: store anything, or forward a request that was forwarded to it.
+
+mod connections;
+mod locator;
+pub(crate) mod questions;
+pub(crate) mod routing_key;
+pub(crate) mod tunnel;
+
+use crate::api::IDEMPOTENCY_KEY;
+use crate::movable_stream::MovableStream;
+use crate::request_body::RequestBody;
+use crate::route::Route;
+use crate::web::cookie::Site;
+use crate::{Closing, Gateway, HttpResponse, count_refusal, http, page};
+use actors_channel::home::Standing;
+use actors_context::Context;
+use actors_slack::failure::Failure;
+use cluster::node::NodeId;
+use cluster::region::RegionId;
+use connections::{Connections, SendError};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http_body_util::{BodyExt, Either};
+use hyper::header::{self, HeaderName, HeaderValue};
+use hyper::http::request::Parts;
+use hyper::{Method, Request, StatusCode};
+use locator::{Home, Place, PlaceCache};
+use proto::id::WorkspaceId;
+use routing_key::RoutingKey;
+use std::net::{IpAddr, Ipv4Addr};
+use std::{io, sync::Arc, time::Duration};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_util::sync::CancellationToken;
+
+/// The workspace for which a request was forwarded. Like the next header, it is read only from other regions.
+const WORKSPACE: HeaderName = HeaderName::from_static("waggle-forwarded-workspace");
+/// The address under which the client is counted.
+const CLIENT: HeaderName = HeaderName::from_static("waggle-forwarded-for");
+/// Marks a failure from a region that is no longer the workspace's home.
+const MOVED: HeaderName = HeaderName::from_static("waggle-moved");
+/// How long a request waits for a move's pause to end. After that it runs, because reads still succeed.
+const PAUSE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// No further attempt starts after this time.
+const ATTEMPTS_TIMEOUT: Duration = Duration::from_secs(15);
+/// The interval between attempts, and between checks during a pause.
+const RETRY_INTERVAL: Duration = Duration::from_millis(25);
+/// A request is given up after this many lost connections.
+const LOSSES_MAX: u32 = 3;
+/// A longer response is no refusal, and is not parsed.
+const REFUSAL_BYTES_MAX: usize = 1024;
+
+/// A byte stream in both directions.
+pub trait Duplex: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Duplex for S {}
+
+/// An authenticated connection between gateways of two regions.
+pub type RegionStream = Box<dyn Duplex>;
+
+/// The socket stays registered with the runtime that accepted it.
+impl MovableStream for RegionStream {
+    type Packed = Self;
+    fn pack(self) -> io::Result<Self> {
+        Ok(self)
+    }
+    fn unpack(packed: Self) -> io::Result<Self> {
+        Ok(packed)
+    }
+}
+
+/// The transport to other storing regions.
+pub trait PeerRegions: Send + Sync {
+    /// Connects to a gateway, which calls [`Gateway::serve_forwarded`]. The token is cancelled if that node is lost.
+    fn connect(&self, region: RegionId) -> BoxFuture<'_, Result<(RegionStream, CancellationToken), String>>;
+    /// Returns whether a node is in this node's cluster.
+    fn is_own_node(&self, node: &NodeId) -> bool;
+}
+
+/// The state of a gateway that has peer regions.
+pub(crate) struct Forwarding {
+    regions: Vec<RegionId>,
+    connections: Connections,
+    places: PlaceCache,
+}
+
+/// Serves a request in this region.
+pub(crate) type LocalRoutes<'a> = dyn Fn(Request<RequestBody>) -> BoxFuture<'a, HttpResponse> + Send + Sync + 'a;
+
+/// A gateway that has peer regions and a node.
+#[derive(Clone, Copy)]
+pub(crate) struct Forwarder<'a> {
+    gateway: &'a Gateway,
+    context: &'a Context,
+    state: &'a Forwarding,
+}
+
+impl Gateway {
+    /// Forwards requests for the workspaces of these regions. A second call is ignored.
+    pub fn forward_to(&self, regions: Vec<RegionId>, transport: Arc<dyn PeerRegions>) {
+        let connections = Connections::new(&self.0.host, &self.0.config, transport);
+        self.0.forwarding.get_or_init(|| Forwarding { regions, connections, places: PlaceCache::default() });
+    }
+
+    /// Serves a connection on which a gateway of another region forwards its clients.
+    pub fn serve_forwarded(&self, stream: RegionStream) {
+        // The other gateway has applied the limits per address, from which loopback is exempt.
+        match self.0.admission.handshake(Ipv4Addr::LOCALHOST.into()) {
+            Ok(permit) => self.0.host.spawn("forwarded http", http::serve(self.clone(), stream, permit, true)),
+            Err(full) => count_refusal(full.limit()),
+        }
+    }
+
+    pub(crate) fn forwarder(&self) -> Option<Forwarder<'_>> {
+        Some(Forwarder { state: self.0.forwarding.get()?, context: &self.node()?.context, gateway: self })
+    }
+}
+
+/// Returns the address of the client whose request another region has forwarded.
+pub(crate) fn client_address(request: &Request<RequestBody>) -> Option<IpAddr> {
+    request.headers().get(CLIENT)?.to_str().ok()?.parse().ok()
+}
+
+/// What a response says about its request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Answered,
+    NotApplied,
+    Unknown,
+}
+
+impl Outcome {
+    fn of(response: &HttpResponse) -> Self {
+        let body = whole_body(response).filter(|body| body.len() <= REFUSAL_BYTES_MAX).unwrap_or_default();
+        let body: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+        match (response.status().as_u16(), body["error"].as_str()) {
+            (421 | 429 | 503, _) | (_, Some("service_unavailable")) => Self::NotApplied,
+            (500, _) | (_, Some("internal_error")) => Self::Unknown,
+            _ => Self::Answered,
+        }
+    }
+}
+
+/// Returns a response's body, unless it is streamed.
+fn whole_body(response: &HttpResponse) -> Option<bytes::Bytes> {
+    let Either::Left(body) = response.body() else { return None };
+    Some(body.clone().collect().now_or_never()?.ok()?.to_bytes())
+}
+
+/// Returns whether a request whose outcome is unknown may be sent again.
+fn is_repeatable(head: &Parts) -> bool {
+    match Route::of(head.uri.path()) {
+        route @ (Route::Api(_) | Route::Webhook(_) | Route::Respond(_)) => route.is_safe_to_retry(),
+        _ => head.method == Method::GET || head.method == Method::HEAD,
+    }
+}
+
+/// Builds the response to a request that no home has answered.
+fn failure(head: &Parts, may_have_applied: bool) -> HttpResponse {
+    metrics::counter!("waggle_forwarding_failures_total").increment(1);
+    let (status, error) = match may_have_applied {
+        true => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error"),
+        false => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
+    };
+    match Route::of(head.uri.path()) {
+        Route::Api(_) => page::refusal(StatusCode::OK, error, None),
+        Route::Web(_) => crate::web::failure(&Failure::named(error)),
+        _ => page::refusal(status, error, Some(1)),
+    }
+}
+
+impl Forwarder<'_> {
+    /// Serves a client's request, here or in its workspace's home.
+    pub(crate) async fn serve_client(
+        self,
+        request: Request<RequestBody>,
+        address: Option<IpAddr>,
+        local: &LocalRoutes<'_>,
+    ) -> HttpResponse {
+        let ((mut head, mut body), host, config) = (request.into_parts(), &self.context.host, &self.gateway.0.config);
+        if !routing_key::may_have_key(head.uri.path()) {
+            return local(Request::from_parts(head, body)).await;
+        }
+        let Ok(permit) = self.gateway.0.calls.try_acquire() else {
+            count_refusal("calls_max");
+            return page::refusal(StatusCode::TOO_MANY_REQUESTS, "ratelimited", Some(1));
+        };
+        // A body that is too slow or too long is streamed, and its route applies the limits.
+        let (mut start, limit) = (Vec::new(), Duration::from_millis(config.body_timeout_ms));
+        if let Ok(Err(_)) = host.timeout(limit, body.read_ahead(&mut start, config.body_bytes_max)).await {
+            return page::refusal(StatusCode::BAD_REQUEST, "request_timeout", None).closing();
+        }
+        body.start = start.into();
+        let key = Box::pin(self.routing_key(&head, &body.start)).await;
+        drop(permit);
+        let Some(key) = key else { return local(Request::from_parts(head, body)).await };
+        self.prepare(&mut head, address);
+        Box::pin(self.deliver(&key, &head, body, local)).await
+    }
+
+    /// Sets the headers that a repetition or another region needs.
+    fn prepare(self, head: &mut Parts, address: Option<IpAddr>) {
+        let host = &self.context.host;
+        if is_repeatable(head) && head.headers.get(IDEMPOTENCY_KEY).is_none_or(HeaderValue::is_empty) {
+            let random = (u128::from(host.entropy().next_u64()) << 64) | u128::from(host.entropy().next_u64());
+            set(head, IDEMPOTENCY_KEY, &proto::key::mint(host.now_us(), random));
+        }
+        set(head, CLIENT, &address.map(|address| address.to_string()).unwrap_or_default());
+        // The home does not know this region's public URL, but it accepts an origin that equals the host.
+        let origin = head.headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok()?.split_once("://"));
+        if let Some(own) = origin.map(|(_, host)| host.to_owned())
+            && Site::of(self.gateway).is_own_origin(&head.headers)
+        {
+            set(head, header::HOST, &own);
+        }
+    }
+
+    /// Sends a request to its home, and follows the workspace if it moves meanwhile.
+    async fn deliver(self, key: &RoutingKey, head: &Parts, mut body: RequestBody, local: &LocalRoutes<'_>) -> HttpResponse {
+        let host = &self.context.host;
+        let (deadline, is_streamed) = (host.monotonic() + ATTEMPTS_TIMEOUT, body.rest.is_some());
+        let (mut may_have_applied, mut losses) = (false, 0);
+        while host.monotonic() < deadline && losses < LOSSES_MAX {
+            let Ok(place) = Box::pin(self.locate(key)).await else { break };
+            let outcome = match Box::pin(self.attempt(&place, head, &mut body, local)).await {
+                Ok(response) if response.headers().contains_key(MOVED) => Outcome::of(&response),
+                Ok(response) if may_have_applied && Outcome::of(&response) == Outcome::NotApplied => break,
+                Ok(response) => return response,
+                Err(SendError::NotSent) => {
+                    losses += 1;
+                    Outcome::NotApplied
+                }
+                Err(SendError::Lost) => {
+                    losses += 1;
+                    Outcome::Unknown
+                }
+            };
+            self.state.places.forget(key);
+            may_have_applied |= outcome != Outcome::NotApplied;
+            if (may_have_applied && !is_repeatable(head)) || (is_streamed && body.rest.is_none()) {
+                break;
+            }
+            host.sleep(RETRY_INTERVAL).await;
+        }
+        failure(head, may_have_applied)
+    }
+
+    /// Makes one attempt. A streamed body can be sent only once, so it is taken only after the home has been checked.
+    async fn attempt(
+        self,
+        place: &Place,
+        head: &Parts,
+        body: &mut RequestBody,
+        local: &LocalRoutes<'_>,
+    ) -> Result<HttpResponse, SendError> {
+        let (mut head, workspace, connections) = (head.clone(), place.workspace.as_ref(), &self.state.connections);
+        let region = match &place.home {
+            Home::Changing => return Ok(misdirected()),
+            Home::Here => return Ok(Box::pin(self.serve_here(workspace, head, body, local)).await),
+            Home::Peer(region) => region,
+        };
+        set(&mut head, WORKSPACE, workspace.map_or("", WorkspaceId::as_str));
+        if body.rest.is_some() {
+            let probe = Request::get("/healthz").header(WORKSPACE, &head.headers[WORKSPACE]);
+            let probe = probe.body(RequestBody::default()).expect("the path and the header are valid");
+            let response = Box::pin(connections.send(region, probe)).await.map_err(|_| SendError::NotSent)?;
+            if response.headers().contains_key(MOVED) {
+                return Ok(response);
+            }
+        }
+        metrics::counter!("waggle_forwarded_requests_total", "to" => region.to_string()).increment(1);
+        Box::pin(connections.send(region, Request::from_parts(head, body.for_attempt()))).await
+    }
+
+    /// Serves a request from another region's gateway.
+    pub(crate) async fn serve_peer(self, request: Request<RequestBody>, local: &LocalRoutes<'_>) -> HttpResponse {
+        let (head, mut body) = request.into_parts();
+        if head.uri.path() == questions::PATH {
+            return Box::pin(self.answer(body)).await;
+        }
+        let workspace = head.headers.get(WORKSPACE).and_then(|id| WorkspaceId::parse(id.to_str().ok()?).ok());
+        Box::pin(self.serve_here(workspace.as_ref(), head, &mut body, local)).await
+    }
+
+    /// Runs a request, unless its workspace has left. Marks a failure after which it has.
+    async fn serve_here(
+        self,
+        workspace: Option<&WorkspaceId>,
+        head: Parts,
+        body: &mut RequestBody,
+        local: &LocalRoutes<'_>,
+    ) -> HttpResponse {
+        if self.has_left(workspace).await {
+            return misdirected();
+        }
+        let mut response = local(Request::from_parts(head, body.for_attempt())).await;
+        if Outcome::of(&response) != Outcome::Answered && self.has_left(workspace).await {
+            response.headers_mut().insert(MOVED, HeaderValue::from_static("1"));
+        }
+        response
+    }
+
+    /// Waits until a pause has ended, and returns whether the workspace's home is another region.
+    async fn has_left(self, workspace: Option<&WorkspaceId>) -> bool {
+        let (Some(workspace), host) = (workspace, &self.context.host) else { return false };
+        let deadline = host.monotonic() + PAUSE_WAIT_MAX;
+        loop {
+            match self.context.router.standing(workspace).await {
+                Ok(Standing::Paused { .. } | Standing::Unconfirmed { .. }) if host.monotonic() < deadline => {}
+                standing => return matches!(standing, Ok(Standing::Elsewhere { .. })),
+            }
+            host.sleep(RETRY_INTERVAL).await;
+        }
+    }
+}
+
+fn misdirected() -> HttpResponse {
+    let mut response = page::refusal(StatusCode::MISDIRECTED_REQUEST, "service_unavailable", None);
+    response.headers_mut().insert(MOVED, HeaderValue::from_static("1"));
+    response
+}
+
+/// Replaces a header, including any that the client has sent.
+fn set(head: &mut Parts, name: HeaderName, value: &str) {
+    head.headers.insert(name, HeaderValue::from_str(value).expect("ids, addresses and hosts are visible ASCII"));
+}

@@ -1,0 +1,57 @@
+//! A request's body, whose start may have been read to find the request's workspace.
+
+use bytes::Bytes;
+use http_body_util::BodyExt;
+use hyper::body::{Body, Frame, Incoming, SizeHint};
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+/// The bytes that were read ahead, and the rest unless those are all.
+#[derive(Default)]
+pub(crate) struct RequestBody {
+    pub(crate) start: Bytes,
+    pub(crate) rest: Option<Incoming>,
+}
+
+impl RequestBody {
+    pub(crate) fn unread(body: Incoming) -> Self {
+        Self { start: Bytes::new(), rest: Some(body) }
+    }
+
+    /// Returns the body to send. If it was read whole, it remains available for another attempt.
+    pub(crate) fn for_attempt(&mut self) -> Self {
+        Self { start: self.start.clone(), rest: self.rest.take() }
+    }
+
+    /// Appends the rest to `start`, until it ends or `start` exceeds `bytes_max`. Cancel-safe.
+    pub(crate) async fn read_ahead(&mut self, start: &mut Vec<u8>, bytes_max: usize) -> hyper::Result<()> {
+        while let Some(rest) = self.rest.as_mut().filter(|_| start.len() <= bytes_max) {
+            match rest.frame().await.transpose()? {
+                Some(frame) => start.extend_from_slice(&frame.into_data().unwrap_or_default()),
+                None => self.rest = None,
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Body for RequestBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        if !self.start.is_empty() {
+            return Poll::Ready(Some(Ok(Frame::data(std::mem::take(&mut self.start)))));
+        }
+        self.rest.as_mut().map_or(Poll::Ready(None), |rest| Pin::new(rest).poll_frame(cx))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.start.is_empty() && self.rest.as_ref().is_none_or(Body::is_end_stream)
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let rest = self.rest.as_ref().map_or(Some(0), |rest| rest.size_hint().exact());
+        rest.map(|rest| SizeHint::with_exact(rest.saturating_add(self.start.len() as u64))).unwrap_or_default()
+    }
+}
