@@ -11,6 +11,7 @@ mod peer_tracker;
 mod remote_region;
 mod scrape;
 pub(crate) mod sign_in;
+mod storing_regions;
 
 use actors::node::clustered::ClusterHandles as Peers;
 use actors_store::link::{StoreLink, StoreServer};
@@ -110,8 +111,8 @@ impl RunningNode {
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
-            let (started, seeded) =
-                Box::pin(start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref())).await?;
+            let starting = start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref(), &gateway);
+            let (started, seeded) = Box::pin(starting).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
             cells_outbound::previews::attach(&started.context, &config.previews);
@@ -206,6 +207,7 @@ async fn start_node(
     own: Option<database::Engine>,
     mut identity: Option<StoreIdentity>,
     handles: Option<&ClusterMembership>,
+    gateway: &Gateway,
 ) -> Result<Node, BootError> {
     let (data_store, claims): database::Engine = match (&own, handles) {
         (None, Some(handles)) => {
@@ -224,6 +226,7 @@ async fn start_node(
     let members = config.cluster.members.iter().map(|name| NodeId::parse(name));
     let mut members: BTreeSet<NodeId> = members.collect::<Result<_, _>>()?;
     members.extend(config.node.has_role("channels").then(|| me.id.clone()));
+    let peering = Box::pin(storing_regions::connect(host, config, me, gateway, handles)).await?;
     let mut attempts = StartupRetry { host, attempts: 0 };
     loop {
         let peers = handles.map(|handles| Peers {
@@ -233,7 +236,7 @@ async fn start_node(
             shares_url: handles.shares_url,
         });
         let (data_store, claims, actors) = (data_store.clone(), claims.clone(), config.actors.clone());
-        match Node::start_clustered(host.clone(), data_store, claims, actors, me.clone(), peers).await {
+        match Node::start_peered(host.clone(), data_store, claims, actors, me.clone(), peers, peering.clone()).await {
             Err(StartError::Claims(error)) if handles.is_some() => {
                 let store = &config.cluster.store;
                 let why = || tracing::warn!(store, %error, "cannot claim slots yet; retrying");
@@ -274,10 +277,11 @@ async fn start_and_bootstrap(
     own: Option<database::Engine>,
     identity: Option<StoreIdentity>,
     handles: Option<&ClusterMembership>,
+    gateway: &Gateway,
 ) -> Result<(Node, Option<Bootstrap>), BootError> {
     let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();
     // A node that has lost its name cannot reach any peer, so it would wait forever.
-    let starting = name_lost.run_until_cancelled(start_node(host, config, me, own, identity, handles));
+    let starting = name_lost.run_until_cancelled(Box::pin(start_node(host, config, me, own, identity, handles, gateway)));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
     node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     if handles.is_some() || config.cassandra.is_enabled() {

@@ -4,7 +4,7 @@ use super::Config;
 use std::net::{Ipv6Addr, SocketAddr, ToSocketAddrs};
 
 /// A port without a host never exposes a node to other machines.
-const LOOPBACK: &str = "127.0.0.1";
+pub(super) const LOOPBACK: &str = "127.0.0.1";
 const GATEWAY_PORT: u16 = 8065;
 const CLAMD_PORT: u16 = 3310;
 
@@ -44,7 +44,7 @@ fn is_socket_path(text: &str) -> bool {
 }
 
 /// Returns the IP address and port to listen on. Of a name's addresses, one of IPv4 is preferred.
-fn resolve(setting: &str, text: &str) -> Result<SocketAddr, String> {
+pub(super) fn resolve(setting: &str, text: &str) -> Result<SocketAddr, String> {
     let failed = |why: String| format!("{setting}: cannot find the IP address of {text:?}: {why}");
     let found = complete(setting, text, LOOPBACK, None)?.to_socket_addrs();
     let found = found.map_err(|error| failed(error.to_string()))?;
@@ -52,7 +52,7 @@ fn resolve(setting: &str, text: &str) -> Result<SocketAddr, String> {
 }
 
 /// Takes `HOST:PORT`, `HOST`, `PORT`, or `:PORT` for all interfaces.
-fn complete(
+pub(super) fn complete(
     setting: &str,
     text: &str,
     default_host: &str,

@@ -8,9 +8,11 @@ mod aliases;
 mod cluster;
 mod compat;
 mod regions;
+mod replication;
 pub mod spelling;
 
 pub use cluster::Cluster;
+pub use replication::Replication;
 
 use ::cluster::charm::peer_report::is_url;
 use ::cluster::node::NodeId;
@@ -41,6 +43,8 @@ pub struct Config {
     pub node: Node,
     /// Cluster membership.
     pub cluster: Cluster,
+    /// Other storing regions.
+    pub replication: Replication,
     /// Client connections.
     pub gateway: cells_http::config::Config,
     /// The embedded store.
@@ -239,6 +243,7 @@ pub fn load_without_files(sources: Sources) -> Result<Config, ConfigError> {
         table.try_into().map_err(|e: toml::de::Error| ConfigError::Senseless(e.message().to_owned()))?;
     config.complete_addresses().map_err(ConfigError::Senseless)?;
     config.check()?;
+    config.complete_replication().map_err(ConfigError::Senseless)?;
     Ok(config)
 }
 

@@ -7,7 +7,7 @@ use ::cluster::region::{RegionId, RegionSettings};
 /// The maximum number of entries in `cluster.next_regions`.
 const NEXT_REGIONS_MAX: usize = 16;
 
-fn parse(setting: &str, name: &str) -> Result<RegionId, String> {
+pub(super) fn parse(setting: &str, name: &str) -> Result<RegionId, String> {
     RegionId::parse(name).map_err(|_| {
         format!(
             "{setting}: {name:?} is not a valid region name: use 1 to 64 of a-z, A-Z, 0-9, '.', '-' and '_'"

@@ -6,6 +6,7 @@ use std::fs;
 const SECTIONS: &[(&str, &str, &str)] = &[
     ("node", include_str!("lib.rs"), "Node"),
     ("cluster", include_str!("cluster.rs"), "Cluster"),
+    ("replication", include_str!("replication.rs"), "Replication"),
     ("gateway", include_str!("../../http/src/config.rs"), "Config"),
     ("storage", include_str!("../../store-redb/src/lib.rs"), "StorageConfig"),
     ("cassandra", include_str!("../../store-cassandra/src/config.rs"), "Config"),

@@ -201,7 +201,7 @@ async fn join(
         let dialler = RemoteDialler { host: host.clone(), links, rpc, directory, seeds };
         host.spawn_critical("remote region", dialler.run(home_seeds));
     }
-    let reloader = CredentialReloader::new(host, source, stamps, links.clone(), gossip.clone());
+    let reloader = CredentialReloader::new(host, source, stamps, links.clone(), Some(gossip.clone()));
     host.spawn_critical("renewal", reloader.run());
     let (host_in, links_in, rpc_in) = (host.clone(), links.clone(), rpc.clone());
     let certificates =

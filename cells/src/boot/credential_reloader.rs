@@ -92,7 +92,8 @@ pub(super) struct CredentialReloader {
     source: CredentialSource,
     changes: ChangeDetector,
     links: Arc<StreamLinks<TlsTransport>>,
-    gossip: Gossip,
+    /// Absent for the links between storing regions.
+    gossip: Option<Gossip>,
 }
 
 impl CredentialReloader {
@@ -102,7 +103,7 @@ impl CredentialReloader {
         source: CredentialSource,
         taken: ModifiedTimes,
         links: Arc<StreamLinks<TlsTransport>>,
-        gossip: Gossip,
+        gossip: Option<Gossip>,
     ) -> Self {
         Self {
             host: host.clone(),
@@ -143,7 +144,7 @@ impl CredentialReloader {
     /// Applies both the certificate and the gossip keys, or neither.
     fn apply(&self, loaded: &LoadedCredentials) -> Result<(), JoinError> {
         self.links.renew(&loaded.credentials)?;
-        self.gossip.rekey(&loaded.keys);
+        self.gossip.iter().for_each(|gossip| gossip.rekey(&loaded.keys));
         loaded.report_expiry();
         Ok(())
     }
@@ -195,7 +196,7 @@ mod tests {
         let swim = Swim::new(identity, Vec::new(), SwimConfig::default(), host.entropy());
         let datagrams = Arc::new(UdpDatagrams::bind(host, "127.0.0.1:0").await.unwrap());
         let gossip = Gossip::start(host, swim, &loaded.keys, datagrams);
-        (CredentialReloader::new(host, source, stamps, links, gossip), address)
+        (CredentialReloader::new(host, source, stamps, links, Some(gossip)), address)
     }
 
     #[test]

@@ -26,7 +26,11 @@ pub(super) async fn connect(host: &Host, config: &Config) -> Result<Option<Cassa
             "the embedded store is not used while cassandra.url is set; `waggle admin store copy` moves its data"
         );
     }
-    Ok(Some(Box::pin(cells_store_cassandra::connect(host, &config.cassandra)).await?))
+    let store = Box::pin(cells_store_cassandra::connect(host, &config.cassandra)).await?;
+    if !config.replication.peers.is_empty() {
+        Box::pin(store.enable_replication()).await?;
+    }
+    Ok(Some(store))
 }
 
 /// Returns the engine that this process uses directly, or `None` if it reaches the store through another node.

@@ -3,3 +3,4 @@
 mod compat;
 pub mod credentials;
 pub mod links;
+pub mod storing_regions;

@@ -32,12 +32,12 @@ impl OperatorConnection {
     }
 }
 
-/// Ends the link handshake of a connection that is an operator's.
+/// Ends the link handshake of a connection that is an operator's, or carries forwarded clients.
 #[derive(Debug, thiserror::Error)]
-#[error("the connection is an operator's")]
-struct Diverted;
+#[error("the connection is not a link")]
+pub(super) struct Diverted;
 
-/// Returns whether a handshake ended only because the connection is an operator's.
+/// Returns whether a handshake ended only because the connection is not a link.
 pub(super) fn is_diverted(error: &HandshakeError) -> bool {
     matches!(error, HandshakeError::Io(error) if error.get_ref().is_some_and(|inner| inner.is::<Diverted>()))
 }

@@ -3,6 +3,8 @@
 use super::operators::{self, OperatorConnection, OperatorHandler};
 use super::{HandshakeError, PeerAuthError, PeerIdentity, PeerStream, PendingAccept, StreamLinks, Transport};
 use crate::credentials::{Credentials, NODES, cell_of, expires_us, micros, node_of, roles_of};
+use crate::storing_regions::{ClientStream, ForwardedClients};
+use cluster::transport::link::roles::Role;
 use cluster::host::Host;
 use cluster::node::Node;
 use parking_lot::Mutex;
@@ -20,12 +22,16 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 /// Backoff after a failed accept, for example when file descriptors run out.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
+/// The application protocol of connections that carry the clients of another storing region.
+const FORWARDING: &[u8] = b"waggle-forward/1";
 
 /// The TLS transport of one node.
 pub struct TlsTransport {
     host: Host,
-    listener: TcpListener,
-    sides: Mutex<TlsEndpoints>,
+    listener: Option<TcpListener>,
+    sides: Arc<Mutex<TlsEndpoints>>,
+    /// Present if the peers are in other storing regions.
+    clients: Option<Arc<dyn ForwardedClients>>,
     operators: OperatorHandler,
     /// Why the credentials that were offered last are not in use, if they are not.
     rejection: Mutex<Option<String>>,
@@ -46,14 +52,36 @@ impl TlsTransport {
     /// # Errors
     /// The credentials are invalid, for example because the key does not match the certificate.
     pub fn new(host: &Host, listener: TcpListener, credentials: &Credentials) -> Result<Self, rustls::Error> {
-        let sides = Mutex::new(TlsEndpoints::of(credentials)?);
-        Ok(Self {
-            host: host.clone(),
-            listener,
-            sides,
-            operators: OperatorHandler::default(),
-            rejection: Mutex::default(),
-        })
+        let sides = Arc::new(Mutex::new(TlsEndpoints::of(credentials)?));
+        Ok(Self { listener: Some(listener), ..Self::without_listener(host, sides) })
+    }
+
+    fn without_listener(host: &Host, sides: Arc<Mutex<TlsEndpoints>>) -> Self {
+        let (operators, rejection) = Default::default();
+        Self { host: host.clone(), listener: None, sides, clients: None, operators, rejection }
+    }
+
+    /// Like [`Self::new`], for peers in other storing regions.
+    pub(crate) fn between_regions(
+        host: &Host,
+        listener: Option<TcpListener>,
+        credentials: &Credentials,
+        clients: Arc<dyn ForwardedClients>,
+    ) -> Result<Self, rustls::Error> {
+        let sides = Arc::new(Mutex::new(TlsEndpoints::of(credentials)?));
+        Ok(Self { listener, clients: Some(clients), ..Self::without_listener(host, sides) })
+    }
+
+    /// Returns a transport that only connects, always with this one's current credentials.
+    pub(crate) fn dialler(&self) -> Self {
+        Self { clients: self.clients.clone(), ..Self::without_listener(&self.host, self.sides.clone()) }
+    }
+
+    /// Connects to a gateway of another storing region. The handshake fails unless it is ready for clients.
+    pub(crate) async fn connect_for_clients(&self, address: &str) -> Result<ClientStream, HandshakeError> {
+        let mut config = rustls::ClientConfig::clone(self.sides().connector.config());
+        config.alpn_protocols = vec![FORWARDING.to_vec()];
+        require_gateway(Box::pin(connect(Arc::new(config).into(), address)).await?)
     }
 
     /// Replaces the certificate and the trusted CAs for new connections.
@@ -106,23 +134,36 @@ impl TlsEndpoints {
     }
 }
 
+async fn connect(connector: TlsConnector, address: &str) -> Result<PeerStream<TlsStream<TcpStream>>, HandshakeError> {
+    let tcp = TcpStream::connect(address).await?;
+    tcp.set_nodelay(true)?;
+    let name = ServerName::try_from(NODES).expect("the constant is a valid DNS name");
+    let stream = connector.connect(name, tcp).await?;
+    let proved = Some(peer_identity(stream.get_ref().1)?);
+    Ok(PeerStream { stream: stream.into(), proved })
+}
+
+/// Only gateways may see clients' requests, or state a client's address.
+fn require_gateway(peer: PeerStream<ClientStream>) -> Result<ClientStream, HandshakeError> {
+    match peer.proved.is_some_and(|proved| proved.roles.has(Role::Gateway)) {
+        true => Ok(peer.stream),
+        false => Err(HandshakeError::Io(io::Error::other("the peer's certificate lacks the role gateway"))),
+    }
+}
+
 impl Transport for TlsTransport {
     /// Host and port.
     type Address = String;
     type Stream = TlsStream<TcpStream>;
 
     async fn connect(&self, address: &String) -> Result<PeerStream<Self::Stream>, HandshakeError> {
-        let tcp = TcpStream::connect(address.as_str()).await?;
-        tcp.set_nodelay(true)?;
-        let name = ServerName::try_from(NODES).expect("the constant is a valid DNS name");
-        let stream = self.sides().connector.connect(name, tcp).await?;
-        let proved = Some(peer_identity(stream.get_ref().1)?);
-        Ok(PeerStream { stream: stream.into(), proved })
+        connect(self.sides().connector, address).await
     }
 
     async fn accept(&self) -> Option<PendingAccept<Self::Stream>> {
+        let Some(listener) = &self.listener else { return std::future::pending().await };
         let tcp = loop {
-            match self.listener.accept().await {
+            match listener.accept().await {
                 Ok((tcp, _)) => break tcp,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept a connection from a node");
@@ -130,17 +171,27 @@ impl Transport for TlsTransport {
                 }
             }
         };
-        let (acceptor, operators) = (self.sides().acceptor, self.operators.clone());
+        let (mut acceptor, operators) = (self.sides().acceptor, self.operators.clone());
+        let clients = self.clients.clone().filter(|clients| clients.is_ready());
+        if clients.is_some() {
+            let mut config = rustls::ServerConfig::clone(acceptor.config());
+            config.alpn_protocols = vec![FORWARDING.to_vec()];
+            acceptor = Arc::new(config).into();
+        }
         Some(Box::pin(async move {
             tcp.set_nodelay(true)?;
             let stream = operators.divert(acceptor.accept(tcp).await?)?;
             let proved = Some(peer_identity(stream.get_ref().1)?);
-            Ok(PeerStream { stream: stream.into(), proved })
+            let clients = clients.filter(|_| stream.get_ref().1.alpn_protocol() == Some(FORWARDING));
+            let peer = PeerStream { stream: TlsStream::from(stream), proved };
+            let Some(clients) = clients else { return Ok(peer) };
+            clients.serve(require_gateway(peer)?);
+            Err(HandshakeError::Io(io::Error::other(operators::Diverted)))
         }))
     }
 
     /// A certificate without a cell is valid in any cell. If neither certificate names one, the cluster was not set up
-    /// for several cells, and different cells are a mistake in the configuration.
+    /// for several cells, and different cells are a mistake in the configuration, except between storing regions.
     fn check_cell(&self, stream: &Self::Stream, me: &Node, peer: &Node) -> Result<(), HandshakeError> {
         let proved = cell_of(peer_certificate(stream.get_ref().1)?);
         let (name, said) = (peer.id.clone(), peer.cell.clone());
@@ -148,7 +199,7 @@ impl Transport for TlsTransport {
             Some(proved) if proved != said => {
                 Err(HandshakeError::ForeignCertificate { peer: name, proved, said })
             }
-            None if said != me.cell && !self.sides().names_cell => {
+            None if said != me.cell && !self.sides().names_cell && self.clients.is_none() => {
                 Err(HandshakeError::OtherCell { peer: name, theirs: said, ours: me.cell.clone() })
             }
             _ => Ok(()),
