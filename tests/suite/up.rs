@@ -27,6 +27,7 @@ mod sparse_mesh;
 mod spread;
 mod store_identity;
 mod store_outage;
+mod storing_regions;
 mod write_behind;
 
 use crate::native::fixture;

@@ -37,7 +37,10 @@ pub(super) fn announce_regions(
     tracing::info!(url, "ready");
     telemetry.flush();
     let written = if terminal {
-        let line = |at: &RegionReady| format!("\n  {:<9} {}, {}", at.region, at.base_url, at.nodes.join(" "));
+        let line = |at: &RegionReady| {
+            let data = if at.data.is_empty() { String::new() } else { format!(", --node {}", at.data) };
+            format!("\n  {:<9} {}, {}{data}", at.region, at.base_url, at.nodes.join(" "))
+        };
         let regions: String = regions.iter().map(line).collect();
         writeln!(stdout, "{ready}{regions}\n  sign in   {}", sign_in.unwrap_or(SIGN_IN_HINT))
     } else if regions.is_empty() {

@@ -5,7 +5,7 @@ use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 
 /// Settings that are not specific to one command.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub(super) struct Settings {
     /// Keep the data in Cassandra or ScyllaDB: cassandra://HOST:PORT[,HOST:PORT]/KEYSPACE [default: the embedded
     /// store].

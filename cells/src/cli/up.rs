@@ -6,7 +6,7 @@ use super::settings::Settings;
 use super::stop::{StopSignal, THREAD_STOP_TIMEOUT};
 use crate::boot::sign_in;
 use anyhow::Context;
-use cells_config::Format;
+use cells_config::{Config, Format};
 use cells_machine::{Machine, Threads};
 use cells_telemetry::Telemetry;
 use cells_up::metrics_address::{METRICS_SETTING, metrics_address};
@@ -25,10 +25,17 @@ pub(super) struct Up {
     nodes: u16,
     /// Number of regions, named region-1, region-2 and so on. The first has the cells and the store. Each other has one
     /// cell of gateways, and its own load balancer on the next port [default: one region].
-    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
+    #[arg(long, group = "any_regions", value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     regions: Option<u16>,
+    /// Number of storing regions, named region-1, region-2 and so on. Each is a whole cluster with its own store. Each
+    /// after the first has a subdirectory of its name, and its own load balancer on the next port.
+    #[arg(long, group = "any_regions", value_parser = clap::value_parser!(u16).range(2..=NODES_MAX as i64))]
+    storing_regions: Option<u16>,
+    /// Override a setting in one storing region, such as its cassandra.url. May be repeated.
+    #[arg(long, value_name = "REGION:SECTION.KEY=VALUE", requires = "storing_regions")]
+    region_set: Vec<String>,
     /// Round-trip time that a proxy adds to the links between regions, at most 300.
-    #[arg(long, value_name = "MS", requires = "regions", value_parser = clap::value_parser!(u64).range(..=300))]
+    #[arg(long, value_name = "MS", requires = "any_regions", value_parser = clap::value_parser!(u64).range(..=300))]
     region_rtt_ms: Option<u64>,
     /// Data directory, with one subdirectory per node [default: $WAGGLE_DATA or ./waggle-data].
     #[arg(long, value_name = "DIR")]
@@ -45,10 +52,13 @@ impl Up {
         let mut topology = Topology::default();
         (topology.cells, topology.regions) = (self.cells.map(usize::from), self.regions.map(usize::from));
         topology.region_round_trip = Duration::from_millis(self.region_rtt_ms.unwrap_or_default());
-        let count = topology.node_count(self.nodes.into());
+        let storing = usize::from(self.storing_regions.unwrap_or(1));
+        let count = storing * topology.node_count(self.nodes.into());
         if count > NODES_MAX {
             let remote = if self.regions.is_some() {
                 ", counting one cell for each region after the first"
+            } else if storing > 1 {
+                ", in all storing regions together"
             } else {
                 ""
             };
@@ -57,9 +67,33 @@ impl Up {
             );
             return Ok(ExitCode::from(exit::USAGE));
         }
-        let own = [("--data", "node", "data", self.data), ("--listen", "gateway", "listen", self.listen)];
-        let mut sets = self.settings.set.clone();
-        let config = cells_config::load(self.settings.sources(None, own))?;
+        let prefixes: Vec<String> = (1..=storing).map(|number| format!("region-{number}:")).collect();
+        if let Some(set) = self.region_set.iter().find(|set| !prefixes.iter().any(|prefix| set.starts_with(prefix))) {
+            let name = set.split('=').next().unwrap_or_default();
+            eprintln!("waggle: --region-set {name}: must start with one of {}", prefixes.join(" "));
+            return Ok(ExitCode::from(exit::USAGE));
+        }
+        let (mut regions, mut configs) = (Vec::new(), Vec::new());
+        for prefix in &prefixes {
+            let (options, config) = self.region_options(prefix, count + storing)?;
+            configs.iter().try_for_each(|other| check_separate(other, &config, prefix))?;
+            topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
+            regions.push((options, topology.clone()));
+            configs.push(config);
+        }
+        let telemetry = Telemetry::start(&configs[0].log)?;
+        let code = up(regions, &telemetry);
+        telemetry.flush();
+        code
+    }
+
+    /// Loads the settings of the storing region whose `--region-set` values start with `prefix`.
+    fn region_options(&self, prefix: &str, processes: usize) -> anyhow::Result<(UpOptions, Config)> {
+        let mut settings = self.settings.clone();
+        settings.set.extend(self.region_set.iter().filter_map(|set| set.strip_prefix(prefix)).map(str::to_owned));
+        let own = [("--data", "node", "data", self.data.clone()), ("--listen", "gateway", "listen", self.listen.clone())];
+        let mut sets = settings.set.clone();
+        let config = cells_config::load(settings.sources(None, own))?;
         anyhow::ensure!(
             config.gateway.tls_cert.is_empty() && config.gateway.tls_key.is_empty(),
             "`waggle up` serves plain http; remove gateway.tls_cert and gateway.tls_key, or use `waggle serve`"
@@ -67,13 +101,10 @@ impl Up {
         if !config.gateway.metrics_listen.is_empty() {
             sets.push(format!("{METRICS_SETTING}{}", config.gateway.metrics_listen));
             anyhow::ensure!(
-                metrics_address(&sets, count).is_some(),
-                "gateway.metrics_listen: the processes need {} consecutive ports; choose a lower one",
-                count + 1
+                metrics_address(&sets, processes - 1).is_some(),
+                "gateway.metrics_listen: the processes need {processes} consecutive ports; choose a lower one"
             );
         }
-        topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
-        let telemetry = Telemetry::start(&config.log)?;
         let text = config.log.format == Format::Text
             || config.log.format == Format::Auto && std::io::stderr().is_terminal();
         let options = UpOptions {
@@ -85,23 +116,46 @@ impl Up {
             sets,
             drain: Duration::from_millis(config.node.drain_timeout_ms),
         };
-        let code = up(options, topology, &telemetry);
-        telemetry.flush();
-        code
+        Ok((options, config))
+    }
+}
+
+/// Fails if two storing regions would keep their data in the same place. Each would delete the other's.
+fn check_separate(earlier: &Config, config: &Config, prefix: &str) -> anyhow::Result<()> {
+    let places = |config: &Config| {
+        [
+            ("cassandra.url", config.cassandra.url.clone(), String::new()),
+            ("files.store", config.files.store.clone(), config.files.s3_endpoint.clone()),
+            ("files.folder", config.files.folder.display().to_string(), String::new()),
+            ("search.index", config.search.url.clone(), config.search.index.clone()),
+            ("events.topic", config.events.kafka.clone(), config.events.topic.clone()),
+            ("bus.url", config.bus.url.clone(), String::new()),
+        ]
+    };
+    match places(config).into_iter().find(|place| !place.1.is_empty() && places(earlier).contains(place)) {
+        Some((name, ..)) => anyhow::bail!("each storing region needs its own {name}; add --region-set {prefix}{name}=VALUE"),
+        None => Ok(()),
     }
 }
 
 /// Starts the cluster, runs it until a stop is requested, and drains it.
-fn up(options: UpOptions, topology: Topology, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
+fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
     cells_machine::raise_open_files();
     let machine = Machine::start(Threads { shards: 1, ..Threads::default() });
     let machine = machine.context("cannot start the runtime threads")?;
     let host = machine.host();
     let stopped = machine.block_on(async move {
         let mut stop = StopSignal::new(false)?;
+        let starting = async {
+            if regions.len() > 1 {
+                return Cluster::start_storing_regions(host, regions, telemetry).await;
+            }
+            let (options, topology) = regions.remove(0);
+            Box::pin(Cluster::start_with(host, options, topology, telemetry)).await
+        };
         let mut cluster = tokio::select! {
             biased;
-            cluster = Cluster::start_with(host, options, topology, telemetry) => cluster?,
+            cluster = Box::pin(starting) => cluster?,
             () = stop.requested() => return Ok(true), // child processes already started exit with this one
         };
         let link = sign_in::of_local_cluster(&cluster.ready);

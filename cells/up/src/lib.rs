@@ -11,6 +11,7 @@ mod load_balancer;
 pub mod metrics_address;
 mod plan;
 mod regions;
+mod storing_regions;
 mod topology;
 
 use cells_machine::data_directory::{DataDirectory, DirectoryError};
@@ -77,8 +78,12 @@ pub struct LocalCluster {
     /// Stops the load balancers.
     balancer_stop: CancellationToken,
     drain: Duration,
+    /// The other storing regions, if this is the first of several.
+    others: Vec<Self>,
+    /// The proxies between the storing regions.
+    _proxies: Vec<delay_proxy::DelayProxy>,
     /// The data directory lock. It is the last field, so it is released last.
-    _directory: DataDirectory,
+    directory: DataDirectory,
 }
 
 /// Waits for the processes of a previous cluster in this directory. They drain after their parent exits.
@@ -99,12 +104,11 @@ async fn wait_for_previous_cluster(host: &Host, root: &Path, limit: Duration) ->
     Ok(())
 }
 
-/// Returns a free address for the first node of a cluster without a store node. The other nodes need it as their seed
-/// before that node is ready.
-fn free_address(host: &Host) -> io::Result<String> {
+/// Returns a free address for a node. Other nodes need it before that node is ready.
+fn free_address(host: &Host, ports: std::ops::Range<u16>) -> io::Result<String> {
     let bind = |_| {
-        let offset = host.entropy().below(SEED_PORTS.len() as u64) as u16;
-        let address = format!("127.0.0.1:{}", SEED_PORTS.start + offset);
+        let offset = host.entropy().below(ports.len() as u64) as u16;
+        let address = format!("127.0.0.1:{}", ports.start + offset);
         std::net::TcpListener::bind(&address).and(std::net::UdpSocket::bind(&address)).ok().map(|_| address)
     };
     (0..SEED_ATTEMPTS_MAX).find_map(bind).ok_or_else(|| io::ErrorKind::AddrInUse.into())
@@ -142,7 +146,7 @@ impl LocalCluster {
         let store = OptionFuture::from(plan.store().map(start)).await.transpose()?;
         let seed = match &store {
             Some(store) => store.ready.address.clone().unwrap_or_default(),
-            None => free_address(&host).map_err(|error| UpError::Listen("127.0.0.1".to_owned(), error))?,
+            None => free_address(&host, SEED_PORTS).map_err(|error| UpError::Listen("127.0.0.1".to_owned(), error))?,
         };
         let mut nodes: Vec<NodeProcess> = try_join_all(plan.nodes(&seed)?.into_iter().map(start)).await?;
         let home = ready_of(&nodes, store.as_ref());
@@ -159,7 +163,8 @@ impl LocalCluster {
         let ready =
             ReadyInfo::of_nodes(regions.ready[0].base_url.clone(), operator.display().to_string(), all);
         let drain = options.drain + EXIT_GRACE;
-        Ok(Self { ready, host, store, nodes, regions, balancer_stop, drain, _directory: directory })
+        let (others, _proxies) = Default::default();
+        Ok(Self { ready, host, store, nodes, regions, balancer_stop, drain, others, _proxies, directory })
     }
 
     /// Returns the regions, the home region first.
@@ -169,12 +174,20 @@ impl LocalCluster {
 
     /// Logs each child process that exits. Never completes.
     pub async fn watch(&mut self) {
-        join_all(self.nodes.iter_mut().chain(&mut self.store).map(NodeProcess::report_exit)).await;
+        let others = self.others.iter_mut().flat_map(|other| other.nodes.iter_mut().chain(&mut other.store));
+        let all: Vec<_> = self.nodes.iter_mut().chain(&mut self.store).chain(others).collect();
+        join_all(all.into_iter().map(NodeProcess::report_exit)).await;
         std::future::pending().await
     }
 
     /// Stops accepting connections, drains the nodes, then stops the store. Returns true if all exited cleanly.
     pub async fn stop(mut self) -> bool {
+        let mut all = std::mem::take(&mut self.others);
+        all.push(self);
+        join_all(all.iter_mut().map(Self::stop_region)).await.into_iter().all(|clean| clean)
+    }
+
+    async fn stop_region(&mut self) -> bool {
         self.balancer_stop.cancel();
         let host = &self.host;
         let nodes = join_all(self.nodes.iter_mut().map(|node| node.stop(host, self.drain))).await;

@@ -94,6 +94,8 @@ pub(super) struct RegionAddresses {
 /// The files of a local cluster.
 pub(super) struct ClusterPlan {
     root: PathBuf,
+    /// The name of the process that hosts the store.
+    store: String,
     options: UpOptions,
     topology: Topology,
     addresses: RegionAddresses,
@@ -112,7 +114,8 @@ impl ClusterPlan {
         if alone.exists() && topology.database.is_none() {
             return Err(PlanError::Alone(alone, moved));
         }
-        let plan = Self { root: root.to_owned(), options: options.clone(), topology, addresses };
+        let store = topology.process_name(STORE);
+        let plan = Self { root: root.to_owned(), store, options: options.clone(), topology, addresses };
         let credentials = plan.credentials();
         if !credentials.join(AUTHORITY_FILE).exists() {
             folder::create_ca(&credentials, now)?;
@@ -123,7 +126,7 @@ impl ClusterPlan {
             }
             let roles: Vec<String> = plan.roles(&name).map(str::to_owned).collect();
             let cell =
-                plan.cell(&name).filter(|_| name != STORE).map(|cell| CellId::parse(&cell)).transpose()?;
+                plan.cell(&name).filter(|_| name != plan.store).map(|cell| CellId::parse(&cell)).transpose()?;
             folder::create_node_credentials_in_cell(
                 &credentials,
                 &NodeId::parse(&name)?,
@@ -134,13 +137,14 @@ impl ClusterPlan {
             )?;
         }
         if plan.store().is_some() {
-            plan.write(STORE, None, &[])?;
+            plan.write(&plan.store, None, &[])?;
         }
         Ok(plan)
     }
 
+    /// Returns the folder of the certificates. All storing regions use that of the first.
     fn credentials(&self) -> PathBuf {
-        self.root.join("credentials")
+        self.root.parent().filter(|_| self.topology.storing_index() > 0).unwrap_or(&self.root).join("credentials")
     }
     /// Returns the names of the nodes outside the home region, or of those in it.
     fn names(&self, is_remote: bool) -> impl Iterator<Item = String> {
@@ -157,22 +161,23 @@ impl ClusterPlan {
     /// Returns a process's roles: the store node has only the store role, a node outside the home region only the
     /// gateway role, and the others have gateway and channels.
     fn roles(&self, name: &str) -> impl Iterator<Item = &'static str> + use<> {
-        let (is_store, is_remote) = (name == STORE, self.region(name) > 0);
+        let (is_store, is_remote) = (name == self.store, self.region(name) > 0);
         ROLES
             .into_iter()
             .filter(move |role| (*role == STORE) == is_store && (!is_remote || *role == "gateway"))
     }
     /// Returns a process's cell, or `None` if no cells were requested.
     fn cell(&self, name: &str) -> Option<String> {
-        match name {
-            STORE => self.topology.names_cells().then(|| STORE_CELL.to_owned()),
-            _ => self.node(name)?.cell,
+        match name == self.store {
+            true => self.topology.names_cells().then(|| STORE_CELL.to_owned()),
+            false => self.node(name)?.cell,
         }
     }
     /// Returns a process's private address for metrics, if one is set. The store's follows those of the nodes.
     fn metrics_listen(&self, name: &str) -> Option<String> {
         let index = self.topology.nodes(self.options.nodes).take_while(|node| node.name != name).count();
-        metrics_address(&self.options.sets, index).map(|address| address.to_string())
+        let earlier = self.topology.storing_index() * (self.topology.node_count(self.options.nodes) + 1);
+        metrics_address(&self.options.sets, earlier + index).map(|address| address.to_string())
     }
     fn spec(&self, name: &str) -> NodeSpec {
         let (name, file) = (name.to_owned(), self.root.join(name).join(CONFIG_FILE));
@@ -190,6 +195,7 @@ impl ClusterPlan {
             .cloned()
             .chain(metrics)
             .chain(cell)
+            .chain(self.topology.storing.as_ref().map(|own| format!("node.region={}", region_name(own.index))))
             .chain(regions.into_iter().flatten())
             .collect();
         NodeSpec { name, file, sets }
@@ -197,7 +203,7 @@ impl ClusterPlan {
 
     /// Returns the arguments for the store node, which starts first. There is none if the nodes use a database.
     pub(super) fn store(&self) -> Option<NodeSpec> {
-        self.topology.database.is_none().then(|| self.spec(STORE))
+        self.topology.database.is_none().then(|| self.spec(&self.store))
     }
     /// Writes the configurations of the home region's nodes with this seed address, and returns their arguments.
     pub(super) fn nodes(&self, seed: &str) -> Result<Vec<NodeSpec>, PlanError> {
@@ -225,6 +231,12 @@ impl ClusterPlan {
 
     /// Adds a node's settings about regions, if regions were requested. Each region's clients go to the one after it.
     fn add_region_settings(&self, name: &str, table: &mut Table) {
+        if let (Some(storing), Some(Value::Table(node))) = (&self.topology.storing, table.get_mut("node")) {
+            node.insert("region".to_owned(), region_name(storing.index).into());
+            let listen = storing.addresses.get(name).cloned().unwrap_or_default();
+            let settings = [("peers".to_owned(), Value::from(storing.peers.clone())), ("listen".to_owned(), listen.into())];
+            table.insert("replication".to_owned(), Value::Table(Table::from_iter(settings)));
+        }
         let (Some(count), region) = (self.topology.regions, self.region(name)) else { return };
         let proxy = self.addresses.proxies.get(name).cloned().unwrap_or_default();
         let settings = [
@@ -253,12 +265,13 @@ impl ClusterPlan {
         };
         let database = self.topology.database.as_ref();
         // Without a store node, the first node is the seed.
-        let seed = seeds.first().copied().filter(|_| database.is_some() && name == FIRST_NODE);
+        let is_first = name == self.topology.process_name(FIRST_NODE);
+        let seed = seeds.first().copied().filter(|_| database.is_some() && is_first);
         let address = found.and_then(|found| found.address.as_deref()).or(seed).unwrap_or("127.0.0.1:0");
         let listen = found.and_then(|found| host_and_port(&found.base_url));
         let listen = listen.as_deref().unwrap_or("127.0.0.1:0");
         let mut actors = vec![("public_url", text(&self.addresses.public_urls[self.region(name)]))];
-        if name != STORE {
+        if name != self.store {
             actors.push(("gateway_url", text(OWN_URL)));
         }
         let mut node = vec![
@@ -279,7 +292,7 @@ impl ClusterPlan {
                     ("listen", text(address)),
                     ("seeds", list(seeds.iter().map(|seed| (*seed).to_owned()).collect())),
                     ("members", list(self.names(false).collect())),
-                    ("store", text(if database.is_some() { "" } else { STORE })),
+                    ("store", text(if database.is_some() { "" } else { &self.store })),
                 ],
             ),
             ("gateway", gateway),

@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, UnixListener};
 use tokio_util::sync::CancellationToken;
 
 /// One region of the ready line.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct RegionReady {
     /// The region's name.
@@ -26,6 +26,15 @@ pub struct RegionReady {
     pub base_url: String,
     /// The names of its nodes that accept clients.
     pub nodes: Vec<String>,
+    /// The path of a storing region's operator socket.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub operator: String,
+    /// A storing region's data directory.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub data: String,
+    /// The names of all of a storing region's processes, the store first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub processes: Vec<String>,
 }
 
 /// The listeners and proxies of all regions. A cluster without regions has one listener.
@@ -40,7 +49,7 @@ pub(super) struct LocalRegions {
 }
 
 /// Returns the address of a region's load balancer: the ports follow that of the first, unless that is 0.
-fn listen_address(first: &str, region: usize) -> String {
+pub(super) fn listen_address(first: &str, region: usize) -> String {
     let parts = first.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<usize>().ok()?)));
     match parts {
         Some((host, port @ 1..)) => format!("{host}:{}", port + region),
@@ -62,7 +71,7 @@ impl LocalRegions {
             let base_url = url(listener.local_addr().map_err(failed)?);
             let names =
                 nodes.iter().filter(|node| node.region == region).map(|node| node.name.clone()).collect();
-            regions.ready.push(RegionReady { region: region_name(region), base_url, nodes: names });
+            regions.ready.push(RegionReady { region: region_name(region), base_url, nodes: names, ..RegionReady::default() });
             regions.listeners.push(listener);
         }
         if !topology.region_round_trip.is_zero() {

@@ -1,5 +1,6 @@
 //! The division of a local cluster into regions and cells.
 
+use super::storing_regions::StoringRegion;
 use std::time::Duration;
 
 /// The cell name of the store's process in a cluster of several cells. No node that owns slots has it.
@@ -17,6 +18,8 @@ pub struct Topology {
     pub regions: Option<usize>,
     /// The round-trip time that is added to the links between regions.
     pub region_round_trip: Duration,
+    /// Present if the cluster is one of several storing regions.
+    pub(super) storing: Option<StoringRegion>,
 }
 
 /// A node of a local cluster, other than the store node.
@@ -39,6 +42,19 @@ impl Topology {
         (self.cells.unwrap_or(1) + self.region_count() - 1) * nodes_per_cell
     }
 
+    /// Returns the index of the storing region.
+    pub(super) fn storing_index(&self) -> usize {
+        self.storing.as_ref().map_or(0, |storing| storing.index)
+    }
+
+    /// Makes a name unique among all storing regions.
+    pub(super) fn process_name(&self, name: &str) -> String {
+        match self.storing_index() {
+            0 => name.to_owned(),
+            index => format!("{}-{name}", region_name(index)),
+        }
+    }
+
     pub(super) fn region_count(&self) -> usize {
         self.regions.unwrap_or(1).max(1)
     }
@@ -53,7 +69,7 @@ impl Topology {
         (0..self.node_count(nodes_per_cell)).map(move |index| {
             let cell = index / nodes_per_cell + 1;
             LocalNode {
-                name: format!("node-{}", index + 1),
+                name: self.process_name(&format!("node-{}", index + 1)),
                 cell: self.names_cells().then(|| format!("cell-{cell}")),
                 region: cell.saturating_sub(self.cells.unwrap_or(1)),
             }
