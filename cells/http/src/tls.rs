@@ -9,6 +9,7 @@ mod certificate;
 mod stream;
 
 use crate::admission::HandshakePermit;
+use crate::forwarding::Duplex;
 use crate::linger::linger;
 use crate::{Gateway, http};
 pub use certificate::TlsError;
@@ -87,6 +88,12 @@ impl Tls {
         files.check_dates(pair, now_us)?;
         *self.0.lock() = config;
         Ok(())
+    }
+
+    /// Performs the handshake for a listener other than a gateway's. The caller applies the timeout.
+    pub async fn accept(&self, stream: TcpStream) -> io::Result<Box<dyn Duplex>> {
+        let stream: MovableTls = Box::pin(self.handshake(stream)).await?;
+        Ok(stream)
     }
 
     async fn handshake(&self, mut stream: TcpStream) -> io::Result<MovableTls> {

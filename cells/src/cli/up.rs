@@ -78,6 +78,8 @@ impl Up {
             let (options, config) = self.region_options(prefix, count + storing)?;
             configs.iter().try_for_each(|other| check_separate(other, &config, prefix))?;
             topology.database = config.cassandra.is_enabled().then(|| config.cassandra.clone());
+            let (certificate, key) = (config.gateway.tls_cert.clone(), config.gateway.tls_key.clone());
+            topology.tls_files = (!certificate.is_empty() || !key.is_empty()).then_some((certificate, key));
             regions.push((options, topology.clone()));
             configs.push(config);
         }
@@ -94,10 +96,6 @@ impl Up {
         let own = [("--data", "node", "data", self.data.clone()), ("--listen", "gateway", "listen", self.listen.clone())];
         let mut sets = settings.set.clone();
         let config = cells_config::load(settings.sources(None, own))?;
-        anyhow::ensure!(
-            config.gateway.tls_cert.is_empty() && config.gateway.tls_key.is_empty(),
-            "`waggle up` serves plain http; remove gateway.tls_cert and gateway.tls_key, or use `waggle serve`"
-        );
         if !config.gateway.metrics_listen.is_empty() {
             sets.push(format!("{METRICS_SETTING}{}", config.gateway.metrics_listen));
             anyhow::ensure!(

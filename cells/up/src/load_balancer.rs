@@ -5,6 +5,7 @@ mod proxy;
 
 use super::plan::host_and_port;
 use backends::{Backend, BalancePolicy, ConnectionGuard};
+use cells_http::tls::Tls;
 use cells_telemetry::ready::NodeReady;
 use cluster::host::Host;
 use futures::future::{BoxFuture, FutureExt, join_all};
@@ -53,6 +54,7 @@ pub(super) struct LoadBalancer {
     retry_buffer: Arc<Semaphore>,
     /// Whether the metrics have private addresses.
     hides_metrics: bool,
+    tls: Option<Tls>,
 }
 
 impl LoadBalancer {
@@ -77,12 +79,18 @@ impl LoadBalancer {
             connection_permits,
             retry_buffer,
             hides_metrics: false,
+            tls: None,
         }
     }
 
     /// Sets whether requests for `/metrics` are refused instead of forwarded.
     pub(super) fn hiding_metrics(self, hides_metrics: bool) -> Self {
         Self { hides_metrics, ..self }
+    }
+
+    /// Sets the certificate with which clients are served.
+    pub(super) fn with_tls(self, tls: Option<Tls>) -> Self {
+        Self { tls, ..self }
     }
 
     /// Returns the load balancer's tasks: probing nodes, accepting clients, and accepting operators.

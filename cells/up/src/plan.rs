@@ -194,6 +194,7 @@ impl ClusterPlan {
             .iter()
             .cloned()
             .chain(metrics)
+            .chain(["gateway.tls_cert=", "gateway.tls_key="].map(String::from))
             .chain(cell)
             .chain(self.topology.storing.as_ref().map(|own| format!("node.region={}", region_name(own.index))))
             .chain(regions.into_iter().flatten())
@@ -271,7 +272,8 @@ impl ClusterPlan {
         let listen = found.and_then(|found| host_and_port(&found.base_url));
         let listen = listen.as_deref().unwrap_or("127.0.0.1:0");
         let mut actors = vec![("public_url", text(&self.addresses.public_urls[self.region(name)]))];
-        if name != self.store {
+        // With TLS, clients are never sent to a node's own, plain address.
+        if name != self.store && self.topology.tls_files.is_none() {
             actors.push(("gateway_url", text(OWN_URL)));
         }
         let mut node = vec![

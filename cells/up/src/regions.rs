@@ -6,7 +6,7 @@ use super::metrics_address::metrics_address;
 use super::plan::{RegionAddresses, STORE};
 use super::topology::{Topology, region_name};
 use super::{UpError, UpOptions};
-use cells_http::listener;
+use cells_http::{config::Config, listener, tls::Tls};
 use cells_telemetry::ready::{NodeReady, url};
 use cluster::host::Host;
 use serde::Serialize;
@@ -46,6 +46,7 @@ pub(super) struct LocalRegions {
     proxies: BTreeMap<String, DelayProxy>,
     /// Whether the metrics have private addresses.
     hides_metrics: bool,
+    tls: Option<Tls>,
 }
 
 /// Returns the address of a region's load balancer: the ports follow that of the first, unless that is 0.
@@ -61,14 +62,18 @@ impl LocalRegions {
     /// Binds all addresses.
     pub(super) async fn bind(host: &Host, options: &UpOptions, topology: &Topology) -> Result<Self, UpError> {
         let hides_metrics = metrics_address(&options.sets, 0).is_some();
+        let (tls_cert, tls_key) = topology.tls_files.clone().unwrap_or_default();
+        let tls = Tls::start(host, &Config { tls_cert, tls_key, ..Config::default() })
+            .map_err(|error| UpError::Listen(options.listen.clone(), io::Error::other(error)))?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
         let mut regions =
-            Self { ready: Vec::new(), listeners: Vec::new(), proxies: BTreeMap::new(), hides_metrics };
+            Self { ready: Vec::new(), listeners: Vec::new(), proxies: BTreeMap::new(), hides_metrics, tls };
         let nodes: Vec<_> = topology.nodes(options.nodes).collect();
         for region in 0..topology.region_count() {
             let address = listen_address(&options.listen, region);
             let failed = |error: io::Error| UpError::Listen(address.clone(), error);
             let listener = listener::bind(&address).await.map_err(failed)?;
-            let base_url = url(listener.local_addr().map_err(failed)?);
+            let base_url = url(listener.local_addr().map_err(failed)?).replacen("http", scheme, 1);
             let names =
                 nodes.iter().filter(|node| node.region == region).map(|node| node.name.clone()).collect();
             regions.ready.push(RegionReady { region: region_name(region), base_url, nodes: names, ..RegionReady::default() });
@@ -120,7 +125,7 @@ impl LocalRegions {
                 all.iter().filter(|node| region.nodes.contains(&node.node)).cloned().collect()
             };
             let tiers: Vec<Vec<NodeReady>> = regions.map(nodes_of).collect();
-            let balancer = Arc::new(LoadBalancer::new(host, &tiers).hiding_metrics(self.hides_metrics));
+            let balancer = Arc::new(LoadBalancer::new(host, &tiers).hiding_metrics(self.hides_metrics).with_tls(self.tls.clone()));
             balancer.probe_all().await;
             for (label, serving) in balancer.serve(listener, operators.take()) {
                 let ends = stop.clone();

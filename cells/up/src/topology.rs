@@ -18,6 +18,8 @@ pub struct Topology {
     pub regions: Option<usize>,
     /// The round-trip time that is added to the links between regions.
     pub region_round_trip: Duration,
+    /// The certificate and key files with which the load balancers serve TLS. The nodes stay on plain http.
+    pub tls_files: Option<(String, String)>,
     /// Present if the cluster is one of several storing regions.
     pub(super) storing: Option<StoringRegion>,
 }

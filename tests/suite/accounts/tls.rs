@@ -8,7 +8,7 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
 use std::sync::Arc;
 use tests::client::{ClientBuilder, ClientOptions, ConnectError, KeyGenerator};
-use tests::harness::{Node, ScratchDir, ServeOptions, http, step, until};
+use tests::harness::{LaunchMode, Node, ScratchDir, ServeOptions, http, step, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 /// A self-signed certificate for 127.0.0.1.
@@ -131,6 +131,19 @@ async fn serves_https_and_wss_and_replaces_its_certificate_only_with_a_valid_one
 }
 
 #[tokio::test]
+async fn a_local_cluster_serves_https_and_wss_at_its_load_balancer() -> Result<()> {
+    let (data, certificate) = (Arc::new(ScratchDir::new()?), Certificate::valid_until(2200)?);
+    let (env, launch) = (install(&data, &certificate.pem, &certificate.key)?, LaunchMode::Up(1));
+    let node = Node::serve(ServeOptions { launch, data: Some(data), env, ..ServeOptions::default() }).await?;
+    let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    let response = https(&node, &certificate, &format!("GET /api/rtm.connect?token={token}")).await?;
+    assert!(response.contains(&http::socket_url(&node.base_url, "rtm/")), "{response}");
+    let options = ClientOptions::new(http::socket_url(&node.base_url, "connect"), token);
+    step("connecting", Box::pin(ClientBuilder::new(options).tls(certificate.trusted()?).connect())).await??;
+    Ok(())
+}
+
+#[tokio::test]
 async fn a_silent_client_is_disconnected_during_the_handshake() -> Result<()> {
     let (data, certificate) = (Arc::new(ScratchDir::new()?), Certificate::valid_until(2200)?);
     let mut env = install(&data, &certificate.pem, &certificate.key)?;
@@ -164,7 +177,7 @@ async fn unusable_files_stop_the_start_with_an_error_that_names_the_setting() ->
     }
     let env = install(&data, &one.pem, &one.key)?;
     assert!(start("serve", &env[..1]).await?.contains("set both gateway.tls_cert and gateway.tls_key"));
-    assert!(start("up", &env).await?.contains("`waggle up` serves plain http"));
+    assert!(start("up", &env[..1]).await?.contains("set both gateway.tls_cert and gateway.tls_key"));
     std::fs::remove_file(&env[1].1)?;
     assert!(start("serve", &env).await?.contains("(gateway.tls_key) cannot be read"));
     Ok(())

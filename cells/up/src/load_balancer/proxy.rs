@@ -6,6 +6,7 @@
 use super::{BalancePolicy, ConnectionGuard, LoadBalancer};
 use bytes::Bytes;
 use cells_http::api::IDEMPOTENCY_KEY;
+use cells_http::forwarding::Duplex;
 use cells_http::linger::linger;
 use cells_http::route::Route;
 use cells_http::timer::HeaderTimer;
@@ -95,6 +96,13 @@ struct ClientConnection<'a> {
 
 /// Serves a client's connection until it closes. A WebSocket is also closed when its node stops responding.
 pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
+    let stream: Box<dyn Duplex> = match &balancer.tls {
+        Some(tls) => match balancer.host.timeout(HEADER_TIMEOUT, tls.accept(stream)).await {
+            Ok(Ok(stream)) => stream,
+            _ => return tracing::debug!("TLS handshake failed"),
+        },
+        None => Box::new(stream),
+    };
     let answered = Arc::new(AtomicBool::new(false));
     let client = ClientConnection {
         balancer: &balancer,
@@ -122,7 +130,7 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
         let _ = balancer.host.timeout(CLOSE_TIMEOUT, linger(&mut stream)).await;
         return;
     };
-    if node.write_all(&parts.read_buf).await.is_ok() && stream.write_all(&buffered).await.is_ok() {
+    if node.write_all(&parts.read_buf).await.is_ok() && stream.write_all(&buffered).await.is_ok() && stream.flush().await.is_ok() {
         tokio::select! {
             () = tunnel(&balancer, stream, node) => {}
             () = balancer.wait_until_abandoned(open.backend) => {}
@@ -132,7 +140,7 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
 
 /// Copies bytes in both directions. After one side closes, the other gets only a short time to close too. A paused node
 /// never would, and its clients have reconnected elsewhere.
-async fn tunnel(balancer: &LoadBalancer, client: TcpStream, mut node: TcpStream) {
+async fn tunnel(balancer: &LoadBalancer, client: Box<dyn Duplex>, mut node: TcpStream) {
     let (mut from_client, mut to_client) =
         split(WriteTimeout::new(client, balancer.host.clone(), WRITE_TIMEOUT));
     let (mut from_node, mut to_node) = node.split();
