@@ -111,7 +111,8 @@ impl RunningNode {
         let drain_window = Duration::from_millis(config.node.drain_window_ms);
         let (mut node, mut sign_in) = (None, None);
         if has("gateway") || has("channels") {
-            let starting = start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref(), &gateway);
+            let starting =
+                start_and_bootstrap(&host, &config, &me, own, identity, handles.as_ref(), &gateway);
             let (started, seeded) = Box::pin(starting).await?;
             sign_in = sign_in::prepare(&started, directory.path(), &ready.base_url, seeded.is_some()).await;
             files::attach(&started.context, &config, blobs);
@@ -236,7 +237,9 @@ async fn start_node(
             shares_url: handles.shares_url,
         });
         let (data_store, claims, actors) = (data_store.clone(), claims.clone(), config.actors.clone());
-        match Node::start_peered(host.clone(), data_store, claims, actors, me.clone(), peers, peering.clone()).await {
+        match Node::start_peered(host.clone(), data_store, claims, actors, me.clone(), peers, peering.clone())
+            .await
+        {
             Err(StartError::Claims(error)) if handles.is_some() => {
                 let store = &config.cluster.store;
                 let why = || tracing::warn!(store, %error, "cannot claim slots yet; retrying");
@@ -281,7 +284,8 @@ async fn start_and_bootstrap(
 ) -> Result<(Node, Option<Bootstrap>), BootError> {
     let name_lost = handles.map(|handles| handles.name_lost.clone()).unwrap_or_default();
     // A node that has lost its name cannot reach any peer, so it would wait forever.
-    let starting = name_lost.run_until_cancelled(Box::pin(start_node(host, config, me, own, identity, handles, gateway)));
+    let starting = name_lost
+        .run_until_cancelled(Box::pin(start_node(host, config, me, own, identity, handles, gateway)));
     let node = starting.await.unwrap_or(Err(BootError::Replaced))?;
     node.context.router.extensions().insert(config.regions().map_err(JoinError::Region)?);
     if handles.is_some() || config.cassandra.is_enabled() {

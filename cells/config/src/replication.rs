@@ -53,7 +53,11 @@ impl Config {
     pub(super) fn complete_replication(&mut self) -> Result<(), String> {
         let Replication { peers, listen, .. } = &self.replication;
         if peers.is_empty() {
-            return if listen.is_empty() { Ok(()) } else { Err("replication.listen: requires replication.peers".into()) };
+            return if listen.is_empty() {
+                Ok(())
+            } else {
+                Err("replication.listen: requires replication.peers".into())
+            };
         }
         if peers.len() > PEERS_MAX {
             return Err(format!("replication.peers: at most {PEERS_MAX} nodes may be listed"));
@@ -65,9 +69,11 @@ impl Config {
             ));
         }
         if self.replication_credentials().as_os_str().is_empty() {
-            return Err("replication.credentials: links between regions need a certificate; create one with \
+            return Err(
+                "replication.credentials: links between regions need a certificate; create one with \
                         `waggle admin cluster cert`"
-                .into());
+                    .into(),
+            );
         }
         if !listen.is_empty() {
             self.replication.listen = resolve("replication.listen", listen)?.to_string();

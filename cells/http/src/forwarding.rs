@@ -89,7 +89,8 @@ pub(crate) struct Forwarding {
 }
 
 /// Serves a request in this region.
-pub(crate) type LocalRoutes<'a> = dyn Fn(Request<RequestBody>) -> BoxFuture<'a, HttpResponse> + Send + Sync + 'a;
+pub(crate) type LocalRoutes<'a> =
+    dyn Fn(Request<RequestBody>) -> BoxFuture<'a, HttpResponse> + Send + Sync + 'a;
 
 /// A gateway that has peer regions and a node.
 #[derive(Clone, Copy)]
@@ -110,7 +111,9 @@ impl Gateway {
     pub fn serve_forwarded(&self, stream: RegionStream) {
         // The other gateway has applied the limits per address, from which loopback is exempt.
         match self.0.admission.handshake(Ipv4Addr::LOCALHOST.into()) {
-            Ok(permit) => self.0.host.spawn("forwarded http", http::serve(self.clone(), stream, permit, true)),
+            Ok(permit) => {
+                self.0.host.spawn("forwarded http", http::serve(self.clone(), stream, permit, true))
+            }
             Err(full) => count_refusal(full.limit()),
         }
     }
@@ -181,7 +184,8 @@ impl Forwarder<'_> {
         address: Option<IpAddr>,
         local: &LocalRoutes<'_>,
     ) -> HttpResponse {
-        let ((mut head, mut body), host, config) = (request.into_parts(), &self.context.host, &self.gateway.0.config);
+        let ((mut head, mut body), host, config) =
+            (request.into_parts(), &self.context.host, &self.gateway.0.config);
         if !routing_key::may_have_key(head.uri.path()) {
             return local(Request::from_parts(head, body)).await;
         }
@@ -206,12 +210,14 @@ impl Forwarder<'_> {
     fn prepare(self, head: &mut Parts, address: Option<IpAddr>) {
         let host = &self.context.host;
         if is_repeatable(head) && head.headers.get(IDEMPOTENCY_KEY).is_none_or(HeaderValue::is_empty) {
-            let random = (u128::from(host.entropy().next_u64()) << 64) | u128::from(host.entropy().next_u64());
+            let random =
+                (u128::from(host.entropy().next_u64()) << 64) | u128::from(host.entropy().next_u64());
             set(head, IDEMPOTENCY_KEY, &proto::key::mint(host.now_us(), random));
         }
         set(head, CLIENT, &address.map(|address| address.to_string()).unwrap_or_default());
         // The home does not know this region's public URL, but it accepts an origin that equals the host.
-        let origin = head.headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok()?.split_once("://"));
+        let origin =
+            head.headers.get(header::ORIGIN).and_then(|origin| origin.to_str().ok()?.split_once("://"));
         if let Some(own) = origin.map(|(_, host)| host.to_owned())
             && Site::of(self.gateway).is_own_origin(&head.headers)
         {
@@ -220,7 +226,13 @@ impl Forwarder<'_> {
     }
 
     /// Sends a request to its home, and follows the workspace if it moves meanwhile.
-    async fn deliver(self, key: &RoutingKey, head: &Parts, mut body: RequestBody, local: &LocalRoutes<'_>) -> HttpResponse {
+    async fn deliver(
+        self,
+        key: &RoutingKey,
+        head: &Parts,
+        mut body: RequestBody,
+        local: &LocalRoutes<'_>,
+    ) -> HttpResponse {
         let host = &self.context.host;
         let (deadline, is_streamed) = (host.monotonic() + ATTEMPTS_TIMEOUT, body.rest.is_some());
         let (mut may_have_applied, mut losses) = (false, 0);
@@ -257,7 +269,8 @@ impl Forwarder<'_> {
         body: &mut RequestBody,
         local: &LocalRoutes<'_>,
     ) -> Result<HttpResponse, SendError> {
-        let (mut head, workspace, connections) = (head.clone(), place.workspace.as_ref(), &self.state.connections);
+        let (mut head, workspace, connections) =
+            (head.clone(), place.workspace.as_ref(), &self.state.connections);
         let region = match &place.home {
             Home::Changing => return Ok(misdirected()),
             Home::Here => return Ok(Box::pin(self.serve_here(workspace, head, body, local)).await),
@@ -277,7 +290,11 @@ impl Forwarder<'_> {
     }
 
     /// Serves a request from another region's gateway.
-    pub(crate) async fn serve_peer(self, request: Request<RequestBody>, local: &LocalRoutes<'_>) -> HttpResponse {
+    pub(crate) async fn serve_peer(
+        self,
+        request: Request<RequestBody>,
+        local: &LocalRoutes<'_>,
+    ) -> HttpResponse {
         let (head, mut body) = request.into_parts();
         if head.uri.path() == questions::PATH {
             return Box::pin(self.answer(body)).await;
@@ -310,7 +327,8 @@ impl Forwarder<'_> {
         let deadline = host.monotonic() + PAUSE_WAIT_MAX;
         loop {
             match self.context.router.standing(workspace).await {
-                Ok(Standing::Paused { .. } | Standing::Unconfirmed { .. }) if host.monotonic() < deadline => {}
+                Ok(Standing::Paused { .. } | Standing::Unconfirmed { .. }) if host.monotonic() < deadline => {
+                }
                 standing => return matches!(standing, Ok(Standing::Elsewhere { .. })),
             }
             host.sleep(RETRY_INTERVAL).await;
@@ -326,5 +344,6 @@ fn misdirected() -> HttpResponse {
 
 /// Replaces a header, including any that the client has sent.
 fn set(head: &mut Parts, name: HeaderName, value: &str) {
-    head.headers.insert(name, HeaderValue::from_str(value).expect("ids, addresses and hosts are visible ASCII"));
+    head.headers
+        .insert(name, HeaderValue::from_str(value).expect("ids, addresses and hosts are visible ASCII"));
 }

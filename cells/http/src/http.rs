@@ -1,9 +1,9 @@
 //! Serves HTTP/1.1 on one connection, until it closes or becomes a WebSocket.
 
 use crate::forwarding::{self, Forwarder, LocalRoutes, tunnel::Tunnel};
-use crate::request_body::RequestBody;
 use crate::linger::linger;
 use crate::movable_stream::MovableStream;
+use crate::request_body::RequestBody;
 use crate::route::Route;
 use crate::timer::HeaderTimer;
 use crate::write_timeout::WriteTimeout;
@@ -93,7 +93,12 @@ impl Service<Request<Incoming>> for HttpService {
 type ConnectionIo<S> = TokioIo<WriteTimeout<S>>;
 
 /// Serves the connection until it closes, or hands it to a shard as a session.
-pub(super) async fn serve<S: MovableStream>(gateway: Gateway, stream: S, permit: admission::HandshakePermit, is_forwarded: bool) {
+pub(super) async fn serve<S: MovableStream>(
+    gateway: Gateway,
+    stream: S,
+    permit: admission::HandshakePermit,
+    is_forwarded: bool,
+) {
     let (host, config) = (gateway.0.host.clone(), &gateway.0.config);
     let head = Duration::from_millis(config.handshake_timeout_ms);
     let answered = Arc::new(AtomicBool::new(false));
@@ -181,7 +186,9 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
     let mut answer = match http_conn.promote_to_http() {
         Ok(()) if is_cross_origin && request.method() == Method::OPTIONS => cors::preflight(),
         Ok(()) => match gateway.forwarder() {
-            Some(forwarder) => Box::pin(serve_at_home(forwarder, http_conn, route, request, &id)).instrument(span).await,
+            Some(forwarder) => {
+                Box::pin(serve_at_home(forwarder, http_conn, route, request, &id)).instrument(span).await
+            }
             None => serve_route(http_conn, route, request, &id).instrument(span).await,
         },
         Err(full) => {
@@ -215,7 +222,8 @@ async fn serve_at_home<'a>(
     request: Request<RequestBody>,
     id: &'a str,
 ) -> HttpResponse {
-    let local: Box<LocalRoutes<'a>> = Box::new(move |request| Box::pin(serve_route(http_conn, route, request, id)));
+    let local: Box<LocalRoutes<'a>> =
+        Box::new(move |request| Box::pin(serve_route(http_conn, route, request, id)));
     if http_conn.is_forwarded {
         return forwarder.serve_peer(request, &*local).await;
     }
@@ -272,7 +280,8 @@ async fn serve_route(
         }
         Route::Asset(name) => Box::pin(web::assets::serve(gateway, name, request.headers())).await,
         Route::Web(action) => {
-            let address = if http_conn.is_forwarded { forwarding::client_address(&request) } else { http_conn.address };
+            let address =
+                if http_conn.is_forwarded { forwarding::client_address(&request) } else { http_conn.address };
             Box::pin(web::call(gateway, action, request, address)).await
         }
         Route::Health => page::health(),

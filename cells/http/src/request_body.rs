@@ -39,7 +39,10 @@ impl Body for RequestBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
         if !self.start.is_empty() {
             return Poll::Ready(Some(Ok(Frame::data(std::mem::take(&mut self.start)))));
         }
@@ -52,6 +55,7 @@ impl Body for RequestBody {
 
     fn size_hint(&self) -> SizeHint {
         let rest = self.rest.as_ref().map_or(Some(0), |rest| rest.size_hint().exact());
-        rest.map(|rest| SizeHint::with_exact(rest.saturating_add(self.start.len() as u64))).unwrap_or_default()
+        rest.map(|rest| SizeHint::with_exact(rest.saturating_add(self.start.len() as u64)))
+            .unwrap_or_default()
     }
 }

@@ -80,18 +80,18 @@ impl<'a> Route<'a> {
             _ => Self::Unknown,
         }
     }
-/// Returns whether a call that is retried under its key takes effect once. A file would be uploaded twice, an OAuth
-/// code is valid only once, and a revoked token cannot repeat its call.
-pub fn is_safe_to_retry(self) -> bool {
-    match self {
-        Self::Upload(_) => false,
-        Self::Api(method) => {
-            !matches!(method, "files.upload" | "auth.revoke" | "apps.uninstall")
-                && !method.starts_with("oauth.")
+    /// Returns whether a call that is retried under its key takes effect once. A file would be uploaded twice, an OAuth
+    /// code is valid only once, and a revoked token cannot repeat its call.
+    pub fn is_safe_to_retry(self) -> bool {
+        match self {
+            Self::Upload(_) => false,
+            Self::Api(method) => {
+                !matches!(method, "files.upload" | "auth.revoke" | "apps.uninstall")
+                    && !method.starts_with("oauth.")
+            }
+            _ => true,
         }
-        _ => true,
     }
-}
     /// Returns the route's metric label, which excludes client-supplied parts.
     pub fn label(self) -> &'static str {
         match self {

@@ -55,7 +55,8 @@ pub(super) async fn upgrade<B>(
             {
                 let (mut head, ()) = Request::new(()).into_parts();
                 (head.uri, head.headers) = (request.uri().clone(), request.headers().clone());
-                pending.destination = Destination::HomeRegion(ForwardedSocket::Unidentified(form, Box::new(head)));
+                pending.destination =
+                    Destination::HomeRegion(ForwardedSocket::Unidentified(form, Box::new(head)));
             }
             conn.set_upgrade(pending);
             answer
@@ -70,7 +71,10 @@ pub(super) fn accept_tunnel(conn: &HttpConnection, tunnel: Tunnel, answer: HttpR
         count_refusal("sessions_max");
         return *unavailable();
     };
-    conn.set_upgrade(PendingUpgrade { permit, destination: Destination::HomeRegion(ForwardedSocket::Accepted(tunnel)) });
+    conn.set_upgrade(PendingUpgrade {
+        permit,
+        destination: Destination::HomeRegion(ForwardedSocket::Accepted(tunnel)),
+    });
     answer
 }
 
@@ -175,7 +179,12 @@ fn unavailable() -> Box<HttpResponse> {
 impl PendingUpgrade {
     /// Moves the stream to the permit's shard and starts the session there. Call it after the handshake response is
     /// written.
-    pub(super) fn start_session<S: MovableStream>(self, gateway: &Gateway, mut stream: S, already_read: Bytes) {
+    pub(super) fn start_session<S: MovableStream>(
+        self,
+        gateway: &Gateway,
+        mut stream: S,
+        already_read: Bytes,
+    ) {
         let Self { permit, destination } = self;
         let kind = match destination {
             Destination::Shard(kind) => kind,

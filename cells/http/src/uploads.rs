@@ -1,8 +1,8 @@
 //! Streams file uploads, without ever holding a whole file in memory. A file arrives at its upload URL, as a raw or
 //! multipart body, or in a `files.upload` call.
 
-use crate::request_body::RequestBody;
 use crate::api::RequestRefusal;
+use crate::request_body::RequestBody;
 use crate::{Closing, Gateway, HttpResponse, count_refusal, multipart, page};
 use actors_api::args;
 use actors_context::Context as Actors;
@@ -10,11 +10,7 @@ use actors_files::blobs::BlobError;
 use actors_files::upload::{FileUpload, FileUploadError, TOO_LONG, TOO_SHORT, UploadMetadata};
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use hyper::{
-    Request, StatusCode,
-    body::Body,
-    header,
-};
+use hyper::{Request, StatusCode, body::Body, header};
 use multer::Field;
 use std::{
     future::Future,

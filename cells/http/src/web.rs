@@ -51,9 +51,9 @@ pub(super) async fn call(
             None if action == "workspaces" => {
                 let (keys, channel) = (site.session_keys(&headers), request.text("channel"));
                 let listed = match gateway.forwarder() {
-Some(forwarder) => Ok(Box::pin(forwarder.list_sessions(&keys, &channel)).await),
-None => Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await,
-};
+                    Some(forwarder) => Ok(Box::pin(forwarder.list_sessions(&keys, &channel)).await),
+                    None => Box::pin(actors_accounts::overview::workspaces(context, &keys, &channel)).await,
+                };
                 listed.map(|listed| (listed, CookieChange::Keep))
             }
             None if action.starts_with("sso/") => {

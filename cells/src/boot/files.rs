@@ -11,7 +11,7 @@ use cells_store_redb::RedbStore;
 use cluster::host::Host;
 use std::{path::Path, sync::Arc};
 
-/// Opens the file storage of a node that serves files or backups. Returns `None` if it has none.
+/// Opens the file storage of a node that serves files, backups or other storing regions. Returns `None` if it has none.
 ///
 /// A wrong bucket or key stops the start. An outage of the service does not, because messages need no files.
 pub(super) async fn open_for_node(
@@ -19,7 +19,10 @@ pub(super) async fn open_for_node(
     config: &Config,
     data: &Path,
 ) -> Result<Option<Arc<dyn BlobStore>>, BootError> {
-    if !config.node.has_role("gateway") && !config.node.has_role("store") {
+    if !config.node.has_role("gateway")
+        && !config.node.has_role("store")
+        && config.replication.peers.is_empty()
+    {
         return Ok(None);
     }
     if !config.files.store.is_empty() {
@@ -35,7 +38,9 @@ pub(super) async fn open_for_node(
     let Some(folder) = config.files_folder(data) else { return Ok(None) };
     match FolderBlobs::open(host.clone(), &folder) {
         Ok(blobs) => Ok(Some(Arc::new(blobs))),
-        Err(error) if config.node.has_role("gateway") => Err(BootError::Files(folder, error)),
+        Err(error) if config.node.has_role("gateway") || !config.replication.peers.is_empty() => {
+            Err(BootError::Files(folder, error))
+        }
         Err(error) => {
             tracing::warn!(?folder, %error, "cannot open files.folder; backups will contain no files");
             Ok(None)
@@ -45,6 +50,7 @@ pub(super) async fn open_for_node(
 
 /// Enables uploads, exports and imports on a gateway, and starts retention.
 pub(super) fn attach(context: &Context, config: &Config, blobs: Option<Arc<dyn BlobStore>>) {
+    let blobs = blobs.map(|blobs| actors_regions::files::attach(context, blobs));
     if let Some(blobs) = blobs.filter(|_| config.node.has_role("gateway")) {
         actors_files::heif::attach(context, cells_files::pipeline::images::converter(&context.host));
         context.files.open_with(context, blobs, config.files.limits(), config.files.pipeline(&context.host));

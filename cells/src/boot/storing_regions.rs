@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 /// The file in the data directory that names the node's storing region, once the node has had peers.
 const REGION_FILE: &str = "storing-region";
 /// The services that need no certificate for channels. They allow nothing that a gateway cannot do in its own region.
-const GATEWAY_SERVICES: &[&str] = &["journal.post", "regions.find"];
+const GATEWAY_SERVICES: &[&str] = &["files.mirror", "journal.post", "regions.find"];
 
 /// Starts the links, if the node has peers in other storing regions.
 pub(super) async fn connect(
@@ -45,14 +45,19 @@ pub(super) async fn connect(
     let (stamps, loaded) = (source.modified_times(), source.read()?);
     let listener = match config.replication.listen.as_str() {
         "" => None,
-        address => Some(TcpListener::bind(address).await.map_err(|e| BootError::Listen(address.to_owned(), e))?),
+        address => {
+            Some(TcpListener::bind(address).await.map_err(|e| BootError::Listen(address.to_owned(), e))?)
+        }
     };
     let peers: BTreeSet<RegionId> = listed.iter().map(|(region, _)| region.clone()).collect();
     let clients = Arc::new(Clients(roles.has(Role::Gateway).then(|| gateway.clone())));
     let links = RegionLinks::start(host, (me, &region), listener, &loaded.credentials, listed, clients)
         .map_err(JoinError::Tls)?;
     loaded.report_expiry();
-    host.spawn_critical("region renewal", CredentialReloader::new(host, source, stamps, links.inbound(), None).run());
+    host.spawn_critical(
+        "region renewal",
+        CredentialReloader::new(host, source, stamps, links.inbound(), None).run(),
+    );
 
     let cluster = handles.map(|handles| handles.rpc.clone());
     let adapter = Arc::new(Peers { links: links.clone(), me: me.id.clone(), cluster });
@@ -60,7 +65,8 @@ pub(super) async fn connect(
     let mut peering = Peering::new(region, peers, adapter);
     peering.lag_max = Duration::from_secs(config.replication.lag_max_s);
     let services = peering.services.clone();
-    let handler: CallHandler = Box::new(move |from, service, request| services.handle(from, service, request));
+    let handler: CallHandler =
+        Box::new(move |from, service, request| services.handle(from, service, request));
     links.serve(roles.has(Role::Channels).then_some(handler), GATEWAY_SERVICES);
     Ok(Some(peering))
 }
@@ -102,7 +108,12 @@ struct Peers {
 }
 
 impl RegionLink for Peers {
-    fn call(&self, region: &RegionId, service: &str, request: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
+    fn call(
+        &self,
+        region: &RegionId,
+        service: &str,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<Bytes, String>> {
         let (links, region, service) = (self.links.clone(), region.clone(), service.to_owned());
         Box::pin(async move { links.call(&region, &service, request).await })
     }

@@ -68,7 +68,9 @@ impl Up {
             return Ok(ExitCode::from(exit::USAGE));
         }
         let prefixes: Vec<String> = (1..=storing).map(|number| format!("region-{number}:")).collect();
-        if let Some(set) = self.region_set.iter().find(|set| !prefixes.iter().any(|prefix| set.starts_with(prefix))) {
+        if let Some(set) =
+            self.region_set.iter().find(|set| !prefixes.iter().any(|prefix| set.starts_with(prefix)))
+        {
             let name = set.split('=').next().unwrap_or_default();
             eprintln!("waggle: --region-set {name}: must start with one of {}", prefixes.join(" "));
             return Ok(ExitCode::from(exit::USAGE));
@@ -92,8 +94,13 @@ impl Up {
     /// Loads the settings of the storing region whose `--region-set` values start with `prefix`.
     fn region_options(&self, prefix: &str, processes: usize) -> anyhow::Result<(UpOptions, Config)> {
         let mut settings = self.settings.clone();
-        settings.set.extend(self.region_set.iter().filter_map(|set| set.strip_prefix(prefix)).map(str::to_owned));
-        let own = [("--data", "node", "data", self.data.clone()), ("--listen", "gateway", "listen", self.listen.clone())];
+        settings
+            .set
+            .extend(self.region_set.iter().filter_map(|set| set.strip_prefix(prefix)).map(str::to_owned));
+        let own = [
+            ("--data", "node", "data", self.data.clone()),
+            ("--listen", "gateway", "listen", self.listen.clone()),
+        ];
         let mut sets = settings.set.clone();
         let config = cells_config::load(settings.sources(None, own))?;
         if !config.gateway.metrics_listen.is_empty() {
@@ -131,7 +138,9 @@ fn check_separate(earlier: &Config, config: &Config, prefix: &str) -> anyhow::Re
         ]
     };
     match places(config).into_iter().find(|place| !place.1.is_empty() && places(earlier).contains(place)) {
-        Some((name, ..)) => anyhow::bail!("each storing region needs its own {name}; add --region-set {prefix}{name}=VALUE"),
+        Some((name, ..)) => {
+            anyhow::bail!("each storing region needs its own {name}; add --region-set {prefix}{name}=VALUE")
+        }
         None => Ok(()),
     }
 }

@@ -44,7 +44,8 @@ const SUCCESS: u8 = 0;
 const FAILURE: u8 = 1;
 
 /// Answers a region's call to a named service.
-pub type CallHandler = Box<dyn Fn(RegionId, &str, Bytes) -> BoxFuture<'static, Result<Bytes, String>> + Send + Sync>;
+pub type CallHandler =
+    Box<dyn Fn(RegionId, &str, Bytes) -> BoxFuture<'static, Result<Bytes, String>> + Send + Sync>;
 
 /// A connection that carries forwarded clients' requests.
 pub type ClientStream = TlsStream<TcpStream>;
@@ -95,7 +96,8 @@ impl RegionLinks {
         clients: Arc<dyn ForwardedClients>,
     ) -> Result<Arc<Self>, rustls::Error> {
         let transport = TlsTransport::between_regions(host, listener, credentials, clients)?;
-        let config = LinkConfig { heartbeat: HEARTBEAT, queue_credits_max: QUEUE_BYTES_MAX, ..LinkConfig::default() };
+        let config =
+            LinkConfig { heartbeat: HEARTBEAT, queue_credits_max: QUEUE_BYTES_MAX, ..LinkConfig::default() };
         let links = |transport| {
             let location = Location { region: region.clone(), is_remote: true };
             Arc::new(StreamLinks::start_in_region(host, me.clone(), Some(location), config, transport))
@@ -112,7 +114,8 @@ impl RegionLinks {
             listed: peers.into_iter().map(listed).collect(),
             round_robin: AtomicUsize::new(0),
         });
-        (0..this.listed.len()).for_each(|index| host.spawn_critical("region link", this.clone().maintain(index)));
+        (0..this.listed.len())
+            .for_each(|index| host.spawn_critical("region link", this.clone().maintain(index)));
         Ok(this)
     }
 
@@ -122,7 +125,13 @@ impl RegionLinks {
         let rpc = Rpc::start(&self.host, self.inbound.clone());
         if let Some(handler) = handler {
             let regions = self.listed.iter().map(|node| node.region.clone()).collect();
-            let service = InboundCalls { links: self.inbound.clone(), rpc: rpc.clone(), regions, for_gateways, handler };
+            let service = InboundCalls {
+                links: self.inbound.clone(),
+                rpc: rpc.clone(),
+                regions,
+                for_gateways,
+                handler,
+            };
             rpc.register(CALLS, Roles::of(&[Role::Channels, Role::Gateway]), Arc::new(service));
         }
     }
@@ -136,7 +145,8 @@ impl RegionLinks {
         let node = &self.listed[index];
         loop {
             let began = self.host.monotonic();
-            let cause = Box::pin(self.link(node)).await.err().unwrap_or_else(|| "the link went down".to_owned());
+            let cause =
+                Box::pin(self.link(node)).await.err().unwrap_or_else(|| "the link went down".to_owned());
             let (_, previous) = std::mem::replace(&mut node.state.lock().failure, (began, cause.clone()));
             if previous != cause {
                 tracing::warn!(region = %node.region, address = node.address, cause, "no link to a storing region");
@@ -147,13 +157,17 @@ impl RegionLinks {
 
     /// Makes a link, and waits until it ends. The next one may reach a node of another name.
     async fn link(&self, node: &ListedNode) -> Result<(), String> {
-        let (Node { id, .. }, location) = self.outbound.identify(&node.address).await.map_err(|e| e.to_string())?;
+        let (Node { id, .. }, location) =
+            self.outbound.identify(&node.address).await.map_err(|e| e.to_string())?;
         let location = location.filter(|location| location.is_remote);
         let region = location.ok_or("this is a node's cluster.listen; list its replication.listen")?.region;
         if region != node.region {
-            return Err(format!("{id} is in the region {region}; correct replication.peers or its node.region"));
+            return Err(format!(
+                "{id} is in the region {region}; correct replication.peers or its node.region"
+            ));
         }
-        let has_name = |other: &ListedNode| other.state.lock().dialled.as_ref().is_some_and(|(name, _)| *name == id);
+        let has_name =
+            |other: &ListedNode| other.state.lock().dialled.as_ref().is_some_and(|(name, _)| *name == id);
         if id == self.name || self.listed.iter().any(has_name) {
             return Err(format!("the name {id} is used twice; node names must be unique in all regions"));
         }
@@ -175,7 +189,11 @@ impl RegionLinks {
 
     /// Returns the region's linked nodes that have a role. Without any, it waits for one more attempt at each address,
     /// so that a region is usable as soon as it has started.
-    async fn linked(&self, region: &RegionId, role: Role) -> Result<Vec<(&str, NodeId, CancellationToken)>, String> {
+    async fn linked(
+        &self,
+        region: &RegionId,
+        role: Role,
+    ) -> Result<Vec<(&str, NodeId, CancellationToken)>, String> {
         let began = self.host.monotonic();
         loop {
             let (mut found, mut is_trying) = (Vec::new(), false);
@@ -183,7 +201,9 @@ impl RegionLinks {
             for node in self.listed.iter().filter(|node| node.region == *region) {
                 let state = node.state.lock();
                 match state.dialled.clone().map(|(id, ended)| (self.rpc.roles(&id), id, ended)) {
-                    Some((roles, id, ended)) if roles.has(role) => found.push((node.address.as_str(), id, ended)),
+                    Some((roles, id, ended)) if roles.has(role) => {
+                        found.push((node.address.as_str(), id, ended))
+                    }
                     Some((roles, ..)) if roles != Roles::NONE => {}
                     _ if state.failure.0 < began => is_trying = true,
                     _ => failed = Some(format!(" ({}: {})", node.address, state.failure.1)),
@@ -194,7 +214,11 @@ impl RegionLinks {
                 return Ok(found);
             }
             if !is_trying || self.host.monotonic() >= began + CONNECT_TIMEOUT {
-                return Err(format!("cannot reach a {} node of {region}{}", role.name(), failed.unwrap_or_default()));
+                return Err(format!(
+                    "cannot reach a {} node of {region}{}",
+                    role.name(),
+                    failed.unwrap_or_default()
+                ));
             }
             self.host.sleep(POLL_INTERVAL).await;
         }
@@ -207,7 +231,9 @@ impl RegionLinks {
         for (_, node, _) in self.linked(region, Role::Channels).await? {
             match self.rpc.call(&node, Priority::Normal, CALLS, body.clone(), CALL_TIMEOUT).await {
                 Ok(answer) if answer.first() == Some(&SUCCESS) => return Ok(answer.slice(1..)),
-                Ok(answer) => return Err(String::from_utf8_lossy(answer.get(1..).unwrap_or_default()).into_owned()),
+                Ok(answer) => {
+                    return Err(String::from_utf8_lossy(answer.get(1..).unwrap_or_default()).into_owned());
+                }
                 Err(error) => {
                     failure = format!("cannot call {node} in {region}: {error}");
                     if !error.had_no_effect() {
@@ -222,7 +248,11 @@ impl RegionLinks {
     /// Opens a stream to one of a region's ready gateways. The token is cancelled when the link to that node ends.
     pub async fn connect(&self, region: &RegionId) -> Result<(ClientStream, CancellationToken), String> {
         for (address, node, ended) in self.linked(region, Role::Gateway).await? {
-            match self.host.timeout(CONNECT_TIMEOUT, Box::pin(self.streams.connect_for_clients(address))).await {
+            match self
+                .host
+                .timeout(CONNECT_TIMEOUT, Box::pin(self.streams.connect_for_clients(address)))
+                .await
+            {
                 Ok(Ok(stream)) => return Ok((stream, ended)),
                 Ok(Err(error)) => tracing::debug!(%node, %error, "a gateway takes no forwarded clients"),
                 Err(_) => tracing::debug!(%node, "a gateway did not accept a connection in time"),
@@ -244,15 +274,22 @@ struct InboundCalls {
 impl Service for InboundCalls {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
         let region = self.links.location(from).map(|(location, _)| location.region);
-        let answer = match (region.filter(|region| self.regions.contains(region)), body.iter().position(|b| *b == 0)) {
+        let answer = match (
+            region.filter(|region| self.regions.contains(region)),
+            body.iter().position(|b| *b == 0),
+        ) {
             (Some(region), Some(end)) => {
                 let service = std::str::from_utf8(&body[..end]).unwrap_or_default();
-match self.rpc.roles(from).has(Role::Channels) || self.for_gateways.contains(&service) {
-true => (self.handler)(region, service, body.slice(end + 1..)),
-false => ready(Err(format!("{from} lacks the role channels, which {service} needs"))).boxed(),
-}
+                match self.rpc.roles(from).has(Role::Channels) || self.for_gateways.contains(&service) {
+                    true => (self.handler)(region, service, body.slice(end + 1..)),
+                    false => {
+                        ready(Err(format!("{from} lacks the role channels, which {service} needs"))).boxed()
+                    }
+                }
             }
-            (None, _) => ready(Err(format!("the peer's replication.peers lacks the region of {from}"))).boxed(),
+            (None, _) => {
+                ready(Err(format!("the peer's replication.peers lacks the region of {from}"))).boxed()
+            }
             (_, None) => ready(Err("the call names no service".to_owned())).boxed(),
         };
         Box::pin(async move {

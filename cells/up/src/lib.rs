@@ -146,7 +146,8 @@ impl LocalCluster {
         let store = OptionFuture::from(plan.store().map(start)).await.transpose()?;
         let seed = match &store {
             Some(store) => store.ready.address.clone().unwrap_or_default(),
-            None => free_address(&host, SEED_PORTS).map_err(|error| UpError::Listen("127.0.0.1".to_owned(), error))?,
+            None => free_address(&host, SEED_PORTS)
+                .map_err(|error| UpError::Listen("127.0.0.1".to_owned(), error))?,
         };
         let mut nodes: Vec<NodeProcess> = try_join_all(plan.nodes(&seed)?.into_iter().map(start)).await?;
         let home = ready_of(&nodes, store.as_ref());

@@ -125,8 +125,11 @@ impl ClusterPlan {
                 remove_if_exists(&file)?;
             }
             let roles: Vec<String> = plan.roles(&name).map(str::to_owned).collect();
-            let cell =
-                plan.cell(&name).filter(|_| name != plan.store).map(|cell| CellId::parse(&cell)).transpose()?;
+            let cell = plan
+                .cell(&name)
+                .filter(|_| name != plan.store)
+                .map(|cell| CellId::parse(&cell))
+                .transpose()?;
             folder::create_node_credentials_in_cell(
                 &credentials,
                 &NodeId::parse(&name)?,
@@ -144,7 +147,11 @@ impl ClusterPlan {
 
     /// Returns the folder of the certificates. All storing regions use that of the first.
     fn credentials(&self) -> PathBuf {
-        self.root.parent().filter(|_| self.topology.storing_index() > 0).unwrap_or(&self.root).join("credentials")
+        self.root
+            .parent()
+            .filter(|_| self.topology.storing_index() > 0)
+            .unwrap_or(&self.root)
+            .join("credentials")
     }
     /// Returns the names of the nodes outside the home region, or of those in it.
     fn names(&self, is_remote: bool) -> impl Iterator<Item = String> {
@@ -196,7 +203,9 @@ impl ClusterPlan {
             .chain(metrics)
             .chain(["gateway.tls_cert=", "gateway.tls_key="].map(String::from))
             .chain(cell)
-            .chain(self.topology.storing.as_ref().map(|own| format!("node.region={}", region_name(own.index))))
+            .chain(
+                self.topology.storing.as_ref().map(|own| format!("node.region={}", region_name(own.index))),
+            )
             .chain(regions.into_iter().flatten())
             .collect();
         NodeSpec { name, file, sets }
@@ -235,7 +244,10 @@ impl ClusterPlan {
         if let (Some(storing), Some(Value::Table(node))) = (&self.topology.storing, table.get_mut("node")) {
             node.insert("region".to_owned(), region_name(storing.index).into());
             let listen = storing.addresses.get(name).cloned().unwrap_or_default();
-            let settings = [("peers".to_owned(), Value::from(storing.peers.clone())), ("listen".to_owned(), listen.into())];
+            let settings = [
+                ("peers".to_owned(), Value::from(storing.peers.clone())),
+                ("listen".to_owned(), listen.into()),
+            ];
             table.insert("replication".to_owned(), Value::Table(Table::from_iter(settings)));
         }
         let (Some(count), region) = (self.topology.regions, self.region(name)) else { return };

@@ -76,7 +76,12 @@ impl LocalRegions {
             let base_url = url(listener.local_addr().map_err(failed)?).replacen("http", scheme, 1);
             let names =
                 nodes.iter().filter(|node| node.region == region).map(|node| node.name.clone()).collect();
-            regions.ready.push(RegionReady { region: region_name(region), base_url, nodes: names, ..RegionReady::default() });
+            regions.ready.push(RegionReady {
+                region: region_name(region),
+                base_url,
+                nodes: names,
+                ..RegionReady::default()
+            });
             regions.listeners.push(listener);
         }
         if !topology.region_round_trip.is_zero() {
@@ -125,7 +130,9 @@ impl LocalRegions {
                 all.iter().filter(|node| region.nodes.contains(&node.node)).cloned().collect()
             };
             let tiers: Vec<Vec<NodeReady>> = regions.map(nodes_of).collect();
-            let balancer = Arc::new(LoadBalancer::new(host, &tiers).hiding_metrics(self.hides_metrics).with_tls(self.tls.clone()));
+            let balancer = Arc::new(
+                LoadBalancer::new(host, &tiers).hiding_metrics(self.hides_metrics).with_tls(self.tls.clone()),
+            );
             balancer.probe_all().await;
             for (label, serving) in balancer.serve(listener, operators.take()) {
                 let ends = stop.clone();

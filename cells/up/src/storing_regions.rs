@@ -64,7 +64,8 @@ impl LocalCluster {
             let region = &mut cluster.regions.ready[0];
             (region.region, region.operator) = (region_name(index), cluster.ready.operator.clone());
             region.data = cluster.directory.path().display().to_string();
-            region.processes = cluster.store.iter().chain(&cluster.nodes).map(|child| child.ready.node.clone()).collect();
+            region.processes =
+                cluster.store.iter().chain(&cluster.nodes).map(|child| child.ready.node.clone()).collect();
         }
         let mut first = clusters.remove(0);
         for other in &clusters {

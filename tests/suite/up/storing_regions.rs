@@ -22,14 +22,17 @@ fn at(base_url: &str, url: &str) -> String {
 
 async fn admin(region: &Value, words: &str) -> Result<String> {
     let operator = region["operator"].as_str().context("an operator socket")?;
-    let output = waggle(&Vec::from_iter(["admin", "--node", operator].into_iter().chain(words.split(' '))), &[]).await?;
+    let output =
+        waggle(&Vec::from_iter(["admin", "--node", operator].into_iter().chain(words.split(' '))), &[])
+            .await?;
     ensure!(output.status.success(), "{words}: {}", text(&output.stderr));
     Ok(text(&output.stdout).trim().to_owned())
 }
 
 async fn use_sockets(wrong: &str, ann: &TestUser, channel: &str) -> Result<()> {
     let rtm = http::api(&format!("{wrong}api/"), "rtm.connect", &ann.token, &json!({})).await?;
-    let mut rtm = SlackSocket::open(&at(&http::socket_url(wrong, ""), rtm["url"].as_str().context("a URL")?)).await?;
+    let mut rtm =
+        SlackSocket::open(&at(&http::socket_url(wrong, ""), rtm["url"].as_str().context("a URL")?)).await?;
     for token_in_hello in [false, true] {
         let options = ClientOptions::new(http::socket_url(wrong, "connect"), ann.token.clone());
         let client = connected(ClientOptions { token_in_hello, ..options }).await?;
@@ -49,7 +52,8 @@ async fn transfer_file(wrong: &str, ann: &TestUser) -> Result<()> {
     let files = json!({ "files": [{ "id": target["file_id"] }] });
     let done = http::api(&api, "files.completeUploadExternal", &ann.token, &files).await?;
     let url = at(wrong, done["files"][0]["url_private"].as_str().context("a file URL")?);
-    let read = http::send("GET", &url, &[("authorization", &format!("Bearer {}", ann.token))], Vec::new()).await?;
+    let read =
+        http::send("GET", &url, &[("authorization", &format!("Bearer {}", ann.token))], Vec::new()).await?;
     assert!(read.body == content, "status {}", read.status);
     assert_eq!(http::send("GET", &url, &[], Vec::new()).await?.status, 401);
     Ok(())
@@ -60,8 +64,13 @@ async fn use_browser(wrong: &str, regions: &Value) -> Result<()> {
     let mut jar: BTreeMap<String, String> = BTreeMap::new();
     let mut web = async |action: &str, body: Value| {
         let cookies: String = jar.iter().map(|(name, value)| format!("{name}={value}; ")).collect();
-        let headers = [("origin", wrong.trim_end_matches('/')), ("content-type", "application/json"), ("cookie", &cookies)];
-        let reply = http::send("POST", &format!("{wrong}web/{action}"), &headers, body.to_string().into()).await?;
+        let headers = [
+            ("origin", wrong.trim_end_matches('/')),
+            ("content-type", "application/json"),
+            ("cookie", &cookies),
+        ];
+        let reply =
+            http::send("POST", &format!("{wrong}web/{action}"), &headers, body.to_string().into()).await?;
         let set = reply.headers.iter().filter(|(name, _)| name == "set-cookie");
         let set = set.filter_map(|(_, line)| line.split(';').next()?.split_once('='));
         jar.extend(set.map(|(name, value)| (name.to_owned(), value.to_owned())));
@@ -76,7 +85,10 @@ async fn use_browser(wrong: &str, regions: &Value) -> Result<()> {
         web("link/confirm", json!({ "code": link.rsplit('/').next() })).await?;
         let session = web("boot", json!({})).await?;
         assert_eq!(session["team"]["name"], name);
-        let options = ClientOptions::new(http::socket_url(wrong, "connect"), session["token"].as_str().context("a token")?);
+        let options = ClientOptions::new(
+            http::socket_url(wrong, "connect"),
+            session["token"].as_str().context("a token")?,
+        );
         connected(ClientOptions { token_in_hello: true, ..options }).await?;
     }
     let form = json!({ "workspace": WORKSPACE, "name": "ann", "password": "a long password of ann" });
@@ -94,14 +106,16 @@ async fn every_kind_of_client_is_served_in_the_wrong_region() -> Result<()> {
     let home = NodeFixture::open(serve).await?;
     let regions = &home.node.ready["regions"];
     assert_eq!(regions[1]["processes"], json!(["region-2-store", "region-2-node-1"]));
-    let (wrong, ann) = (regions[1]["base_url"].as_str().context("a second region")?, home.person("ann").await?);
+    let (wrong, ann) =
+        (regions[1]["base_url"].as_str().context("a second region")?, home.person("ann").await?);
     let channel = home.channel("talk", &[&ann]).await?;
     Box::pin(use_sockets(wrong, &ann, &channel)).await?;
     Box::pin(transfer_file(wrong, &ann)).await?;
     Box::pin(use_browser(wrong, regions)).await?;
 
     let scim = format!("Bearer {}", admin(&regions[0], "scim create-token --workspace acme").await?);
-    let users = http::send("GET", &format!("{wrong}scim/v2/Users"), &[("authorization", &scim)], Vec::new()).await?;
+    let users =
+        http::send("GET", &format!("{wrong}scim/v2/Users"), &[("authorization", &scim)], Vec::new()).await?;
     assert_eq!(users.status, 200, "{}", users.text());
     assert_eq!(http::send("GET", &format!("{wrong}region/v1"), &[], Vec::new()).await?.status, 404);
     Ok(())
@@ -118,11 +132,16 @@ async fn mistakes_in_the_settings_stop_the_start() -> Result<()> {
         (format!("{peer}=region-1=127.0.0.1:1"), "lists only this node's region"),
         (format!("{peer}=b=127.0.0.1:1"), "replication.credentials:"),
         (format!("{peer}=b=127.0.0.1:1 --set replication.credentials=c"), "replication.listen:"),
-        (format!("up --storing-regions 2 --set files.folder={folder}"), "--region-set region-2:files.folder="),
+        (
+            format!("up --storing-regions 2 --set files.folder={folder}"),
+            "--region-set region-2:files.folder=",
+        ),
         ("up --storing-regions 2 --region-set region-3:log.filter=warn".into(), "must start with one of"),
         ("serve".into(), "belongs to dublin"),
     ] {
-        let output = waggle(&Vec::from_iter(words.split(' ').chain(["--listen", "0", "--data", &folder])), &[]).await?;
+        let output =
+            waggle(&Vec::from_iter(words.split(' ').chain(["--listen", "0", "--data", &folder])), &[])
+                .await?;
         assert!(!output.status.success() && text(&output.stderr).contains(expected), "{words}: {output:?}");
     }
     Ok(())
@@ -151,10 +170,14 @@ fn only_a_channels_certificate_of_a_listed_region_calls_every_service() {
             let credentials = Credentials::from_pem(&root.certificate, &issued).unwrap();
             let me = Node { id, boot: BootId(1), cell: CellId::parse(own).unwrap() };
             let peers = vec![(region(peer), address.clone())];
-            RegionLinks::start(&host, (&me, &region(own)), listener, &credentials, peers, Arc::new(NoClients)).unwrap()
+            RegionLinks::start(&host, (&me, &region(own)), listener, &credentials, peers, Arc::new(NoClients))
+                .unwrap()
         };
         let server = start("a", "channels", "b", Some(listener));
-        server.serve(Some(Box::new(|from, service, _| ready(Ok(format!("{from} {service}").into())).boxed())), &["read"]);
+        server.serve(
+            Some(Box::new(|from, service, _| ready(Ok(format!("{from} {service}").into())).boxed())),
+            &["read"],
+        );
         let gateway = start("b", "gateway", "a", None);
         for (caller, to, service, expected) in [
             (start("b", "channels", "a", None), "a", "ship", "b ship"),

@@ -86,7 +86,11 @@ impl Connections {
     }
 
     /// Sends a request once. A response that switches protocols has the token of its connection as an extension.
-    pub(super) async fn send(&self, region: &RegionId, mut request: Request<RequestBody>) -> Result<HttpResponse, SendError> {
+    pub(super) async fn send(
+        &self,
+        region: &RegionId,
+        mut request: Request<RequestBody>,
+    ) -> Result<HttpResponse, SendError> {
         let Ok(permit) = self.permits.clone().try_acquire_owned() else {
             count_refusal("calls_max");
             return Err(SendError::NotSent);
@@ -121,7 +125,9 @@ impl Connections {
             self.put_back(connection);
         }
         let body = match body.size_hint().exact() {
-            Some(..=BUFFERED_BYTES_MAX) => full_body(body.collect().await.map_err(|_| SendError::Lost)?.to_bytes()),
+            Some(..=BUFFERED_BYTES_MAX) => {
+                full_body(body.collect().await.map_err(|_| SendError::Lost)?.to_bytes())
+            }
             _ => Either::Right(StreamBody::new(StreamExt::boxed(BodyStream::new(body).map(move |frame| {
                 let _held = &permit;
                 frame.map_err(|error| BlobError::Broken(error.to_string()))

@@ -67,7 +67,8 @@ impl PlaceCache {
     }
 
     fn insert(&self, key: &RoutingKey, place: &Place, now: Duration) {
-        let is_lasting = place.workspace.is_some() && matches!(key, RoutingKey::Token(_) | RoutingKey::Workspace(_));
+        let is_lasting =
+            place.workspace.is_some() && matches!(key, RoutingKey::Token(_) | RoutingKey::Workspace(_));
         let [newer, older] = &mut *self.0.lock();
         if newer.len() >= KEYS_MAX {
             *older = std::mem::take(newer);
@@ -131,7 +132,9 @@ impl Forwarder<'_> {
         let (mut known, mut otherwise) = (None, Ok(Place::default()));
         while let Some(answer) = answers.next().await {
             match answer.map(|mut places| places.pop()) {
-                Ok(Some(place)) if place.home != Home::Changing && place.generation >= generation => return Ok(place),
+                Ok(Some(place)) if place.home != Home::Changing && place.generation >= generation => {
+                    return Ok(place);
+                }
                 Ok(Some(place)) => known = Some(Place { home: Home::Changing, ..place }),
                 Ok(None) => {}
                 Err(failure) => otherwise = Err(failure),
@@ -151,12 +154,17 @@ impl Forwarder<'_> {
             }
         }
         let workspace = all.pop_first().filter(|_| all.is_empty());
-        Ok(Place { home: if workspace.is_some() { Home::Changing } else { Home::Here }, workspace, generation: 0 })
+        Ok(Place {
+            home: if workspace.is_some() { Home::Changing } else { Home::Here },
+            workspace,
+            generation: 0,
+        })
     }
 
     async fn matches_in(self, region: RegionId, key: &RoutingKey) -> Result<Vec<Place>, Failure> {
         let answer = Box::pin(self.ask(&region, &Question::Locate(key.clone()))).await?;
-        let found: Vec<Match> = serde_json::from_value(answer).map_err(|_| Failure::named("service_unavailable"))?;
+        let found: Vec<Match> =
+            serde_json::from_value(answer).map_err(|_| Failure::named("service_unavailable"))?;
         Ok(found.iter().map(|found| found.place(Home::Peer(region.clone()))).collect())
     }
 
@@ -175,11 +183,15 @@ impl Forwarder<'_> {
                 let is_known = !own.is_home || own.generation > 0 || store.workspace(&id).await?.is_some();
                 return Ok(Vec::from_iter(is_known.then_some(own)));
             }
-            RoutingKey::Token(hash) => {
-                Vec::from_iter(store.token(hash).await?.and_then(|row| WorkspaceId::parse(&row.workspace).ok()))
+            RoutingKey::Token(hash) => Vec::from_iter(
+                store.token(hash).await?.and_then(|row| WorkspaceId::parse(&row.workspace).ok()),
+            ),
+            RoutingKey::Name(name) => {
+                Vec::from_iter(actors_accounts::find_workspace(self.context, name).await?)
             }
-            RoutingKey::Name(name) => Vec::from_iter(actors_accounts::find_workspace(self.context, name).await?),
-            RoutingKey::Only => store.workspace_page(None, 2).await?.rows.into_iter().map(|(id, _)| id).collect(),
+            RoutingKey::Only => {
+                store.workspace_page(None, 2).await?.rows.into_iter().map(|(id, _)| id).collect()
+            }
         };
         let mut found = Vec::new();
         for workspace in &workspaces {

@@ -37,9 +37,13 @@ impl Forwarder<'_> {
         let body = RequestBody { start: json!(question).to_string().into(), rest: None };
         let request = Request::post(PATH).body(body).expect("the path is valid");
         metrics::counter!("waggle_forwarding_lookups_total").increment(1);
-        let sent = self.context.host.timeout(ANSWER_TIMEOUT, Box::pin(self.state.connections.send(region, request)));
-        let response = sent.await.ok().and_then(Result::ok).filter(|response| response.status() == StatusCode::OK);
-        response.and_then(|response| serde_json::from_slice(&whole_body(&response)?).ok()).ok_or_else(unavailable)
+        let sent =
+            self.context.host.timeout(ANSWER_TIMEOUT, Box::pin(self.state.connections.send(region, request)));
+        let response =
+            sent.await.ok().and_then(Result::ok).filter(|response| response.status() == StatusCode::OK);
+        response
+            .and_then(|response| serde_json::from_slice(&whole_body(&response)?).ok())
+            .ok_or_else(unavailable)
     }
 
     pub(super) async fn answer(self, body: RequestBody) -> HttpResponse {
@@ -80,10 +84,16 @@ impl Forwarder<'_> {
     pub(crate) async fn list_sessions(self, keys: &[SessionKey], channel: &str) -> Object {
         let mut asked = Vec::new();
         for key in keys {
-            asked.push(self.ask_home(key, Question::DescribeSession { cookie: key.cookie(), channel: channel.into() }));
+            asked.push(
+                self.ask_home(
+                    key,
+                    Question::DescribeSession { cookie: key.cookie(), channel: channel.into() },
+                ),
+            );
         }
         let answers = futures::future::join_all(asked).await;
-        let listed: Vec<&Value> = answers.iter().flatten().filter_map(|answer| answer["workspaces"].get(0)).collect();
+        let listed: Vec<&Value> =
+            answers.iter().flatten().filter_map(|answer| answer["workspaces"].get(0)).collect();
         object(json!({ "workspaces": listed }))
     }
 

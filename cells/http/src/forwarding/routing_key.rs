@@ -46,7 +46,12 @@ impl RoutingKey {
 /// Returns false for the paths that every region serves itself.
 pub(super) fn may_have_key(path: &str) -> bool {
     match Route::of(path) {
-        Route::Home | Route::SignIn(_) | Route::Asset(_) | Route::Health | Route::Ready | Route::Metrics
+        Route::Home
+        | Route::SignIn(_)
+        | Route::Asset(_)
+        | Route::Health
+        | Route::Ready
+        | Route::Metrics
         | Route::Unknown => scim::path(path).is_some(),
         Route::Web(action) => action != "workspaces" && !action.starts_with("console/"),
         _ => true,
@@ -79,8 +84,13 @@ impl Forwarder<'_> {
             Route::Api("oauth.v2.access") => RoutingKey::of_id_in(&argument(head, body, "code").await?),
             Route::Api(_) if bearer.is_some() => self.token_key(bearer?),
             Route::Api(_) => self.token_key(&argument(head, body, "token").await?),
-            Route::Webhook(path) | Route::Respond(path) | Route::Upload(path) | Route::Unsubscribe(path)
-            | Route::File(path) | Route::PublicFile(path) | Route::WebFile(path) => RoutingKey::of_id_in(path),
+            Route::Webhook(path)
+            | Route::Respond(path)
+            | Route::Upload(path)
+            | Route::Unsubscribe(path)
+            | Route::File(path)
+            | Route::PublicFile(path)
+            | Route::WebFile(path) => RoutingKey::of_id_in(path),
             Route::Authorize => RoutingKey::of_id_in(&argument(head, body, "client_id").await?),
             Route::Rtm(ticket) | Route::App(ticket) => RoutingKey::of_ticket(ticket),
             Route::Connect => match argument(head, body, "ticket").await {
@@ -89,7 +99,12 @@ impl Forwarder<'_> {
             },
             Route::Web(action) => self.browser_key(action, head, body).await,
             // Of the other paths, only those of SCIM get here.
-            Route::Home | Route::SignIn(_) | Route::Asset(_) | Route::Health | Route::Ready | Route::Metrics
+            Route::Home
+            | Route::SignIn(_)
+            | Route::Asset(_)
+            | Route::Health
+            | Route::Ready
+            | Route::Metrics
             | Route::Unknown => RoutingKey::of_id_in(bearer?),
         }
     }
@@ -97,7 +112,10 @@ impl Forwarder<'_> {
     async fn browser_key(self, action: &str, head: &Parts, body: &Bytes) -> Option<RoutingKey> {
         let by_cookie = || {
             let session = Site::of(self.gateway).session_key(&head.headers)?;
-            Some(RoutingKey::of_id_in(wanted_workspace(&head.headers)).unwrap_or(RoutingKey::Token(session.hash())))
+            Some(
+                RoutingKey::of_id_in(wanted_workspace(&head.headers))
+                    .unwrap_or(RoutingKey::Token(session.hash())),
+            )
         };
         match action.split_once('/').unwrap_or((action, "")) {
             ("info" | "signin", "") | ("password", "reset") | ("sso", "info" | "start" | "finish") => {

@@ -44,7 +44,11 @@ struct Preview<'a>(&'a [u8]);
 
 impl io::Read for Preview<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.0.is_empty() { Err(io::ErrorKind::WouldBlock.into()) } else { io::Read::read(&mut self.0, buffer) }
+        if self.0.is_empty() {
+            Err(io::ErrorKind::WouldBlock.into())
+        } else {
+            io::Read::read(&mut self.0, buffer)
+        }
     }
 }
 
@@ -74,7 +78,8 @@ impl Forwarder<'_> {
                 match token.map(|token| self.token_key(&token?)) {
                     Ok(Some(key)) => {
                         let here: &LocalRoutes<'_> = &|_: Request<RequestBody>| ready(page::health()).boxed();
-                        let mut response = Box::pin(self.deliver(&key, &head, RequestBody::default(), here)).await;
+                        let mut response =
+                            Box::pin(self.deliver(&key, &head, RequestBody::default(), here)).await;
                         if response.status() == StatusCode::OK {
                             return Some((form, read.into()));
                         }
@@ -102,7 +107,12 @@ impl Forwarder<'_> {
     }
 
     /// Reads until `read` holds the first message. Returns its token, if it is a valid `hello`.
-    async fn read_token(self, client: &mut (dyn Duplex + 'static), form: WireForm, read: &mut Vec<u8>) -> Option<String> {
+    async fn read_token(
+        self,
+        client: &mut (dyn Duplex + 'static),
+        form: WireForm,
+        read: &mut Vec<u8>,
+    ) -> Option<String> {
         let limits = &self.gateway.0.socket_limits;
         let (mut parser, mut parsed) = (limits.context(), 0);
         while read.len() <= 2 * limits.frame_bytes_max {
@@ -127,8 +137,13 @@ impl Forwarder<'_> {
     async fn copy(self, tunnel: Tunnel, client: &mut (dyn Duplex + 'static), read: Vec<u8>) {
         let Ok(home) = tunnel.upgrade.await else { return };
         let shared = &self.gateway.0;
-        let client = WriteTimeout::new(client, shared.host.clone(), Duration::from_millis(shared.config.write_timeout_ms));
-        let ((from_client, mut to_client), (mut from_home, mut to_home)) = (split(client), split(TokioIo::new(home)));
+        let client = WriteTimeout::new(
+            client,
+            shared.host.clone(),
+            Duration::from_millis(shared.config.write_timeout_ms),
+        );
+        let ((from_client, mut to_client), (mut from_home, mut to_home)) =
+            (split(client), split(TokioIo::new(home)));
         let mut from_client = AsyncReadExt::chain(&read[..], from_client);
         tokio::select! {
             _ = copy(&mut from_client, &mut to_home) => {}

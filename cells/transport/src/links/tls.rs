@@ -4,9 +4,9 @@ use super::operators::{self, OperatorConnection, OperatorHandler};
 use super::{HandshakeError, PeerAuthError, PeerIdentity, PeerStream, PendingAccept, StreamLinks, Transport};
 use crate::credentials::{Credentials, NODES, cell_of, expires_us, micros, node_of, roles_of};
 use crate::storing_regions::{ClientStream, ForwardedClients};
-use cluster::transport::link::roles::Role;
 use cluster::host::Host;
 use cluster::node::Node;
+use cluster::transport::link::roles::Role;
 use parking_lot::Mutex;
 use proto::ts::Micros;
 use rustls::{
@@ -134,7 +134,10 @@ impl TlsEndpoints {
     }
 }
 
-async fn connect(connector: TlsConnector, address: &str) -> Result<PeerStream<TlsStream<TcpStream>>, HandshakeError> {
+async fn connect(
+    connector: TlsConnector,
+    address: &str,
+) -> Result<PeerStream<TlsStream<TcpStream>>, HandshakeError> {
     let tcp = TcpStream::connect(address).await?;
     tcp.set_nodelay(true)?;
     let name = ServerName::try_from(NODES).expect("the constant is a valid DNS name");

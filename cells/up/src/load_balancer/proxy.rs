@@ -130,7 +130,10 @@ pub(super) async fn serve(balancer: Arc<LoadBalancer>, stream: TcpStream) {
         let _ = balancer.host.timeout(CLOSE_TIMEOUT, linger(&mut stream)).await;
         return;
     };
-    if node.write_all(&parts.read_buf).await.is_ok() && stream.write_all(&buffered).await.is_ok() && stream.flush().await.is_ok() {
+    if node.write_all(&parts.read_buf).await.is_ok()
+        && stream.write_all(&buffered).await.is_ok()
+        && stream.flush().await.is_ok()
+    {
         tokio::select! {
             () = tunnel(&balancer, stream, node) => {}
             () = balancer.wait_until_abandoned(open.backend) => {}
