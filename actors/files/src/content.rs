@@ -88,6 +88,34 @@ pub async fn release(
     Box::pin(Contents { context, store, workspace }.release(id)).await.map_err(unfinished)
 }
 
+/// Adds the rows that protect a file's shared content, if a failover has lost them.
+pub(super) async fn restore_references(
+    context: &Context,
+    workspace: &WorkspaceId,
+    id: &FileId,
+    file: &File,
+) -> Result<(), Failure> {
+    let Ok(holder) = &FileId::parse(&file.stored_under) else { return Ok(()) };
+    let (holders, references) = (Table::Holders, Table::References);
+    // Each row is needed while the last file of its entry exists.
+    for (table, of, to, user) in [
+        (holders, id, holder, id),
+        (references, holder, id, id),
+        (references, holder, holder, holder),
+        (holders, holder, holder, id),
+    ] {
+        let (rows, key) = (table.rows(workspace, of.as_str()), key(to.as_str()));
+        if rows.get(&*context.store, &key).await?.is_none()
+            && super::access::stored_metadata(context, workspace, user).await?.is_some()
+        {
+            let record =
+                FileRecord { file: to.to_string(), sha256: file.sha256.clone(), ..Default::default() };
+            rows.put(context, &key, record, PutCondition::Either).await?;
+        }
+    }
+    Ok(())
+}
+
 fn unfinished(failure: Failure) -> BlobError {
     BlobError::Broken(format!("cannot remove a file's content ({failure}); the sweep will retry"))
 }

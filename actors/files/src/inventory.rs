@@ -1,9 +1,60 @@
-//! Names the blobs that stored rows refer to, so that a backup can save exactly those.
+//! Names the blobs that stored rows refer to, so that a backup or another region can take exactly those.
 
 use super::{BlobNames, photos};
 use actors_slack::json::PHOTO_SIDES;
+use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use proto::id::{FileId, UserId, WorkspaceId};
-use proto::v1::{File, FileScan, UserRow};
+use proto::v1::item_row::What;
+use proto::v1::{File, FileScan, ItemKind, UserRow};
+use std::collections::BTreeSet;
+
+/// What one workspace has stored.
+#[derive(Default)]
+pub struct Inventory {
+    /// The blobs of its files, profile photos and emoji.
+    pub blobs: BTreeSet<String>,
+    pub(crate) files: Vec<(FileId, File)>,
+}
+
+impl Inventory {
+    /// Reads all users, files and emoji of a workspace.
+    pub async fn read(store: &dyn Store, workspace: &WorkspaceId) -> Result<Self, StoreError> {
+        let (mut inventory, mut after, mut more) = (Self::default(), None, true);
+        while more {
+            let page = store.users(workspace, after.take(), READ_ROWS_MAX).await?;
+            more = page.more;
+            for (user, row) in page.rows {
+                inventory.blobs.extend(of_photo(workspace, &user, &row));
+                inventory.add_items(store, LogId::of_user(workspace, &user), ItemKind::File).await?;
+                after = Some(user);
+            }
+        }
+        inventory.add_items(store, LogId::of_workspace(workspace), ItemKind::Emoji).await?;
+        Ok(inventory)
+    }
+
+    async fn add_items(&mut self, store: &dyn Store, log: LogId, kind: ItemKind) -> Result<(), StoreError> {
+        let (mut after, mut more) = (None, true);
+        while more {
+            let page = store.items(&log, kind, after.take(), READ_ROWS_MAX).await?;
+            more = page.more;
+            for (id, row) in page.rows {
+                match row.what {
+                    Some(What::Emoji(emoji)) => {
+                        self.blobs.extend(super::emoji::blob(&log.workspace, &emoji.url))
+                    }
+                    Some(What::KeptFile(kept)) => {
+                        self.blobs.extend(kept.file.iter().flat_map(|file| of_file(&log.workspace, file)));
+                        self.files.extend(FileId::parse(&id).ok().zip(kept.file));
+                    }
+                    _ => {}
+                }
+                after = Some(id);
+            }
+        }
+        Ok(())
+    }
+}
 
 /// Returns the names of a file's content and thumbnails. Infected content is left out.
 pub fn of_file(workspace: &WorkspaceId, file: &File) -> Vec<String> {

@@ -16,6 +16,7 @@ pub mod heif;
 pub mod import;
 pub mod inventory;
 pub mod memory;
+mod new_home;
 pub mod photos;
 pub mod pipeline;
 mod pool;
@@ -31,11 +32,13 @@ pub mod upload;
 pub mod usage;
 
 pub use actors_context::SharedFileStore;
+pub use actors_files_contract::names::FILES_FOLDER;
 pub use actors_files_contract::{BlobNames, FileLimits, FileStore, blobs, cdn};
+pub use new_home::resume;
 pub use records::record_logs;
 
 use actors_context::Context;
-use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
+use actors_files_contract::names::UPLOADS_FOLDER;
 
 /// Starts the sweep for abandoned uploads, and resumes the unfinished scans of any node.
 pub fn start_jobs(context: &Context, store: &FileStore) {

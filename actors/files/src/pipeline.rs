@@ -20,6 +20,7 @@ use cluster::jobs::{self, JobError, Next, Work};
 use job::Job;
 use parking_lot::{Mutex, MutexGuard};
 use proto::id::{FileId, WorkspaceId};
+use proto::refusal::Refusal;
 use proto::v1::{File, FileRecord, FileScan, Upload};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -138,14 +139,27 @@ pub async fn record(
     if !has_work(store.options(), file) {
         return Ok(());
     }
-    let job = FileRecord { file: file.id.clone(), workspace: workspace.to_string(), ..FileRecord::default() };
-    let key = job_key(workspace, &file.id);
-    match Rows::jobs(&key).put(context, &key, job, PutCondition::Either).await {
+    match put_job(context, workspace, &file.id).await {
         Err(refusal) if file.scan() == FileScan::Pending => return Err(refusal.into()),
         Err(error) => {
             tracing::warn!(file = file.id, %error, "cannot record a file's job; a crash would lose it")
         }
         Ok(_) => {}
+    }
+    Ok(())
+}
+
+async fn put_job(context: &Context, workspace: &WorkspaceId, id: &str) -> Result<bool, Refusal> {
+    let job = FileRecord { file: id.to_owned(), workspace: workspace.to_string(), ..FileRecord::default() };
+    let key = job_key(workspace, id);
+    Rows::jobs(&key).put(context, &key, job, PutCondition::Either).await
+}
+
+/// Records the job of a file from another region, and starts it if this node is a gateway.
+pub(super) async fn restart(context: &Context, workspace: &WorkspaceId, id: &FileId) -> Result<(), Refusal> {
+    put_job(context, workspace, id.as_str()).await?;
+    if let Some(store) = context.files.store() {
+        submit(context, store, (workspace.clone(), id.clone()), Origin::Shard);
     }
     Ok(())
 }

@@ -91,7 +91,12 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
         if id.created_us().saturating_add(max_age_us) > now_us {
             continue;
         }
-        if swept.insert(id.clone()) {
+        // Only the home decides about completed content.
+        let standing = context.router.standing(&workspace).await?;
+        if !standing.is_served() && !standing.is_elsewhere() {
+            continue;
+        }
+        if swept.insert(id.clone()) && standing.is_served() {
             match access::stored_metadata(context, &workspace, &id).await? {
                 // Either the content was moved but the file was never created, or a deletion was interrupted.
                 None => Box::pin(content::release(context, store, &workspace, &id)).await?,

@@ -36,6 +36,10 @@ impl Job {
     /// Runs the steps that are left. Returns false if the job's record stays: this node has no scanner, or the upload
     /// may yet create the file or a message.
     pub(super) async fn run(&mut self) -> Result<bool, Failure> {
+        // A new home starts the job again.
+        if self.context.router.standing(&self.workspace).await?.is_elsewhere() {
+            return self.remove_record().await;
+        }
         let upload_us = self.store.limits.upload_ms.saturating_mul(1000 * sweep::AGE_FACTOR);
         self.is_shared |= self.id.created_us().saturating_add(upload_us) <= self.context.host.now_us();
         if let Some((file, _)) = self.read().await? {
@@ -56,6 +60,10 @@ impl Job {
         if self.read().await?.is_none() {
             content::release(&self.context, &self.store, &self.workspace, &self.id).await?;
         }
+        self.remove_record().await
+    }
+
+    async fn remove_record(&self) -> Result<bool, Failure> {
         let key = super::job_key(&self.workspace, self.id.as_str());
         let rows = if self.is_unsharded { Rows::unsharded_jobs() } else { Rows::jobs(&key) };
         rows.remove(&self.context, &key).await?;
