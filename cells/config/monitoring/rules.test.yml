@@ -343,6 +343,38 @@ tests:
               runbook_url: docs/operating/alerts.md#wagglediskfull
       - { eval_time: 3m, alertname: WaggleDiskFull, exp_alerts: [] }
 
+  - name: A standby falls behind, and catches up.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_replication_lag_seconds{instance="a:1"}', values: 1x4 45x70 0x9 }
+    alert_rule_test:
+      - { eval_time: 6m, alertname: WaggleStandbyLagging, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: WaggleStandbyLagging
+        exp_alerts:
+          - exp_labels: { severity: page, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: A standby is more than 30 s behind a.
+              runbook_url: docs/operating/alerts.md#wagglestandbylagging
+      - { eval_time: 80m, alertname: WaggleStandbyLagging, exp_alerts: [] }
+
+  - name: A copy takes more than an hour.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_regions_unfinished_workspaces{instance="a:1"}', values: 0x4 3x70 0x9 }
+    alert_rule_test:
+      - { eval_time: 60m, alertname: WaggleStandbyNotReady, exp_alerts: [] }
+      - eval_time: 70m
+        alertname: WaggleStandbyNotReady
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: a has had unfinished copies, moves or returns for an hour.
+              runbook_url: docs/operating/alerts.md#wagglestandbynotready
+      - { eval_time: 80m, alertname: WaggleStandbyNotReady, exp_alerts: [] }
+
   - name: Shedding presence and typing is tolerated.
     interval: 15s
     input_series:

@@ -240,6 +240,26 @@ groups:
           summary: "{{ $labels.node }} refused new connections during a storm."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleconnectionstorm"
 
+      - alert: WaggleStandbyLagging
+        expr: |
+          (max by (instance) (waggle_replication_lag_seconds) > 30)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "A standby is more than 30 s behind {{ $labels.node }}."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglestandbylagging"
+
+      - alert: WaggleStandbyNotReady
+        expr: |
+          (max by (instance) (waggle_regions_unfinished_workspaces) > 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.node }} has had unfinished copies, moves or returns for an hour."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglestandbynotready"
+
       - alert: WaggleNodeDown
         expr: up{job="waggle"} == 0
         for: 2m

@@ -33,6 +33,25 @@ function Verdict({ status }: { status: Status }) {
   );
 }
 
+function StoringRegions() {
+  const regions = health.value?.storing_regions;
+  if (!regions) return null;
+  return (
+    <Panel title="Other storing regions">
+      <Table
+        head={["Region", "Lag", "Standby for", "Unfinished", "Copies here"]}
+        rows={regions.map((row) => [
+          row.region,
+          row.reachable ? duration(row.lag_ms === null ? undefined : row.lag_ms * 1000) : "Unreachable",
+          plural(row.standby_for, "workspace"),
+          count(row.unfinished),
+          count(row.copies_here),
+        ])}
+      />
+    </Panel>
+  );
+}
+
 export function Overview() {
   const [highlighted, highlight] = useState<string>();
   if (!cluster.value) return <Skeleton />;
@@ -63,6 +82,7 @@ export function Overview() {
         />
       </div>
       <ClusterMap status={status} before={before} highlight={highlight} />
+      <StoringRegions />
       <div class="columns wide-first">
         <SlotMap slots={slots} highlighted={highlighted} />
         <Panel title="Busiest channels">

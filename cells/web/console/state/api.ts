@@ -77,6 +77,15 @@ export interface Status {
 
 export interface Health {
   troubles: string[];
+  /** The other storing regions, if there are any. */
+  storing_regions?: {
+    region: string;
+    reachable: boolean;
+    lag_ms: number | null;
+    standby_for: number;
+    unfinished: number;
+    copies_here: number;
+  }[];
   hot_spots: HotSpots;
 }
 
