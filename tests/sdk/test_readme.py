@@ -178,6 +178,16 @@ class Readme(unittest.TestCase):
         shell.until("region-2 is no longer drained: .*")
         shell.until("stopped")
 
+    def test_a_workspace_moves_to_another_storing_region(self) -> None:
+        folder = tempfile.mkdtemp(prefix="waggle-readme-")
+        self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
+        shell = Shell({"PATH": f"{pathlib.Path(binary()).parent}:{os.environ['PATH']}"}, folder)
+        self.addCleanup(shell.close)
+        (block,) = blocks("docs/operating/storing-regions.md")
+        shell.type(block.replace("waggle up", "waggle up --listen 127.0.0.1:0") + "wait; echo stopped\n")
+        shell.until(r"demo +\w+ +1 +region-2 .* region-1 .*")
+        shell.until("stopped")
+
     def test_two_people_talk_on_while_the_owner_of_their_channel_is_killed(self):
         folder = tempfile.mkdtemp(prefix="waggle-readme-")
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)

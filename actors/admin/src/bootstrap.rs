@@ -3,13 +3,14 @@
 use crate::channels::create_channel;
 use crate::users::{NewUser, create_user};
 use crate::workspaces::create_workspace;
-use crate::{AdminError, find};
+use crate::{AdminError, find, regions};
 use actors_context::Context;
 use actors_model::login::Login;
 use actors_model::scopes::Scopes;
 use proto::id::{Spread, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::TokenKind;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The names of the first workspace and of its administrator.
 pub(crate) const NAME: &str = "demo";
@@ -31,13 +32,21 @@ pub struct Bootstrap {
     pub sign_in_ticket: Option<String>,
 }
 
+/// Returns the id of the first workspace. Storing regions that start apart must not create two under one id.
+fn first_id(context: &Context) -> WorkspaceId {
+    let offset = regions::directory(context).map_or(0, |all| xxh3_64(all.region().as_str().as_bytes()));
+    WorkspaceId::new(WORKSPACE_ID_SEED ^ offset, Spread::Blocks(0))
+}
+
 /// Creates workspace `demo` with user `admin` and channels `general` and `random`, unless the store already has a
 /// workspace. An interrupted bootstrap is completed at the next start.
 pub async fn bootstrap(context: &Context) -> Result<Option<Bootstrap>, AdminError> {
     // What was deleted must not be created again.
     let store = actors_store::live::with_deleted(&*context.store);
     let workspace = match &store.workspace_page(None, 2).await?.rows[..] {
-        [] => create_workspace(context, NAME, WorkspaceId::new(WORKSPACE_ID_SEED, Spread::Blocks(0))).await?,
+        [] if regions::is_in_use(context, NAME).await? => return Ok(None),
+        [] => create_workspace(context, NAME, first_id(context)).await?,
+        [(id, _)] if context.router.require_home(id).await.is_err() => return Ok(None),
         [(id, row)] if row.name == NAME => id.clone(),
         _ => return Ok(None),
     };

@@ -326,6 +326,7 @@ impl Command for Rename {
             if named.iter().map(|(id, _)| id).chain(&with_id).any(|id| *id != workspace) {
                 return Err(Refusal::Named("name_taken").into());
             }
+            crate::regions::check_name(context, text).await?;
         }
         settings::put(context, &workspace, WORKSPACE_NAME_ITEM_ID, json!({ "name": name, "domain": domain }))
             .await?;

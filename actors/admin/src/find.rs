@@ -1,6 +1,6 @@
 //! Resolves the ids and unique names that operators pass as arguments.
 
-use crate::AdminError;
+use crate::{AdminError, regions};
 use actors_access::auth::{self, Identity};
 use actors_access::visibility;
 use actors_api::provision::find_channel;
@@ -10,8 +10,12 @@ use actors_edge::edge_cache;
 use actors_store::LogId;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 
-/// Finds a workspace by id, name or domain.
+/// Finds a workspace by id, name or domain. One that is homed in another region is an error, which names that region.
 pub async fn workspace(context: &Context, name: &str) -> Result<WorkspaceId, AdminError> {
+    if let Some(directory) = regions::directory(context) {
+        let (id, home) = directory.locate(name).await?;
+        return if home == *directory.region() { Ok(id) } else { Err(regions::homed_elsewhere(&id, &home)) };
+    }
     if let Some(id) = workspaces::with_id(context, name).await? {
         return Ok(id);
     }

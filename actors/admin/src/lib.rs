@@ -21,6 +21,7 @@ mod moderation;
 mod page;
 mod permissions;
 mod posting;
+pub mod regions;
 mod reports;
 mod retention;
 pub mod revocations;

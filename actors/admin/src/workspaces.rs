@@ -1,9 +1,9 @@
 //! The commands that create, list and describe workspaces.
 
-use crate::command::{Command, Definition, Effect, Right, define};
+use crate::command::{Arguments, Command, Definition, Effect, Right, define};
 use crate::page::{self, PAGE_ROWS, Page};
 use crate::{AdminError, arguments, find};
-use crate::{retention, write_behind};
+use crate::{regions, retention, write_behind};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::workspaces;
@@ -12,12 +12,12 @@ use actors_model::command::{Command as LogCommand, Operation};
 use actors_store::READ_ROWS_MAX;
 use cluster::ownership::slots::BLOCKS;
 use proto::id::{Spread, WorkspaceId};
-use proto::refusal::Refusal;
 use proto::v1::WorkspaceRow;
 use serde::Serialize;
+use serde_json::Value;
 
 pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<List>(), define::<Show>(), define::<Count>()];
+    &[define::<Create>(), define::<CreateIn>(), define::<List>(), define::<Show>(), define::<Count>()];
 
 arguments! {
     /// Create a workspace and print its id.
@@ -31,6 +31,17 @@ arguments! {
         /// Place the whole workspace on this block (0 to 255), to isolate it from other workspaces.
         #[arg(long, value_name = "N", conflicts_with = "spread")]
         block: Option<u64>,
+        /// The storing region that becomes its home. The default is the node's.
+        #[arg(long)]
+        region: Option<String>,
+    }
+
+    /// Create a workspace in a region. It has its own verb, because an older node would ignore the region.
+    struct CreateIn {
+        name: String,
+        region: String,
+        spread: Option<u64>,
+        block: Option<u64>,
     }
 }
 
@@ -43,12 +54,30 @@ impl Command for Create {
     type Output = Created;
 
     async fn run(self, context: &Context) -> Result<Created, AdminError> {
-        if context.store.workspaces_named(&self.name).await?.iter().any(|(_, row)| row.name == self.name) {
-            return Err(Refusal::Named("name_taken").into());
-        }
         let id = WorkspaceId::new(context.host.entropy().next_u64(), self.spread()?);
-        let id = create_workspace(context, &self.name, id).await?;
+        match (&self.region, regions::directory(context)) {
+            (None, _) => Box::pin(regions::create_here(context, &self.name, &id)).await?,
+            (Some(region), Some(directory)) => directory.create_in(region, &self.name, &id).await?,
+            (Some(_), None) => return Err(regions::no_peers()),
+        }
         Ok(Created { id: id.to_string(), name: self.name })
+    }
+
+    fn request(&self) -> (&'static str, Value) {
+        (if self.region.is_some() { CreateIn::VERB } else { Self::VERB }, self.to_json())
+    }
+}
+
+impl Command for CreateIn {
+    const VERB: &'static str = "workspace.create_in";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Created;
+
+    async fn run(self, context: &Context) -> Result<Created, AdminError> {
+        let Self { name, region, spread, block } = self;
+        Create { name, spread, block, region: Some(region) }.run(context).await
     }
 }
 
@@ -217,9 +246,12 @@ pub(crate) async fn create_workspace(
     name: &str,
     id: WorkspaceId,
 ) -> Result<WorkspaceId, AdminError> {
+    regions::apply_default(context, &id).await?;
     let verb = Operation::CreateWorkspace { name: name.to_owned(), domain: domain(name) };
     let create = context.execute(Context::workspace(&id), LogCommand::system("", verb));
     actors_retention::create_workspace(context, &id, Box::pin(create)).await?;
+    // An operator may have changed the default meanwhile, without finding this workspace.
+    regions::apply_default(context, &id).await?;
     Ok(id)
 }
 

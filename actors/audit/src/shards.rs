@@ -14,19 +14,21 @@ use proto::v1::MessageRow;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
 
-/// The verb whose argument `name` is a workspace's.
-const CREATE_VERB: &str = "workspace.create";
+/// Returns whether an entry's argument `name` is a workspace's.
+fn creates_workspace(entry: &Value) -> bool {
+    entry["verb"] == "workspace.create" || entry["verb"] == "workspace.create_in"
+}
 
 /// Returns the shard for a new entry, or `None` if it belongs in the main log.
 pub fn shard_of(entry: &Value) -> Option<LogId> {
-    let name = &entry["args"][if entry["verb"] == CREATE_VERB { "name" } else { "workspace" }];
+    let name = &entry["args"][if creates_workspace(entry) { "name" } else { "workspace" }];
     about(&entry["workspace"]).or_else(|| name.as_str().map(audit_log::about_name))
 }
 
 /// Returns the shard of the workspace that a finished entry has created. It needs a copy of the entry, which is not
 /// listed, so that a deletion learns the workspace's first name.
 pub fn created_shard(entry: &Value) -> Option<LogId> {
-    about(&entry["id"]).filter(|_| entry["verb"] == CREATE_VERB)
+    about(&entry["id"]).filter(|_| creates_workspace(entry))
 }
 
 fn about(id: &Value) -> Option<LogId> {

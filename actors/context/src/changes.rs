@@ -17,6 +17,6 @@ pub fn track<T>(request: impl Future<Output = T>) -> impl Future<Output = (T, bo
 }
 
 /// Notes that a command has taken effect.
-pub(crate) fn record() {
+pub fn record() {
     let _ = HAS_CHANGED.try_with(|has_changed| has_changed.set(true)); // background work is not tracked
 }

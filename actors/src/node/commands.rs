@@ -8,7 +8,7 @@ use actors_admin::{AdminError, arguments};
 use actors_channel::router::Router;
 use actors_store::identity::StoreIdentity;
 use cluster::ownership::layout::{DrainOrigin, Order};
-use futures::future::join;
+use futures::future::{OptionFuture, join3};
 use serde_json::{Value, json};
 
 const COMMANDS: &[Definition<Node>] = &[
@@ -34,7 +34,13 @@ fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
 pub fn descriptions() -> impl Iterator<Item = Description> {
     let own = own_commands().map(|command| command.description);
     let link = Description::of::<console::Link>();
-    [link].into_iter().chain(actors_admin::commands().map(|command| command.description)).chain(own)
+    let on_context = actors_admin::commands().chain(actors_regions::commands());
+    [link].into_iter().chain(on_context.map(|command| command.description)).chain(own)
+}
+
+/// Returns whether a command concerns storing regions. It must work while its workspace's logs cannot be written.
+pub fn is_regional(verb: &str) -> bool {
+    actors_regions::commands().any(|command| command.description.verb == verb)
 }
 
 /// Returns the description of the command with this verb.
@@ -45,6 +51,9 @@ pub fn describe(verb: &str) -> Option<Description> {
 impl Node {
     /// Runs an operator command. The caller checks the right and writes the audit log.
     pub async fn operate(&self, verb: &str, args: &Value) -> Result<Value, AdminError> {
+        if let Some(command) = actors_regions::commands().find(|command| command.description.verb == verb) {
+            return (command.run)(&self.context, args).await;
+        }
         match own_commands().find(|command| command.description.verb == verb) {
             Some(command) => (command.run)(self, args).await,
             None => actors_admin::run(&self.context, verb, args).await,
@@ -116,11 +125,17 @@ impl Command for Health {
 
     async fn run(self, node: &Node) -> Result<Value, AdminError> {
         let gray = super::gray::gray_cells(&node.context, node.cluster.as_ref());
-        let (mut troubles, gray) = join(node.health_issues(), gray).await;
+        let regions = OptionFuture::from(actors_regions::health(&node.context));
+        let (mut troubles, gray, regions) = join3(node.health_issues(), gray, regions).await;
+        let (peers, peer_issues) = regions.unzip();
         node.add_obstacles(&mut troubles);
         troubles.extend(gray.iter().map(ToString::to_string));
+        troubles.extend(peer_issues.into_iter().flatten());
         let mut answer = node.answer("troubles", json!(troubles));
         answer["gray_cells"] = json!(gray);
+        if let Some(peers) = peers {
+            answer["storing_regions"] = peers;
+        }
         Ok(answer)
     }
 }
@@ -371,7 +386,7 @@ mod tests {
         assert_eq!(
             verbs(is_hidden),
             "channel.delete cluster.drain cluster.move cluster.rebalance cluster.release cluster.spread \
-             cluster.undrain user.erase workspace.delete"
+             cluster.undrain region.failover user.erase workspace.delete workspace.move"
         );
     }
 

@@ -1,7 +1,7 @@
 //! The one entry for local and remote operator requests. It records each change in the audit log before it runs.
 
 use super::{OperatorErrorKind, OperatorService, Reply, Request, failure, run};
-use actors::node::commands::{Health, Status, describe};
+use actors::node::commands::{Health, Status, describe, is_regional};
 use actors_admin::audit::console::{ConsoleAccess, Link};
 use actors_admin::audit::policy::Recording;
 use actors_admin::audit::workspace::{self, WorkspaceEntry};
@@ -100,9 +100,11 @@ impl Dispatcher {
         request: &Request,
     ) -> Result<(OpenEntry, Option<WorkspaceEntry>), StoreError> {
         let (context, typed) = (self.context(), self.action(caller, request));
-        let Some((command, id)) =
-            describe(&request.verb).zip(workspace::named_by(context, &request.args).await?)
-        else {
+        let named = match is_regional(&request.verb) {
+            true => None,
+            false => workspace::named_by(context, &request.args).await?,
+        };
+        let Some((command, id)) = describe(&request.verb).zip(named) else {
             return Ok((self.audit.begin(typed).await?, None));
         };
         let nameless =

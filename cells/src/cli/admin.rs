@@ -7,6 +7,7 @@ mod backup;
 mod cluster;
 mod defined;
 mod list;
+mod regions;
 mod search;
 mod store;
 mod store_copy;
@@ -76,14 +77,22 @@ impl Admin {
         };
         let search_order =
             request.verb.strip_prefix("search.").filter(|verb| *verb != "status").map(str::to_owned);
-        let result = match list::request_all_pages(node, request) {
+        let result = match list::request_all_pages(node.clone(), request.clone()) {
             Ok(result) => result,
             Err(code) => return code,
         };
         for warning in result["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
             eprintln!("waggle: warning: {}", super::terminal::escape_lines(warning));
         }
-        println!("{}", super::terminal::escape_lines(&format_result(&result, json)));
+        let result = match regions::wait(node, &request, result) {
+            Ok(result) => result,
+            Err(code) => return code,
+        };
+        let text = regions::format(&request.verb, &result).filter(|_| !json);
+        println!("{}", super::terminal::escape_lines(&text.unwrap_or_else(|| format_result(&result, json))));
+        if regions::is_incomplete(&request.verb, &result) {
+            return ExitCode::FAILURE;
+        }
         search_order.map_or(ExitCode::SUCCESS, |order| search::exit_code(&order, &result))
     }
 }

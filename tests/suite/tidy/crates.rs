@@ -12,7 +12,7 @@ const FORBIDDEN_DEPENDENCIES: [(&str, &[&str]); 3] = [
     ("actors", &["redb", "scylla", "hyper", "tungstenite", "tokio-tungstenite", "clap", "getrandom"]),
 ];
 /// The exception: an operator command's arguments are also its command line, which clap only describes there.
-const COMMAND_CRATES: [&str; 2] = ["actors-admin", "actors"];
+const COMMAND_CRATES: [&str; 3] = ["actors-admin", "actors-regions", "actors"];
 /// Pairs of crates that must not depend on each other, in either direction.
 const INDEPENDENT: [[&str; 2]; 1] = [["actors-session", "actors-api"]];
 /// The only permitted package source.

@@ -26,6 +26,7 @@ const GROUPS: &[(&str, &str)] = &[
     ("file", "Delete files and revoke their public links"),
     ("report", "Handle reported messages"),
     ("search", "Watch and control search indexing on all nodes"),
+    ("region", "Manage standbys and failover between storing regions"),
     ("operator", "Revoke the certificates of remote operators"),
     ("console", "Sign operators in to the console in the browser"),
 ];

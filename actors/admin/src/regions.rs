@@ -1,0 +1,74 @@
+//! What the commands of this crate need from other storing regions. A node without peer regions has no [`Directory`].
+
+use crate::AdminError;
+use crate::workspaces::create_workspace;
+use actors_context::Context;
+use actors_store::StoreError;
+use cluster::node::RegionId;
+use futures::future::BoxFuture;
+use proto::id::WorkspaceId;
+use proto::refusal::Refusal;
+use std::sync::Arc;
+
+/// The workspaces of all regions. The router's extensions hold it as an `Arc<dyn Directory>`.
+pub trait Directory: Send + Sync {
+    /// Returns this node's region.
+    fn region(&self) -> &RegionId;
+    /// Finds a workspace by id, name or domain, and returns it with its home.
+    fn locate<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(WorkspaceId, RegionId), AdminError>>;
+    /// Does the same among the workspaces of the other regions that are reachable.
+    fn find_in_peers<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Option<(WorkspaceId, RegionId)>>;
+    /// Runs [`create_here`] in a region.
+    fn create_in<'a>(
+        &'a self,
+        region: &'a str,
+        name: &'a str,
+        id: &'a WorkspaceId,
+    ) -> BoxFuture<'a, Result<(), AdminError>>;
+    /// Returns whether this region knows of a workspace that has moved or has had a standby.
+    fn has_records(&self) -> BoxFuture<'_, Result<bool, StoreError>>;
+    /// Gives a new workspace this region's default standby.
+    fn apply_default<'a>(&'a self, id: &'a WorkspaceId) -> BoxFuture<'a, Result<(), StoreError>>;
+}
+
+pub(crate) fn directory(context: &Context) -> Option<Arc<dyn Directory>> {
+    context.router.extensions().get()
+}
+
+/// Returns the error for a command that needs several storing regions.
+pub fn no_peers() -> AdminError {
+    AdminError::Usage("this node knows no other storing region; see the setting replication.peers".to_owned())
+}
+
+/// Returns the error for a command that was given in the wrong region.
+pub fn homed_elsewhere(id: &WorkspaceId, home: &RegionId) -> AdminError {
+    AdminError::Usage(format!(
+        "the workspace {id} is homed in the region {home}; nothing was changed, so give the command there"
+    ))
+}
+
+/// Refuses a name that leads to a workspace of another region.
+pub(crate) async fn check_name(context: &Context, name: &str) -> Result<(), Refusal> {
+    let Some(directory) = directory(context) else { return Ok(()) };
+    directory.find_in_peers(name).await.map_or(Ok(()), |_| Err(Refusal::Named("name_taken")))
+}
+
+/// Returns whether an empty store belongs to an installation that is in use, as after its last workspace has moved.
+pub(crate) async fn is_in_use(context: &Context, first_name: &str) -> Result<bool, StoreError> {
+    let Some(directory) = directory(context) else { return Ok(false) };
+    Ok(directory.has_records().await? || directory.find_in_peers(first_name).await.is_some())
+}
+
+pub(crate) async fn apply_default(context: &Context, id: &WorkspaceId) -> Result<(), StoreError> {
+    let Some(directory) = directory(context) else { return Ok(()) };
+    directory.apply_default(id).await
+}
+
+/// Creates a workspace in this region, unless its name is taken in any reachable one.
+pub async fn create_here(context: &Context, name: &str, id: &WorkspaceId) -> Result<(), AdminError> {
+    if context.store.workspaces_named(name).await?.iter().any(|(_, row)| row.name == name) {
+        return Err(Refusal::Named("name_taken").into());
+    }
+    check_name(context, name).await?;
+    create_workspace(context, name, id.clone()).await.map(drop)
+}

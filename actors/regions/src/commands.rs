@@ -1,0 +1,226 @@
+//! The operator commands on storing regions. This file has those that set a standby and move a workspace.
+
+mod failover;
+pub(crate) mod status;
+
+use crate::peer::Request;
+use crate::plan::{Home, Protection};
+use crate::region::{PAGE_WORKSPACES, Records, Region};
+use actors_admin::command::{Command, Definition, Effect, Right, define};
+use actors_admin::regions::homed_elsewhere;
+use actors_admin::{AdminError, arguments};
+use actors_context::Context;
+use actors_replication::Mode;
+use cluster::node::RegionId;
+use proto::id::WorkspaceId;
+use serde_json::{Value, json};
+
+const COMMANDS: &[Definition<Context>] = &[define::<Standby>(), define::<RegionStandby>(), define::<Move>()];
+
+/// Returns the commands that this crate defines.
+pub fn commands() -> impl Iterator<Item = &'static Definition<Context>> {
+    status::COMMANDS.iter().chain(COMMANDS).chain(failover::COMMANDS)
+}
+
+arguments! {
+    /// Keep a copy of a workspace in another region, which can take over. The copy is made in the background.
+    struct Standby {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// The region for the copy. It replaces any other standby.
+        #[arg(long, required_unless_present = "remove")]
+        region: Option<String>,
+        /// With `sync`, every write waits for the standby. The default is `async`.
+        #[arg(long, value_parser = ["async", "sync"])]
+        mode: Option<String>,
+        /// Remove the standby and its copy.
+        #[arg(long, conflicts_with_all = ["region", "mode"])]
+        remove: bool,
+    }
+
+    /// Set the standby of all workspaces that are homed in this region, and of those created here later.
+    struct RegionStandby {
+        /// The region for the copies. It replaces any other standby.
+        #[arg(long, required_unless_present = "remove")]
+        region: Option<String>,
+        /// With `sync`, every write waits for the standby. The default is `async`.
+        #[arg(long, value_parser = ["async", "sync"])]
+        mode: Option<String>,
+        /// Remove all standbys and their copies.
+        #[arg(long, conflicts_with_all = ["region", "mode"])]
+        remove: bool,
+    }
+
+    /// Move a workspace to another region, without loss. The move continues if this command is interrupted.
+    struct Move {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+        /// The new home. Naming the present home cancels a move.
+        #[arg(long, value_name = "REGION")]
+        to: String,
+        /// Show the steps and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+        /// Return once the order is stored.
+        #[arg(long)]
+        no_wait: bool,
+    }
+}
+
+fn usage<T>(why: impl Into<String>) -> Result<T, AdminError> {
+    Err(AdminError::Usage(why.into()))
+}
+
+impl Region {
+    fn protection(
+        &self,
+        standby: Option<&str>,
+        mode: Option<&str>,
+        remove: bool,
+    ) -> Result<Protection, AdminError> {
+        let (standby, mode) = match (standby, mode, remove) {
+            (None, None, true) => return Ok(Protection::NONE),
+            (Some(standby), None | Some("async"), false) => (standby, Mode::Async),
+            (Some(standby), Some("sync"), false) => (standby, Mode::Sync),
+            (Some(_), Some(_), false) => return usage("mode must be async or sync"),
+            _ => return usage("give either region, with an optional mode, or remove"),
+        };
+        Ok(Protection { standby: Some(self.peer(standby)?), mode })
+    }
+
+    /// Refuses to copy a workspace over another one with its id, such as the `demo` of a separate installation.
+    async fn check_ids(&self, peer: Option<&RegionId>, records: &Records) -> Result<(), AdminError> {
+        let new: Vec<_> =
+            records.iter().filter(|(_, record)| record.is_none()).map(|(id, _)| id.to_string()).collect();
+        if peer.is_none() || new.is_empty() {
+            return Ok(());
+        }
+        for other in self.replication.peers() {
+            if Some(other) != peer && !self.reaches(other).await {
+                continue;
+            }
+            if let Some(id) = self.ask::<Option<String>>(other, Request::FindOwn(new.clone())).await? {
+                return usage(format!(
+                    "the workspace {id} was not changed, because the region {other} has another one with that id. \
+                     A new region must start with an empty store"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds a workspace that is homed here, and checks that it can be copied to a region.
+    async fn prepare(
+        &self,
+        name: &str,
+        peer: Option<&RegionId>,
+    ) -> Result<(WorkspaceId, Records), AdminError> {
+        let id = actors_admin::workspace(&self.context, name).await?;
+        let records = self.records_of(vec![id.clone()]).await?;
+        if let Some(peer) = peer {
+            self.require_reachable(peer).await?;
+        }
+        self.check_ids(peer, &records).await?;
+        Ok((id, records))
+    }
+}
+
+impl Command for Standby {
+    const VERB: &'static str = "workspace.standby";
+    const WORDS: &'static str = "workspace standby";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let region = Region::required(context)?;
+        let wanted = region.protection(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
+        let (id, records) = region.prepare(&self.workspace, wanted.standby.as_ref()).await?;
+        let changed =
+            region.update(region.id(), records, &|home: &mut Home| home.want(wanted.clone())).await?;
+        let home = region.home(&id).await?;
+        if changed.is_empty() && home.record.home != *region.id() {
+            return Err(homed_elsewhere(&id, &home.record.home));
+        }
+        Ok(region.row(&id, home).await?)
+    }
+}
+
+impl Command for RegionStandby {
+    const VERB: &'static str = "region.standby";
+    const WORDS: &'static str = "region standby";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Change;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let region = Region::required(context)?;
+        let wanted = region.protection(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
+        if let Some(peer) = &wanted.standby {
+            region.require_reachable(peer).await?;
+        }
+        region.set_default_protection(&wanted).await?;
+        actors_context::changes::record();
+        let (mut after, mut more, mut changed) = (None, true, 0);
+        while more {
+            let page = region.replication.store().workspace_page(after, PAGE_WORKSPACES).await?;
+            let ids: Vec<_> = page.rows.iter().map(|(id, _)| id.clone()).collect();
+            (after, more) = (ids.last().cloned(), page.more);
+            let mut records = region.records_of(ids).await?;
+            // A deleted workspace needs no first standby, but must not keep an old one.
+            records.retain(|(id, record)| {
+                record.is_some() || page.rows.iter().any(|(of, row)| of == id && !row.deleted)
+            });
+            region.check_ids(wanted.standby.as_ref(), &records).await?;
+            changed += region
+                .update(region.id(), records, &|home: &mut Home| home.want(wanted.clone()))
+                .await?
+                .len();
+        }
+        let mode = wanted.standby.is_some().then_some(wanted.mode);
+        Ok(json!({ "standby": wanted.standby, "mode": mode, "changed": changed }))
+    }
+}
+
+impl Command for Move {
+    const VERB: &'static str = "workspace.move";
+    const WORDS: &'static str = "workspace move";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::ChangeOrDryRun;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let region = Region::required(context)?;
+        let target = (self.to != region.id().as_str()).then(|| region.peer(&self.to)).transpose()?;
+        let (id, mut home) = region.find_home(&self.workspace).await?;
+        // An order may be repeated after the move has ended.
+        if Some(&home.record.home) == target.as_ref() {
+            return Ok(region.row(&id, home).await?);
+        }
+        let (id, records) = region.prepare(id.as_str(), target.as_ref()).await?;
+        let order =
+            |home: &mut Home| (home.plan.wanted, home.plan.moving_to) = (Some(home.wanted()), target.clone());
+        if !self.dry_run {
+            region.update(region.id(), records, &order).await?;
+            home = region.home(&id).await?;
+        }
+        let mut row = region.row(&id, home.clone()).await?;
+        if let Some((standby, to)) =
+            home.record.standby.as_ref().zip(target.as_ref()).filter(|(one, to)| one != to)
+        {
+            let warning =
+                format!("{standby} cannot take over during a move to {to}, and gets a new copy afterwards");
+            row["warnings"] = json!([warning]);
+        }
+        if self.dry_run {
+            order(&mut home);
+            row["steps"] = home.describe_all().into();
+        }
+        Ok(row)
+    }
+}

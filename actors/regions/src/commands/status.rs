@@ -1,0 +1,192 @@
+//! The commands that show homes, standbys and their lag, and the regions' part of `cluster health`.
+
+use crate::peer::LOOKUP_TIMEOUT;
+use crate::plan::Home;
+use crate::region::{PAGE_WORKSPACES, Region};
+use crate::steps::Progress;
+use actors_admin::command::{Command, Definition, Effect, Right, define};
+use actors_admin::regions::Directory;
+use actors_admin::{AdminError, arguments};
+use actors_context::Context;
+use actors_replication::{HomeRecord, Mode};
+use actors_store::StoreError;
+use cluster::node::RegionId;
+use futures::future::{BoxFuture, join, join_all, try_join_all};
+use proto::id::WorkspaceId;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+pub(super) const COMMANDS: &[Definition<Context>] = &[define::<Status>(), define::<List>(), define::<Show>()];
+
+/// `cluster health` reports a longer lag. The alert has the same threshold.
+const LAG_MS_MAX: u64 = 30_000;
+
+arguments! {
+    /// Show the other storing regions, the workspaces that this one shares with each, and the lag.
+    struct Status {}
+
+    /// List the workspaces that this region stores, with their home and standby.
+    struct List {
+        /// The `next` of the previous page.
+        #[arg(skip)]
+        after: Option<String>,
+    }
+
+    /// Show a workspace's home and standby, and the progress of a copy or move.
+    struct Show {
+        /// Workspace name or id.
+        #[arg(long)]
+        workspace: String,
+    }
+}
+
+/// Another region, as this one sees it.
+#[derive(Default, Serialize)]
+struct Peer {
+    region: String,
+    reachable: bool,
+    lag_ms: Option<u64>,
+    /// The workspaces homed here whose standby it is, and those of them in `sync`.
+    standby_for: usize,
+    sync: usize,
+    /// The workspaces homed here that have steps left with it.
+    unfinished: usize,
+    /// Its workspaces whose standby is this region.
+    copies_here: usize,
+}
+
+impl Peer {
+    fn count(&mut self, own: &RegionId, home: &Home) {
+        let record = &home.record;
+        if record.home == *own && home.peer().is_some_and(|peer| peer.as_str() == self.region) {
+            self.standby_for += usize::from(record.standby.is_some());
+            self.sync += usize::from(record.mode == Mode::Sync);
+            self.unfinished += usize::from(home.next_step().is_some());
+        }
+        self.copies_here +=
+            usize::from(record.home.as_str() == self.region && record.standby.as_ref() == Some(own));
+    }
+
+    fn issue(&self) -> Option<String> {
+        let Self { region, standby_for, sync, copies_here, .. } = self;
+        if !self.reachable {
+            return Some(format!(
+                "the storing region {region} is unreachable: it is the standby of {standby_for} workspaces ({sync} in \
+                 sync), and the home of {copies_here} with a copy here"
+            ));
+        }
+        let lag_ms = self.lag_ms.filter(|ms| *ms > LAG_MS_MAX)?;
+        Some(format!("the standby {region} lags by {} s, which a failover would lose", lag_ms / 1000))
+    }
+}
+
+impl Region {
+    async fn probe(&self, peer: &RegionId) -> Peer {
+        let lag = self.context.host.timeout(LOOKUP_TIMEOUT, Box::pin(self.replication.lag(peer)));
+        let (reachable, lag) = join(self.reaches(peer), lag).await;
+        let lag_ms = lag.ok().and_then(Result::ok).flatten().map(|lag| lag.as_millis() as u64);
+        Peer { region: peer.to_string(), reachable, lag_ms, ..Peer::default() }
+    }
+
+    async fn peers(&self) -> Result<Vec<Peer>, StoreError> {
+        let probes: Vec<_> = self.replication.peers().iter().map(|peer| self.probe(peer)).collect();
+        let mut peers = join_all(probes).await;
+        self.scan(&mut |_, home| peers.iter_mut().for_each(|peer| peer.count(self.id(), &home))).await?;
+        peers.iter_mut().filter(|peer| peer.standby_for == 0).for_each(|peer| peer.lag_ms = None);
+        Ok(peers)
+    }
+
+    /// Finds a workspace of any region, with its record as far as this region knows it.
+    pub(super) async fn find_home(&self, name: &str) -> Result<(WorkspaceId, Home), AdminError> {
+        let (id, home) = self.locate(name).await?;
+        let record = self.record(&id).await?.unwrap_or_else(|| HomeRecord::new(home));
+        Ok((id, Home::of(record)))
+    }
+
+    pub(super) async fn row(&self, id: &WorkspaceId, home: Home) -> Result<Value, StoreError> {
+        let (record, step) = (&home.record, home.describe());
+        let name = self.context.store.workspace(id).await?.map(|row| row.name);
+        let logs_done = match step {
+            Some(_) => Some(Progress::read(self, id, record).await?.logs),
+            None => None,
+        };
+        Ok(json!({
+            "workspace": id.as_str(), "name": name, "home": record.home, "standby": record.standby,
+            "mode": record.standby.is_some().then_some(record.mode), "generation": record.generation,
+            "state": home.state(), "moving_to": home.plan.moving_to, "step": step, "logs_done": logs_done,
+        }))
+    }
+}
+
+/// Returns the other storing regions and their issues, or `None` on a node without peer regions.
+pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String>)>> {
+    let region = Region::of(context)?;
+    Some(Box::pin(async move {
+        match region.peers().await {
+            Ok(peers) => (json!(peers), peers.iter().filter_map(Peer::issue).collect()),
+            Err(error) => (json!([]), vec![format!("the home records cannot be read: {error}")]),
+        }
+    }))
+}
+
+impl Command for Status {
+    const VERB: &'static str = "region.status";
+    const WORDS: &'static str = "region status";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let region = Region::required(context)?;
+        let (peers, default) = (region.peers().await?, region.default_protection().await?);
+        let sum = |count: fn(&Peer) -> usize| peers.iter().map(count).sum::<usize>();
+        Ok(json!({
+            "region": region.id(), "homed": sum(|peer| peer.standby_for), "unfinished": sum(|peer| peer.unfinished),
+            "standby_copies": sum(|peer| peer.copies_here), "default_standby": default.standby,
+            "default_mode": default.standby.is_some().then_some(default.mode), "peers": peers,
+        }))
+    }
+}
+
+impl Command for List {
+    const VERB: &'static str = "region.workspaces";
+    const WORDS: &'static str = "region workspaces";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::Read;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let region = Region::required(context)?;
+        let Ok(after) = self.after.as_deref().map(WorkspaceId::parse).transpose() else {
+            return super::usage("after must be the `next` of the previous page");
+        };
+        let page = context.store.workspace_page(after, PAGE_WORKSPACES).await?;
+        let ids = page.rows.into_iter().map(|(id, _)| id).collect();
+        let records = region.records_of(ids).await?;
+        let rows: Vec<_> =
+            records.iter().map(|(id, record)| region.row(id, region.decode(record.clone()))).collect();
+        let rows = try_join_all(rows).await?;
+        let mut result = json!({ "workspaces": rows });
+        if let Some((last, _)) = records.last().filter(|_| page.more) {
+            result["next"] = last.as_str().into();
+        }
+        Ok(result)
+    }
+}
+
+impl Command for Show {
+    const VERB: &'static str = "workspace.home";
+    const WORDS: &'static str = "workspace home";
+    const RIGHT: Right = Right::Operate;
+    const EFFECT: Effect = Effect::FrequentRead;
+    type Target = Context;
+    type Output = Value;
+
+    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+        let region = Region::required(context)?;
+        let (id, home) = region.find_home(&self.workspace).await?;
+        Ok(region.row(&id, home).await?)
+    }
+}

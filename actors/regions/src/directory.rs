@@ -1,0 +1,97 @@
+//! Finds and creates workspaces in any region. Only a home and its standby store a name, so the others ask for it.
+
+use crate::peer::Request;
+use crate::plan::Home;
+use crate::region::Region;
+use actors_admin::AdminError;
+use actors_admin::regions::{Directory, create_here};
+use actors_store::StoreError;
+use cluster::node::RegionId;
+use futures::future::{BoxFuture, join_all};
+use proto::id::WorkspaceId;
+use proto::refusal::Refusal;
+use std::sync::Arc;
+
+pub(crate) fn install(region: &Region) {
+    region.context.router.extensions().insert::<Arc<dyn Directory>>(Arc::new(region.clone()));
+}
+
+impl Region {
+    /// Finds a workspace and its home in this region's store. Of several, it prefers one that is homed here.
+    pub(crate) async fn find_here(&self, name: &str) -> Result<Option<(WorkspaceId, RegionId)>, StoreError> {
+        let store = &self.context.store;
+        if let Ok(id) = WorkspaceId::parse(name) {
+            let home = self.home(&id).await?.record.home;
+            if home != *self.id() || store.workspace(&id).await?.is_some() {
+                return Ok(Some((id, home)));
+            }
+        }
+        let mut found = Vec::new();
+        for (id, row) in store.workspaces_named(name).await? {
+            if row.name == name || row.domain == name {
+                found.push((id.clone(), self.home(&id).await?.record.home));
+            }
+        }
+        Ok(found.into_iter().min_by_key(|(_, home)| home != self.id()))
+    }
+}
+
+impl Directory for Region {
+    fn region(&self) -> &RegionId {
+        self.id()
+    }
+
+    fn locate<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Result<(WorkspaceId, RegionId), AdminError>> {
+        Box::pin(async move {
+            if let Some(found) = self.find_here(name).await? {
+                return Ok(found);
+            }
+            let found = self.find_in_peers(name).await;
+            found.ok_or_else(|| AdminError::NotFound { kind: "workspace", name: name.to_owned() })
+        })
+    }
+
+    fn find_in_peers<'a>(&'a self, name: &'a str) -> BoxFuture<'a, Option<(WorkspaceId, RegionId)>> {
+        let peers = self.replication.peers();
+        let calls: Vec<_> = peers.iter().map(|peer| self.find_in(peer, name)).collect();
+        Box::pin(async move {
+            let answers = join_all(calls).await;
+            answers.into_iter().zip(peers).find_map(|(answer, peer)| Some((answer.ok()??, peer.clone())))
+        })
+    }
+
+    fn create_in<'a>(
+        &'a self,
+        region: &'a str,
+        name: &'a str,
+        id: &'a WorkspaceId,
+    ) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            if region == self.id().as_str() {
+                return Box::pin(create_here(&self.context, name, id)).await;
+            }
+            let peer = self.peer(region)?;
+            self.require_reachable(&peer).await?;
+            let request = Request::Create { workspace: id.to_string(), name: name.to_owned() };
+            match self.ask::<Option<String>>(&peer, request).await.map_err(|_| Refusal::Unknown)? {
+                None => Ok(()),
+                Some(code) if code == "name_taken" => Err(Refusal::Named("name_taken").into()),
+                Some(code) => {
+                    Err(AdminError::Usage(format!("the region {peer} refused the workspace: {code}")))
+                }
+            }
+        })
+    }
+
+    fn has_records(&self) -> BoxFuture<'_, Result<bool, StoreError>> {
+        Box::pin(async move { Ok(!self.replication.records(None, 1).await?.rows.is_empty()) })
+    }
+
+    fn apply_default<'a>(&'a self, id: &'a WorkspaceId) -> BoxFuture<'a, Result<(), StoreError>> {
+        Box::pin(async move {
+            let default = self.default_protection().await?;
+            let records = self.records_of(vec![id.clone()]).await?;
+            self.update(self.id(), records, &|home: &mut Home| home.want(default.clone())).await.map(drop)
+        })
+    }
+}

@@ -1,0 +1,30 @@
+//! What operators do with several storing regions: standbys, moves, failover, and the return of a lost region.
+//!
+//! A command only changes home records. One background job then does what the records ask for, so an order survives
+//! any interruption. [`actors_replication`] keeps the records and ships the logs.
+
+mod commands;
+mod directory;
+pub mod files;
+mod job;
+pub mod logs;
+mod peer;
+mod plan;
+pub mod recovery;
+mod region;
+mod steps;
+
+pub use commands::commands;
+pub use commands::status::health;
+
+use actors_context::Context;
+use region::Region;
+
+/// Lets a node answer other regions and carry out orders. Does nothing on a node without peer regions.
+pub fn start(context: &Context) {
+    if let Some(region) = Region::of(context) {
+        directory::install(&region);
+        peer::register(&region);
+        job::spawn(region);
+    }
+}

@@ -1,0 +1,242 @@
+//! The unfinished orders in a home record, and the step that they need next. Pure.
+
+use actors_replication::{HomeRecord, Mode, Stage};
+use cluster::node::RegionId;
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+/// A standby and its mode. Without a standby, the mode is `async`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Protection {
+    pub(crate) standby: Option<RegionId>,
+    pub(crate) mode: Mode,
+}
+
+impl Protection {
+    pub(crate) const NONE: Self = Self { standby: None, mode: Mode::Async };
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Plan {
+    /// What the workspace has once all orders are done.
+    pub(crate) wanted: Option<Protection>,
+    pub(crate) moving_to: Option<RegionId>,
+    /// Whether the mode is `sync` only for a move. It may then fall back without the standby's knowledge.
+    pub(crate) is_sync_temporary: bool,
+    /// A former standby that still has a copy.
+    pub(crate) remove_from: Option<RegionId>,
+    pub(crate) is_new_home: bool,
+}
+
+/// One change of a home record, with the work that must precede it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Step {
+    /// Takes up the work that the former home left unfinished.
+    Settle,
+    Recover,
+    /// Makes an unwanted standby unfit for a failover. It must learn that before the home stops shipping.
+    Demote,
+    Detach,
+    RemoveCopy,
+    Copy,
+    Confirm,
+    SetMode(Mode),
+    Pause,
+    HandOver,
+    /// Ends a move's pause and its temporary mode.
+    Resume,
+}
+
+/// A home record with its plan decoded.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Home {
+    pub(crate) record: HomeRecord,
+    pub(crate) plan: Plan,
+}
+
+impl Home {
+    pub(crate) fn of(record: HomeRecord) -> Self {
+        Self { plan: Plan::deserialize(&record.plan).unwrap_or_default(), record }
+    }
+
+    /// Returns the record to store. Names the next standby if there is none, and drops an order that is fulfilled.
+    pub(crate) fn into_record(mut self) -> HomeRecord {
+        if self.record.standby.is_none() && self.plan.remove_from.is_none() {
+            (self.record.standby, self.record.mode) = (self.next_standby(), self.wanted().mode);
+        }
+        if self.plan.moving_to.is_none() && self.wanted() == self.current() {
+            (self.plan.wanted, self.plan.is_sync_temporary) = (None, false);
+        }
+        self.record.plan =
+            if self.plan == Plan::default() { Value::Null } else { serde_json::json!(self.plan) };
+        self.record
+    }
+
+    fn current(&self) -> Protection {
+        Protection { standby: self.record.standby.clone(), mode: self.record.mode }
+    }
+
+    pub(crate) fn wanted(&self) -> Protection {
+        self.plan.wanted.clone().unwrap_or_else(|| self.current())
+    }
+
+    pub(crate) fn want(&mut self, wanted: Protection) {
+        self.plan.is_sync_temporary &= wanted.mode == Mode::Async;
+        self.plan.wanted = Some(wanted);
+    }
+
+    /// Returns the target of a move that has not been handed over.
+    fn target(&self) -> Option<&RegionId> {
+        self.plan.moving_to.as_ref().filter(|to| **to != self.record.home)
+    }
+
+    fn next_standby(&self) -> Option<RegionId> {
+        self.target().cloned().or(self.wanted().standby)
+    }
+
+    /// Returns the region that the next step works with.
+    pub(crate) fn peer(&self) -> Option<&RegionId> {
+        self.record.standby.as_ref().or(self.plan.remove_from.as_ref())
+    }
+
+    /// Returns whether a standby with this record has every acknowledged event.
+    pub(crate) fn is_lossless(&self) -> bool {
+        self.record.is_ready() && self.record.mode == Mode::Sync && self.wanted().mode == Mode::Sync
+    }
+
+    pub(crate) fn next_step(&self) -> Option<Step> {
+        let Self { record, plan } = self;
+        let is_moving_to_standby = self.target().is_some() && self.target() == record.standby.as_ref();
+        let can_hand_over = is_moving_to_standby && record.is_ready() && record.mode == Mode::Sync;
+        let mode = self.wanted().mode;
+        Some(match record.stage {
+            _ if record.paused && can_hand_over => Step::HandOver,
+            _ if record.paused || plan.moving_to.as_ref() == Some(&record.home) => Step::Resume,
+            _ if plan.is_sync_temporary && !is_moving_to_standby => Step::Resume,
+            _ if plan.is_new_home => Step::Settle,
+            _ if plan.remove_from.is_some() => Step::RemoveCopy,
+            _ if record.standby.is_none() => return None,
+            Stage::Returning => Step::Recover,
+            Stage::Ready if record.standby != self.next_standby() => Step::Demote,
+            _ if record.standby != self.next_standby() => Step::Detach,
+            _ if !is_moving_to_standby && record.mode != mode => Step::SetMode(mode),
+            Stage::Copying => Step::Copy,
+            Stage::Following => Step::Confirm,
+            _ if can_hand_over => Step::Pause,
+            _ if is_moving_to_standby => Step::SetMode(Mode::Sync),
+            _ => return None,
+        })
+    }
+
+    /// Makes the change that completes a step.
+    pub(crate) fn complete(&mut self, step: Step) {
+        self.plan.wanted = Some(self.wanted());
+        match step {
+            Step::Settle => self.plan.is_new_home = false,
+            Step::Recover => self.record.stage = Stage::Copying,
+            Step::Demote | Step::Copy => self.record.stage = Stage::Following,
+            Step::Detach => {
+                self.plan.remove_from = self.record.standby.take();
+                (self.record.stage, self.record.mode) = (Stage::Copying, Mode::Async);
+            }
+            Step::RemoveCopy => self.plan.remove_from = None,
+            Step::Confirm => self.record.stage = Stage::Ready,
+            Step::SetMode(mode) => {
+                (self.record.mode, self.plan.is_sync_temporary) = (mode, mode != self.wanted().mode);
+                // The mode says nothing about earlier appends, so they are confirmed again.
+                if mode == Mode::Sync && self.record.is_ready() {
+                    self.record.stage = Stage::Following;
+                }
+            }
+            Step::Pause => self.record.paused = true,
+            Step::HandOver => self.swap_roles(false),
+            Step::Resume => {
+                (self.record.paused, self.plan.moving_to) = (false, self.target().cloned());
+                if std::mem::take(&mut self.plan.is_sync_temporary) {
+                    self.record.mode = Mode::Async;
+                }
+            }
+        }
+    }
+
+    fn swap_roles(&mut self, failed_over: bool) {
+        let (mut wanted, record) = (self.wanted(), &mut self.record);
+        if wanted.standby == record.standby {
+            wanted.standby = Some(record.home.clone());
+        }
+        std::mem::swap(&mut record.home, record.standby.as_mut().expect("a ready workspace has a standby"));
+        (record.generation, record.failed_over, record.paused) = (record.generation + 1, failed_over, false);
+        (self.plan.wanted, self.plan.is_new_home) = (Some(wanted), true);
+    }
+
+    /// Makes a ready standby the home. A move ends here.
+    pub(crate) fn fail_over(&mut self) {
+        self.swap_roles(true);
+        (self.record.stage, self.record.mode) = (Stage::Returning, self.wanted().mode);
+        self.plan = Plan { wanted: self.plan.wanted.take(), is_new_home: true, ..Plan::default() };
+    }
+
+    /// Stops waiting for a region. One that is destroyed is also no longer the standby.
+    pub(crate) fn override_loss(&mut self, lost: &RegionId, is_destroyed: bool) {
+        let is_standby = self.record.standby.as_ref() == Some(lost);
+        // Appends do not wait for a former home, so its mode can stay for its return.
+        if is_standby && self.record.stage == Stage::Returning && !is_destroyed {
+            return;
+        }
+        self.plan.moving_to.take_if(|to| *to == *lost);
+        if self.wanted().standby.as_ref() == Some(lost) {
+            self.want(Protection { standby: (!is_destroyed).then(|| lost.clone()), mode: Mode::Async });
+        }
+        if is_standby {
+            self.complete(Step::Resume);
+            self.record.mode = Mode::Async;
+        }
+        if is_standby && is_destroyed {
+            self.complete(Step::Detach);
+        }
+        self.plan.remove_from.take_if(|from| is_destroyed && *from == *lost);
+    }
+
+    /// Returns the state as operators see it.
+    pub(crate) fn state(&self) -> &'static str {
+        match self.next_step() {
+            None if self.record.standby.is_none() => "none",
+            None => "ready",
+            _ if self.record.paused => "paused",
+            _ if self.record.stage == Stage::Returning => "returning",
+            _ if self.plan.moving_to.is_some() || self.plan.is_new_home => "moving",
+            Some(Step::Demote | Step::Detach | Step::RemoveCopy) => "removing",
+            Some(_) => "copying",
+        }
+    }
+
+    /// Describes the next step.
+    pub(crate) fn describe(&self) -> Option<String> {
+        let peer = self.peer().map_or("", RegionId::as_str);
+        Some(match self.next_step()? {
+            Step::Settle => "take up unfinished work".to_owned(),
+            Step::Recover => format!("recover the events that only {peer} has"),
+            Step::Demote => format!("end the right of {peer} to take over"),
+            Step::Detach => format!("stop shipping to {peer}"),
+            Step::RemoveCopy => format!("remove the copy in {peer}"),
+            Step::Copy => format!("copy the logs to {peer}"),
+            Step::Confirm => format!("confirm all logs and files in {peer}"),
+            Step::SetMode(Mode::Sync) => "switch to sync".to_owned(),
+            Step::SetMode(_) => "switch to async".to_owned(),
+            Step::Pause => "pause writes".to_owned(),
+            Step::HandOver => format!("make {peer} the home"),
+            Step::Resume => "return to the usual mode".to_owned(),
+        })
+    }
+
+    /// Describes all remaining steps.
+    pub(crate) fn describe_all(self) -> Vec<String> {
+        let states = std::iter::successors(Some(Self::of(self.into_record())), |home| {
+            let mut next = home.clone();
+            next.complete(home.next_step()?);
+            Some(Self::of(next.into_record()))
+        });
+        states.filter_map(|home| home.describe()).collect()
+    }
+}
