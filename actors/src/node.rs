@@ -39,6 +39,7 @@ use actors_context::resume_cache::ResumeCache;
 use actors_context::tickets::Tickets;
 use actors_context::{AppsHandle, Context};
 use actors_files::SharedFileStore;
+use actors_replication::{Part, Peering, Replication};
 use actors_session::gateway::Gateway;
 use actors_session::relay::{Relay, RelayHandle};
 use actors_session::shard::{GoAway, SHARD_MAILBOX_MAX, Shard};
@@ -157,7 +158,20 @@ impl Node {
         claims: Arc<dyn Claims>,
         config: Config,
         me: Me,
+        handles: Option<ClusterHandles>,
+    ) -> Result<Self, StartError> {
+        Box::pin(Self::start_peered(host, store, claims, config, me, handles, None)).await
+    }
+
+    /// Like [`Self::start_clustered`], in a region that has other storing regions as its peers if any are given.
+    pub async fn start_peered(
+        host: Host,
+        store: Arc<dyn Store>,
+        claims: Arc<dyn Claims>,
+        config: Config,
+        me: Me,
         mut handles: Option<ClusterHandles>,
+        peering: Option<Peering>,
     ) -> Result<Self, StartError> {
         host.fault(FaultPoint::BeforeClaims);
         let (cell, layout) = clustered::initial_cell_view(handles.as_mut(), &*claims, &me, &host).await;
@@ -172,10 +186,12 @@ impl Node {
         let ownership = OwnershipCheck::new(host.clone(), claims.clone(), routes.clone());
         let (meter, store) = hot_spots::Meter::wrap(&host, store);
         handles.iter().for_each(|handles| meter.register(&handles.board));
-        let appender = Appender { host: host.clone(), store, claims, routes, tenure: ownership.clone() };
+        let mut appender = Appender { host: host.clone(), store, claims, routes, tenure: ownership.clone() };
+        let replication = peering.map(|peering| replicate(&mut appender, peering, handles.as_ref()));
         let lost = ChangedSlots::default();
         let peers = handles.as_ref().map(|handles| Peers::new(handles.board.clone(), me.boot));
         let router = Router::new(appender.clone(), config.clone(), root.clone(), lost.clone(), peers.clone());
+        replication.inspect(|replication| replication.start(&router));
         let endpoint = AdvertisedEndpoint::new(&config.gateway_url);
         let charm = handles.as_ref().map(|handles| handles.charm(&appender, &endpoint, &layout));
         charm.iter().for_each(|charm| ownership.set_cell_view(charm.view_handle()));
@@ -191,14 +207,7 @@ impl Node {
             handles.start(charm, &context, peers, relay.clone(), &appender.claims)
         });
         let (leave, others) = started.unzip();
-        host.spawn("timers", timers::run(gateway.clone()));
-        if leave.is_none() {
-            take_over(&context, Slot::all().collect(), appender.claims.is_exclusive());
-        }
-        if let Some(others) = &others {
-            clustered::spawn_gateway_monitors(&gateway, others.view.clone(), endpoint.clone());
-            gateway_drain::spawn(&gateway, others, &endpoint);
-        }
+        start_background_work(&gateway, others.as_ref(), &endpoint, appender.claims.is_exclusive());
         host.spawn_critical("lost slots", recover_lost_slots(context.clone(), lost, (relay.mailbox, peers)));
         let ((replaced_sender, replaced), claimed) = (watch::channel(false), claimed.claimed);
         let node = Self {
@@ -217,6 +226,7 @@ impl Node {
         };
         host.spawn_critical("replaced", node.clone().stop_when_replaced(replaced_sender));
         overrides::automatic::spawn(&node);
+        actors_regions::start(&node.context);
         Ok(node)
     }
 
@@ -312,6 +322,34 @@ impl Node {
     pub fn kill(&self) {
         self.root.kill();
     }
+}
+
+/// Puts replication above the appender's metered store, so that a standby's outage does not count as the store's.
+fn replicate(appender: &mut Appender, peering: Peering, handles: Option<&ClusterHandles>) -> Replication {
+    let Appender { host, store, routes, .. } = appender.clone();
+    let part = match handles {
+        None => Part::Standalone,
+        Some(handles) if handles.members.contains(&routes.me().id) => Part::Member,
+        Some(_) => Part::Gateway,
+    };
+    let replication = Replication::new(host, store, routes, peering, part);
+    appender.store = replication.replicated_store();
+    replication
+}
+
+/// Starts the timers, and either a standalone node's takeover of all slots or a cluster's gateway monitors.
+fn start_background_work(
+    gateway: &Gateway,
+    others: Option<&ClusterAccess>,
+    endpoint: &AdvertisedEndpoint,
+    is_exclusive: bool,
+) {
+    gateway.context().host.spawn("timers", timers::run(gateway.clone()));
+    let Some(others) = others else {
+        return take_over(gateway.context(), Slot::all().collect(), is_exclusive);
+    };
+    clustered::spawn_gateway_monitors(gateway, others.view.clone(), endpoint.clone());
+    gateway_drain::spawn(gateway, others, endpoint);
 }
 
 /// Creates the state that API calls and sessions share. A standalone node has no handles and no ring manager.

@@ -10,6 +10,7 @@ mod core;
 mod disk;
 mod fairness;
 mod fold;
+mod homes;
 mod inline;
 mod kill;
 mod mock_server;

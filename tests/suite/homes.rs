@@ -1,0 +1,351 @@
+//! Several storing regions in one process, on a paused clock. Each is a standalone node on the in-memory store.
+
+mod background;
+mod files;
+mod forwarding;
+mod orders;
+mod recovery;
+mod serving;
+mod shipping;
+
+use actors::node::Node;
+use actors_admin::AdminError;
+use actors_channel::config::Config;
+use actors_context::Context;
+use actors_replication::{Peering, RegionLink, Replication, Services};
+use actors_store::bulk::Row;
+use actors_store::memory::MemoryStore;
+use actors_store::{LogId, MessageRange, Store, replica};
+use bytes::Bytes;
+use cluster::host::{Blocking, Entropy, Host, Machine};
+use cluster::node::{BootId, Node as Me, NodeId, RegionId};
+use cluster::ownership::slots::Slot;
+use futures::future::{BoxFuture, ready};
+use parking_lot::Mutex;
+use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::v1::MessageKind;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+use tokio::sync::{oneshot, watch};
+use tokio::time::Instant;
+
+const ROUND_TRIP: Duration = Duration::from_millis(100);
+const WALL_CLOCK_START: Duration = Duration::from_secs(1_800_000_000);
+/// A condition is checked this many times, one round trip apart.
+const CHECKS_MAX: u32 = 1200;
+
+fn region(name: &str) -> RegionId {
+    RegionId::parse(name).unwrap()
+}
+
+struct PausedMachine {
+    started: Instant,
+    /// The machine's tasks end when the sender is dropped.
+    power: watch::Receiver<()>,
+}
+
+#[expect(clippy::disallowed_methods, reason = "this Machine is the source of time and tasks")]
+impl Machine for PausedMachine {
+    fn now_us(&self) -> u64 {
+        (WALL_CLOCK_START + self.monotonic()).as_micros() as u64
+    }
+    fn monotonic(&self) -> Duration {
+        self.started.elapsed()
+    }
+    fn sleep(&self, delay: Duration) -> BoxFuture<'static, ()> {
+        Box::pin(tokio::time::sleep(delay))
+    }
+    fn spawn(&self, _: &'static str, task: BoxFuture<'static, ()>) {
+        let mut power = self.power.clone();
+        drop(tokio::spawn(async move {
+            tokio::select! {
+                biased;
+                _ = power.changed() => {}
+                () = task => {}
+            }
+        }));
+    }
+    fn spawn_on(&self, _: usize, label: &'static str, task: BoxFuture<'static, ()>) {
+        self.spawn(label, task);
+    }
+    fn shards(&self) -> usize {
+        1
+    }
+    fn blocking(&self, work: Blocking) -> BoxFuture<'static, ()> {
+        work();
+        Box::pin(ready(()))
+    }
+}
+
+#[derive(Default)]
+struct Network {
+    listeners: BTreeMap<RegionId, (Host, Services)>,
+    cuts: BTreeSet<(RegionId, RegionId)>,
+    /// The sender, service and request of every call.
+    calls: Vec<(RegionId, String, Bytes)>,
+}
+
+#[derive(Clone)]
+struct Link {
+    from: RegionId,
+    host: Host,
+    network: Arc<Mutex<Network>>,
+}
+
+impl RegionLink for Link {
+    fn call(
+        &self,
+        to: &RegionId,
+        service: &str,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<Bytes, String>> {
+        let (Self { from, host, network }, service) = (self.clone(), service.to_owned());
+        let ends = (from.clone(), to.clone());
+        network.lock().calls.push((from.clone(), service.clone(), request.clone()));
+        Box::pin(async move {
+            let check_link =
+                || if network.lock().cuts.contains(&ends) { Err("the link is cut") } else { Ok(()) };
+            host.sleep(ROUND_TRIP / 2).await;
+            check_link()?;
+            let (peer, services) =
+                network.lock().listeners.get(&ends.1).cloned().ok_or("the region is down")?;
+            let (sender, answer) = oneshot::channel();
+            peer.spawn(
+                "call",
+                async move { _ = sender.send(services.handle(from, &service, request).await) },
+            );
+            let answer = answer.await.map_err(|_| "the region went down")?;
+            host.sleep(ROUND_TRIP / 2).await;
+            check_link()?;
+            answer
+        })
+    }
+}
+
+/// A workspace with the user `ann`, who is in the channel `talk`.
+struct Team {
+    id: WorkspaceId,
+    user: UserId,
+    token: String,
+    channel: ConversationId,
+}
+
+impl Team {
+    fn log(&self) -> LogId {
+        LogId::of_conversation(&self.id, &self.channel)
+    }
+}
+
+/// The regions `a`, `b` and possibly `c`.
+struct World {
+    started: Instant,
+    stores: BTreeMap<RegionId, MemoryStore>,
+    running: Mutex<BTreeMap<RegionId, (Node, watch::Sender<()>)>>,
+    network: Arc<Mutex<Network>>,
+    boots: AtomicU64,
+    configure: fn(&mut Config, &mut Peering),
+}
+
+impl World {
+    async fn start(regions: usize) -> Self {
+        Self::start_with(regions, |_, _| {}).await
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the paused clock starts here")]
+    async fn start_with(regions: usize, configure: fn(&mut Config, &mut Peering)) -> Self {
+        let names = &["a", "b", "c"][..regions];
+        let stores = names.iter().map(|name| (region(name), MemoryStore::new())).collect();
+        let (running, network, boots) = Default::default();
+        let world = Self { started: Instant::now(), stores, running, network, boots, configure };
+        for name in names {
+            world.restart(name).await;
+        }
+        world
+    }
+
+    /// Starts a region's node on its store, and kills the running one first.
+    async fn restart(&self, name: &str) {
+        self.kill(name);
+        let ((switch, power), boot) = (watch::channel(()), self.boots.fetch_add(1, Ordering::Relaxed) + 1);
+        let host =
+            Host::new(Arc::new(PausedMachine { started: self.started, power }), Entropy::from_u64(boot));
+        let link = Link { from: region(name), host: host.clone(), network: self.network.clone() };
+        let mut peering = Peering::new(region(name), self.stores.keys().cloned().collect(), Arc::new(link));
+        let public_url = "http://127.0.0.1:8065/".to_owned();
+        let mut config =
+            Box::new(Config { public_url, api_rate_factor: 0, ..crate::core::rig::Rig::config() });
+        (self.configure)(&mut config, &mut peering);
+        self.network.lock().listeners.insert(region(name), (host.clone(), peering.services.clone()));
+        let me = Me { id: NodeId::parse(name).unwrap(), boot: BootId(boot), ..crate::core::rig::me() };
+        let store = Arc::new(self.store(name));
+        let node =
+            Box::pin(Node::start_peered(host, store.clone(), store, *config, me, None, Some(peering))).await;
+        self.running.lock().insert(region(name), (node.unwrap(), switch));
+    }
+
+    fn kill(&self, name: &str) {
+        self.network.lock().listeners.remove(&region(name));
+        self.running.lock().remove(&region(name)).inspect(|(node, _)| node.kill());
+    }
+
+    fn cut(&self, one: &str, other: &str) {
+        self.network.lock().cuts.extend([(region(one), region(other)), (region(other), region(one))]);
+    }
+
+    fn heal(&self, one: &str, other: &str) {
+        let ends = [region(one), region(other)];
+        self.network.lock().cuts.retain(|(from, to)| !(ends.contains(from) && ends.contains(to)));
+    }
+
+    fn node(&self, name: &str) -> Node {
+        self.running.lock()[&region(name)].0.clone()
+    }
+
+    fn context(&self, name: &str) -> Context {
+        self.node(name).context
+    }
+
+    fn replication(&self, name: &str) -> Replication {
+        Replication::of(&self.context(name)).unwrap()
+    }
+
+    fn store(&self, name: &str) -> MemoryStore {
+        self.stores[&region(name)].clone()
+    }
+
+    #[expect(clippy::disallowed_methods, reason = "the test runs on no region's machine")]
+    async fn sleep(&self, delay: Duration) {
+        tokio::time::sleep(delay).await;
+    }
+
+    async fn until(&self, what: &str, mut holds: impl AsyncFnMut() -> bool) {
+        for _ in 0..CHECKS_MAX {
+            if Box::pin(holds()).await {
+                return;
+            }
+            self.sleep(ROUND_TRIP).await;
+        }
+        panic!("gave up waiting for {what}; failed jobs: {:#?}", self.failed_jobs());
+    }
+
+    fn failed_jobs(&self) -> Vec<String> {
+        let running = self.running.lock();
+        let jobs = running.values().flat_map(|(node, _)| node.context.host.jobs());
+        jobs.filter(|job| !job.error.is_empty()).map(|job| format!("{}: {}", job.name, job.error)).collect()
+    }
+
+    async fn try_operate(&self, name: &str, verb: &str, args: Value) -> Result<Value, AdminError> {
+        Box::pin(async { self.node(name).operate(verb, &args).await }).await
+    }
+
+    async fn operate(&self, name: &str, verb: &str, args: Value) -> Value {
+        self.try_operate(name, verb, args).await.unwrap_or_else(|error| panic!("{verb} in {name}: {error}"))
+    }
+
+    async fn api(&self, name: &str, token: &str, method: &str, args: Value) -> Value {
+        let (args, bearer) =
+            (args.as_object().unwrap().clone().into_iter().collect(), Some(token.to_owned()));
+        let request =
+            actors_api::Request { method: method.into(), args, bearer, request_id: "r".into(), key: None };
+        let reply = Box::pin(actors::dispatch::call(&self.context(name), request)).await;
+        serde_json::from_slice(&reply.body).unwrap()
+    }
+
+    async fn team(&self, home: &str, name: &str) -> Team {
+        let create = async |verb: &str, args: Value, field: &str| {
+            self.operate(home, verb, args).await[field].as_str().unwrap().to_owned()
+        };
+        let id = create("workspace.create", json!({ "name": name }), "id").await;
+        let user =
+            create("user.create", json!({ "workspace": id, "name": "ann", "role": "owner" }), "id").await;
+        let channel = create("channel.create", json!({ "workspace": id, "name": "talk" }), "id").await;
+        self.operate(home, "channel.join", json!({ "workspace": id, "channel": "talk", "user": "ann" }))
+            .await;
+        let token = create("token.create", json!({ "workspace": id, "user": "ann" }), "token").await;
+        Team {
+            id: id.parse().unwrap(),
+            user: user.parse().unwrap(),
+            token,
+            channel: channel.parse().unwrap(),
+        }
+    }
+
+    async fn try_post(&self, name: &str, team: &Team, text: &str) -> Value {
+        self.api(
+            name,
+            &team.token,
+            "chat.postMessage",
+            json!({ "channel": team.channel.as_str(), "text": text }),
+        )
+        .await
+    }
+
+    async fn post(&self, name: &str, team: &Team, text: &str) -> Value {
+        let reply = self.try_post(name, team, text).await;
+        assert_eq!(reply["ok"], true, "posting {text:.40} in {name}: {reply}");
+        reply
+    }
+
+    /// Returns the channel's messages in a region's store, oldest first.
+    async fn texts(&self, name: &str, team: &Team) -> Vec<String> {
+        let range = MessageRange { from_us: 0, to_us: u64::MAX, newest_first: false, limit: 1000 };
+        let rows = self.store(name).messages(&team.log(), range).await.unwrap().into_iter();
+        rows.filter(|row| row.kind() == MessageKind::Plain)
+            .filter_map(|row| Some(row.content?.text))
+            .collect()
+    }
+
+    async fn add_standby(&self, home: &str, team: &Team, standby: &str, mode: &str) {
+        let args = json!({ "workspace": team.id.as_str(), "region": standby, "mode": mode });
+        self.operate(home, "workspace.standby", args).await;
+        let record = async |name: &str| self.replication(name).fresh_record(&team.id).await.unwrap();
+        self.until("a ready standby", async || {
+            let own = record(home).await;
+            own == record(standby).await && own.is_some_and(|own| own.is_ready())
+        })
+        .await;
+    }
+
+    /// Returns a workspace's rows in a region. It finds the logs in the store's feed, independently of a copy's list.
+    async fn rows(&self, name: &str, workspace: &WorkspaceId) -> BTreeMap<LogId, Vec<Row>> {
+        let (store, from) = (self.store(name), Slot::all().map(|slot| (slot, 0)).collect());
+        let (mut logs, mut after, mut more) = (BTreeMap::<LogId, Vec<Row>>::new(), None, true);
+        while more {
+            let page = store.changed_logs(&from, after, 1000).await.unwrap();
+            (after, more) = (page.rows.last().cloned(), page.more);
+            logs.extend(page.rows.into_iter().map(|(_, log)| (log, Vec::new())));
+        }
+        logs.retain(|log, _| actors_replication::workspace_of(log).as_ref() == Some(workspace));
+        for (log, rows) in &mut logs {
+            let mut cursor = Some(None);
+            while let Some(at) = cursor {
+                let (page, next) = replica::export(&store, log, at).await.unwrap();
+                rows.extend(page);
+                cursor = next.map(Some);
+            }
+        }
+        logs.retain(|_, rows| !rows.is_empty());
+        logs
+    }
+
+    /// Waits until two regions have the same rows of a workspace.
+    async fn assert_same(&self, one: &str, other: &str, workspace: &WorkspaceId) {
+        for checks in 0.. {
+            let (own, theirs) = (self.rows(one, workspace).await, self.rows(other, workspace).await);
+            let Some(log) = own.keys().chain(theirs.keys()).find(|log| own.get(*log) != theirs.get(*log))
+            else {
+                return;
+            };
+            let (own, theirs) = (own.get(log), theirs.get(log));
+            assert!(
+                checks < CHECKS_MAX / 5,
+                "{log:?} differs:\n{own:?}\n{theirs:?}\n{:#?}",
+                self.failed_jobs()
+            );
+            self.sleep(ROUND_TRIP * 5).await;
+        }
+    }
+}
