@@ -259,6 +259,13 @@ bugs! {
     /// A read in the Cassandra engine shares a query that was sent before the read began.
     ReadJoinsSentQuery: "read-joins-sent-query" breaks "cassandra",
 
+    /// In `sync`, an append is acknowledged without the standby's confirmation.
+    SyncNotAwaited: "sync-not-awaited" breaks "homes",
+    /// A returned region's logs are replaced without recovering their orphaned tails.
+    TailsNotRecovered: "tails-not-recovered" breaks "homes",
+    /// Confirmed appends stay in the outbox.
+    OutboxKept: "outbox-rows-kept" breaks "homes",
+
     /// A live session stays open after its token was revoked.
     RevokedStaysOpen: "revoked-stays-open" breaks "tokens",
     /// A revoked token still logs in.

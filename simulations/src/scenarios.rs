@@ -7,6 +7,7 @@ pub mod failover;
 pub mod fairness;
 pub mod membership;
 pub mod reconnect_storm;
+mod storing_regions;
 pub mod supervision;
 
 use crate::{
@@ -161,6 +162,11 @@ pub const SCENARIOS: &[Scenario] = &[
         name: "regions",
         about: "three regions 30 to 200 ms apart: delivery times, the bridge's breaker, drains, and a lost region",
         run: |world, settings| Box::pin(failover::regions::run(world, settings)),
+    },
+    Scenario {
+        name: "storing-regions",
+        about: "two storing regions on a faulty link: a new standby, moves, failovers, two live homes and returns",
+        run: |world, settings| Box::pin(storing_regions::run(world, settings)),
     },
     Scenario {
         name: "bus",

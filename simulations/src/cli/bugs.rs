@@ -61,6 +61,7 @@ mod planted {
                 let nodes = bug.is_of_cells().then_some(NODES);
                 let scenario = match bug {
                     Bug::BeaconBeforeAppend | Bug::RefusalHidesFirstTry => "in-flight",
+                    _ if bug.breaks() == "homes" => "storing-regions",
                     _ if bug.needs_cassandra() => "cassandra",
                     _ if bug.needs_several_cells() => "cells",
                     _ if bug.is_of_cut_links() => "failover",

@@ -9,6 +9,7 @@ use crate::world::{World, links};
 use actors::node::Node;
 use actors::node::clustered::ClusterHandles;
 use actors_channel::config::Config;
+use actors_replication::Peering;
 use actors_store::Store;
 use actors_store::link::{StoreLink, StoreServer};
 use actors_store::remote::RemoteStore;
@@ -213,6 +214,17 @@ impl CellNetwork {
 
     /// Starts a node, retrying until it can read and claim its slots.
     pub async fn start(&self, host: &Host, id: &NodeId, config: &Config) -> Node {
+        Box::pin(self.start_peered(host, id, config, None)).await
+    }
+
+    /// Like [`Self::start`], for a node that may know other storing regions.
+    pub(crate) async fn start_peered(
+        &self,
+        host: &Host,
+        id: &NodeId,
+        config: &Config,
+        peering: Option<Peering>,
+    ) -> Node {
         let me = self.new_incarnation(id, host);
         let handles = self.cluster_handles(host, &me);
         let (store, claims) = self.store(host, id, &handles);
@@ -221,13 +233,14 @@ impl CellNetwork {
         let config = Config { gateway_url, ..config.clone() };
         loop {
             let (shared_store, claims, others) = (store.clone(), claims.clone(), Some(handles.clone()));
-            match Node::start_clustered(
+            match Node::start_peered(
                 host.clone(),
                 shared_store,
                 claims,
                 config.clone(),
                 me.clone(),
                 others,
+                peering.clone(),
             )
             .await
             {

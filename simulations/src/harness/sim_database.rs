@@ -41,6 +41,8 @@ pub enum Condition {
     /// Every statement succeeds quickly.
     #[default]
     Healthy,
+    /// A few writes time out, so that work of hundreds of statements can still finish.
+    Flaky,
     /// Some statements are slow or time out.
     Faulty,
     /// Every statement times out.
@@ -153,7 +155,8 @@ impl SimDatabase {
     }
 
     fn delay(&self, condition: Condition) -> Duration {
-        let is_slow = condition != Condition::Healthy && self.rng.chance(SLOW_PERCENT, 100);
+        let is_slow =
+            matches!(condition, Condition::Faulty | Condition::Down) && self.rng.chance(SLOW_PERCENT, 100);
         self.up_to(if is_slow { SLOW_DELAY_MAX } else { DELAY_MAX })
     }
 
@@ -161,6 +164,7 @@ impl SimDatabase {
         let is_write = matches!(kind, "write" | "swap");
         let percent = match condition {
             Condition::Healthy => 0,
+            Condition::Flaky => u64::from(is_write),
             Condition::Faulty if is_write => WRITE_TIMEOUT_PERCENT,
             Condition::Faulty => READ_TIMEOUT_PERCENT,
             Condition::Down => 100,

@@ -144,6 +144,14 @@ fn gateway_without_the_channels_role_is_drained_within_the_limits() {
 }
 
 #[test]
+fn moves_and_failovers_between_regions_keep_acknowledged_commands() {
+    let runs = run_twice("storing-regions", "", "1..4");
+    let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
+    assert_eq!((total("homes.moves"), total("homes.failovers")), (2, 2));
+    assert!(total("homes.recovered") > 0 && total("homes.prefix_checks") > 0, "{runs:?}");
+}
+
+#[test]
 fn hot_channel_moves_automatically_and_only_once() {
     let lines = printed(start(&simulator_path(), "placement", "", "2..2", &[]));
     assert!(

@@ -190,7 +190,12 @@ async fn write(fixture: &FailoverCluster, history: &Mutex<History>, log: &LogId,
 }
 
 /// Chooses a post, or a change to the user's newest message. Delayed writes of that message may still be in flight.
-fn next_operation(newest: Option<&(u64, String)>, text: &str, number: u64, rng: &Entropy) -> Operation {
+pub(crate) fn next_operation(
+    newest: Option<&(u64, String)>,
+    text: &str,
+    number: u64,
+    rng: &Entropy,
+) -> Operation {
     let content = |text: String| Content { text, ..Content::default() };
     let post = |thread_us| Operation::Post {
         content: content(text.to_owned()),
@@ -209,7 +214,7 @@ fn next_operation(newest: Option<&(u64, String)>, text: &str, number: u64, rng: 
 }
 
 /// Reads a log's events up to a tail that the store reports during the call.
-pub(super) async fn read_log(store: &dyn Store, log: &LogId) -> Result<Vec<Event>, StoreError> {
+pub(crate) async fn read_log(store: &dyn Store, log: &LogId) -> Result<Vec<Event>, StoreError> {
     let mut events = Vec::new();
     loop {
         let page = store.log(log, events.len() as u64, usize::MAX).await?;

@@ -1,0 +1,167 @@
+//! Two storing regions, each a complete cluster. Users write to one workspace in whichever region accepts them, while
+//! an operator adds a standby, moves the workspace or fails over. The seed selects the episode and the deployment.
+
+mod checks;
+mod fixture;
+mod link;
+mod users;
+
+use crate::invariants::{availability, liveness};
+use crate::scenarios::Settings;
+use crate::world::World;
+use crate::world::machine::Crash;
+use crate::world::report::Violation;
+use fixture::{DEPLOYMENTS, Fixture, NAMES, POLL_INTERVAL};
+use serde_json::{Value, json};
+use std::sync::Arc;
+use std::time::Duration;
+use users::LossWindow;
+
+/// Number of episodes.
+const EPISODES: u64 = 6;
+/// The time within which each step of an episode must finish.
+const STEP_TIMEOUT: Duration = Duration::from_secs(180);
+/// Number of commands that a region must acknowledge between two steps.
+const ACKS_PER_STEP: usize = 8;
+/// Maximum delay of a crash after the start of a step.
+const CRASH_DELAY_MS_MAX: u64 = 5000;
+
+/// Runs the seed's episode.
+pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
+    let deployment = DEPLOYMENTS[(world.seed() / EPISODES) as usize % DEPLOYMENTS.len()];
+    let fixture = Fixture::start(&world, deployment);
+    let channels = Box::pin(users::start(&fixture)).await?;
+    fixture.clients.spawn("prefixes", checks::watch_prefixes(fixture.clone(), channels.clone()));
+    fixture.set_faulty(true);
+    let home = Box::pin(Operator(fixture.clone()).run_episode(&channels[0])).await?;
+    fixture.set_faulty(false);
+    Box::pin(checks::finish(&fixture, home, &channels)).await
+}
+
+/// The limit of a wait for a condition.
+struct Deadline(World, Duration);
+
+impl Deadline {
+    fn new(world: &World) -> Self {
+        Self(world.clone(), world.now() + STEP_TIMEOUT)
+    }
+
+    /// Waits before the next try, or fails with the reason for waiting.
+    async fn retry(&self, reason: String) -> Result<(), Violation> {
+        liveness::INVARIANT.check(self.0.now() < self.1, || format!("timed out: {reason}"))?;
+        self.0.sleep(POLL_INTERVAL).await;
+        Ok(())
+    }
+}
+
+struct Operator(Arc<Fixture>);
+
+impl Operator {
+    /// Returns the last home.
+    async fn run_episode(&self, channel: &actors_store::LogId) -> Result<usize, Violation> {
+        let (fixture, episode) = (&self.0, self.0.world.seed() % EPISODES);
+        let is_sync = episode == 3 || episode != 4 && fixture.rng.chance(1, 2);
+        self.wait_for_acks(0).await?;
+        if episode == 0 {
+            self.crash_soon();
+        }
+        let mode = if is_sync { "sync" } else { "async" };
+        fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
+        self.wait_until_ready(0).await?;
+        match episode {
+            0 => {
+                fixture.set_cut(true);
+                self.crash_soon();
+                fixture.world.sleep(Duration::from_millis(CRASH_DELAY_MS_MAX)).await;
+                fixture.set_cut(false);
+                return Ok(0);
+            }
+            1 => {
+                self.crash_soon();
+                self.move_to(1).await?;
+            }
+            2 => {
+                fixture.freeze_owner(channel).await;
+                self.move_to(1).await?;
+                fixture.world.resume_all();
+                self.wait_for_acks(1).await?;
+            }
+            3 | 4 => self.fail_over(1, is_sync, episode == 3 && fixture.rng.chance(1, 2)).await?,
+            _ => {
+                for to in [1, 0, 1, 0] {
+                    if to == 0 && fixture.rng.chance(1, 2) {
+                        self.move_to(to).await?;
+                    } else {
+                        self.fail_over(to, is_sync, fixture.rng.chance(1, 2)).await?;
+                    }
+                }
+                return Ok(0);
+            }
+        }
+        Ok(1)
+    }
+
+    /// Crashes one node of each region, each after a random delay.
+    fn crash_soon(&self) {
+        let Fixture { world, rng, regions, .. } = &*self.0;
+        for region in regions {
+            let machine = region.machines[rng.below(region.machines.len() as u64) as usize];
+            let (delay, crashing) = (Duration::from_millis(rng.below(CRASH_DELAY_MS_MAX)), world.clone());
+            world.schedule(delay, None, "crash", [0, 0], move || crashing.crash(machine, Crash::Process));
+        }
+    }
+
+    async fn wait_for_acks(&self, region: usize) -> Result<(), Violation> {
+        let count = || self.0.history.lock().acks.iter().filter(|ack| ack.region == region).count();
+        let (deadline, wanted) = (Deadline::new(&self.0.world), count() + ACKS_PER_STEP);
+        while count() < wanted {
+            deadline.retry(format!("{} acknowledges no commands", NAMES[region])).await?;
+        }
+        Ok(())
+    }
+
+    async fn wait_until_ready(&self, home: usize) -> Result<(), Violation> {
+        self.0.wait_until_ready(home).await?;
+        self.wait_for_acks(home).await
+    }
+
+    async fn move_to(&self, to: usize) -> Result<(), Violation> {
+        self.0.order(1 - to, "workspace.move", json!({ "to": NAMES[to] })).await?;
+        self.0.world.count("homes.moves", 1);
+        self.wait_until_ready(to).await
+    }
+
+    /// Cuts the link, promotes the standby, and lets the old home return. Unless `kills`, the old home keeps running.
+    async fn fail_over(&self, to: usize, is_sync: bool, kills: bool) -> Result<(), Violation> {
+        let (fixture, world, lost) = (&self.0, &self.0.world, 1 - to);
+        loop {
+            fixture.set_cut(true);
+            world.sleep(Duration::from_millis(500 + fixture.rng.below(1500))).await;
+            if fixture.order(to, "workspace.home", json!({})).await?["state"] == "ready" {
+                break;
+            }
+            // The repair of a log had begun.
+            fixture.set_cut(false);
+            fixture.wait_until_ready(lost).await?;
+        }
+        fixture.set_down(lost, kills);
+        let ordered = world.now();
+        let result = fixture.order(to, "region.failover", json!({ "from": NAMES[lost] })).await?;
+        availability::INVARIANT
+            .check(result["not_ready"] == 0, || format!("the failover returned {result}"))?;
+        world.count("homes.failovers", 1);
+        self.wait_for_acks(to).await?;
+        fixture.set_down(lost, false);
+        fixture.set_cut(false);
+        if fixture.rng.chance(1, 2) {
+            self.crash_soon();
+        }
+        self.wait_until_ready(to).await?;
+        // A repeated order reports no bound.
+        let bound = result.pointer("/workspaces/0/loss_ms_max").and_then(Value::as_u64);
+        let from = bound.map_or(Duration::ZERO, |ms| ordered.saturating_sub(Duration::from_millis(ms)));
+        let window = LossWindow { region: lost, during: from..world.now() };
+        fixture.history.lock().loss_windows.extend((!is_sync).then_some(window));
+        Ok(())
+    }
+}

@@ -1,0 +1,326 @@
+//! The two regions: their stores and nodes, their faults, and an operator's access to them.
+
+use super::Deadline;
+use super::link::Link;
+use super::users::{History, workspace};
+use crate::faults::AmbiguousOutcome;
+use crate::harness::cell_network::{CellNetwork, Topology};
+use crate::harness::sim_database::{Condition, SimDatabase};
+use crate::harness::store_faults::{SharedStoreFaults, StoreFaultInjector};
+use crate::world::disk::SimDisk;
+use crate::world::hooked_store::HookedStore;
+use crate::world::machine::{Crash, Hardware, MachineId, MachineIncarnation};
+use crate::world::report::Violation;
+use crate::world::{World, partitions};
+use actors::node::Node;
+use actors_channel::config::Config;
+use actors_channel::router::Router;
+use actors_replication::{Peering, Services};
+use actors_store::memory::MemoryStore;
+use actors_store::{LogId, Store};
+use cells_store_redb::{RedbStore, StorageConfig};
+use cluster::host::{Entropy, Host};
+use cluster::node::{BootId, CellId, Node as Me, NodeId};
+use cluster::region::RegionId;
+use cluster::transport::link::roles::{Role, Roles};
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
+pub(super) const NAMES: [&str; 2] = ["east", "west"];
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The time after which a user or an operator gives up on a node.
+const CALL_TIMEOUT: Duration = Duration::from_secs(4);
+/// Number of nodes in a cluster. Two can replace the third.
+const NODES: usize = 3;
+/// On redb, one in this many appends has an ambiguous outcome while faults are on.
+const AMBIGUOUS_ONE_IN: u64 = 10;
+
+/// What each region consists of.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Deployment {
+    /// One node on redb, whose appends may commit late, also after the node's crash.
+    Standalone,
+    /// A cluster with a store node in memory.
+    StoreNode,
+    /// A cluster on a simulated Cassandra.
+    Cassandra,
+}
+
+pub(super) const DEPLOYMENTS: [Deployment; 3] =
+    [Deployment::Standalone, Deployment::StoreNode, Deployment::Cassandra];
+
+enum Backend {
+    Standalone(RedbStore, Host, SharedStoreFaults),
+    Cluster(Box<CellNetwork>, Option<SimDatabase>),
+}
+
+#[derive(Clone)]
+pub(super) struct RunningNode {
+    pub(super) incarnation: MachineIncarnation,
+    pub(super) node: Node,
+    pub(super) services: Services,
+}
+
+pub(super) struct Region {
+    pub(super) machines: Vec<MachineId>,
+    /// The store, for checks that need no node.
+    pub(super) store: Arc<dyn Store>,
+    backend: Backend,
+    nodes: Mutex<BTreeMap<usize, RunningNode>>,
+    is_down: AtomicBool,
+}
+
+pub(super) fn region_id(region: usize) -> RegionId {
+    RegionId::parse(NAMES[region]).expect("a valid name")
+}
+
+fn node_id(region: usize, name: impl std::fmt::Display) -> NodeId {
+    NodeId::parse(&format!("{}-{name}", NAMES[region])).expect("a valid name")
+}
+
+impl Region {
+    fn new(world: &World, region: usize, deployment: Deployment) -> Self {
+        let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
+        let count = if deployment == Deployment::Standalone { 1 } else { NODES };
+        let members: BTreeMap<_, _> = (0..count).map(|number| machine(node_id(region, number))).collect();
+        let (machines, store) = (members.values().copied().collect(), machine(node_id(region, "store")));
+        let (store_machine, host) = (store.1, world.boot(store.1));
+        let roles = Roles::of(&[Role::Gateway, Role::Channels]);
+        let topology = Topology { members, roles, gateways: BTreeMap::new(), store };
+        let network = CellNetwork::new(world, NAMES[region], topology);
+        let (store, backend): (Arc<dyn Store>, _) = match deployment {
+            Deployment::Standalone => {
+                let engine =
+                    partitions::open_store(host.clone(), SimDisk::default(), StorageConfig::default());
+                let engine = engine.expect("an empty disk opens");
+                (Arc::new(engine.clone()), Backend::Standalone(engine, host, SharedStoreFaults::default()))
+            }
+            Deployment::StoreNode => {
+                let engine = Arc::new(MemoryStore::new());
+                network.serve_store(&host, engine.clone());
+                (engine, Backend::Cluster(Box::new(network), None))
+            }
+            Deployment::Cassandra => {
+                let database = SimDatabase::new(world, NAMES[region]);
+                let network = Box::new(network.on_database(database.clone()));
+                (Arc::new(database.engine(&host, store_machine)), Backend::Cluster(network, Some(database)))
+            }
+        };
+        Self { machines, store, backend, nodes: Mutex::default(), is_down: AtomicBool::new(false) }
+    }
+
+    async fn start_node(&self, host: Host, id: NodeId, peering: Peering) -> Node {
+        match &self.backend {
+            Backend::Cluster(network, _) => {
+                Box::pin(network.start_peered(&host, &id, &Config::default(), Some(peering))).await
+            }
+            Backend::Standalone(engine, there, faults) => {
+                let (node, chance) = (host.clone(), host.entropy().fork("store faults"));
+                let hook =
+                    StoreFaultInjector { node, store: Some(there.clone()), moods: faults.clone(), chance };
+                let store = Arc::new(HookedStore::new(engine.clone(), hook));
+                let cell = CellId::parse("a").expect("a valid name");
+                let me = Me { id, boot: BootId(host.entropy().next_u64()), cell };
+                Box::pin(Node::start_peered(
+                    host,
+                    store.clone(),
+                    store,
+                    Config::default(),
+                    me,
+                    None,
+                    Some(peering),
+                ))
+                .await
+                .expect("only appends have faults")
+            }
+        }
+    }
+}
+
+pub(super) struct Fixture {
+    pub(super) world: World,
+    pub(super) rng: Entropy,
+    /// The machine of users, the operator and the checks.
+    pub(super) clients: Host,
+    pub(super) regions: [Region; 2],
+    pub(super) history: Mutex<History>,
+    pub(super) is_cut: AtomicBool,
+    pub(super) is_faulty: AtomicBool,
+}
+
+impl Fixture {
+    pub(super) fn start(world: &World, deployment: Deployment) -> Arc<Self> {
+        let fixture = Arc::new(Self {
+            world: world.clone(),
+            rng: world.entropy("storing regions"),
+            clients: world.boot(world.machine("people", Hardware::default())),
+            regions: [0, 1].map(|region| Region::new(world, region, deployment)),
+            history: Mutex::default(),
+            is_cut: AtomicBool::new(false),
+            is_faulty: AtomicBool::new(false),
+        });
+        for (at, region) in fixture.regions.iter().enumerate() {
+            for number in 0..region.machines.len() {
+                fixture.clients.spawn("boots", fixture.clone().keep_up(at, number));
+            }
+        }
+        fixture
+    }
+
+    /// Boots a node whenever it has crashed, unless its region is down.
+    async fn keep_up(self: Arc<Self>, at: usize, number: usize) {
+        let (world, region) = (&self.world, &self.regions[at]);
+        let machine = region.machines[number];
+        loop {
+            if world.incarnation(machine).is_none() && !region.is_down.load(Relaxed) {
+                world.narrate(|| format!("{} boots", node_id(at, number)));
+                let host = world.boot(machine);
+                let incarnation = world.incarnation(machine).expect("the machine was just booted");
+                let link = Arc::new(Link { fixture: self.clone(), region: at, caller: incarnation });
+                let peering = Peering::new(region_id(at), [region_id(1 - at)].into(), link);
+                let services = peering.services.clone();
+                let starting = Box::pin(region.start_node(host, node_id(at, number), peering));
+                if let Some(node) = world.while_alive(incarnation, starting).await {
+                    let root = node.clone();
+                    world.on_crash(machine, move |_: Crash| root.kill());
+                    region.nodes.lock().insert(number, RunningNode { incarnation, node, services });
+                }
+            }
+            world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Returns a random running node of a region.
+    pub(super) fn any_node(&self, region: usize) -> Option<RunningNode> {
+        let mut nodes = self.regions[region].nodes.lock();
+        nodes.retain(|_, running| self.world.is_running(running.incarnation));
+        nodes.values().nth(self.rng.below(nodes.len().max(1) as u64) as usize).cloned()
+    }
+
+    /// Returns whether all nodes run, and know an owner for every slot.
+    pub(super) fn has_started(&self) -> bool {
+        self.regions.iter().all(|region| {
+            let nodes = region.nodes.lock();
+            nodes.values().filter(|running| running.node.knows_all_owners()).count() == region.machines.len()
+        })
+    }
+
+    /// Starts or ends the random faults of the link and the stores.
+    pub(super) fn set_faulty(&self, is_faulty: bool) {
+        self.is_faulty.store(is_faulty, Relaxed);
+        for region in &self.regions {
+            match &region.backend {
+                Backend::Standalone(_, _, faults) => {
+                    let outcomes =
+                        [AmbiguousOutcome::Late, AmbiguousOutcome::Twice, AmbiguousOutcome::AppliedUnheard];
+                    let outcome = outcomes[self.rng.below(outcomes.len() as u64) as usize];
+                    faults.lock().lie = is_faulty.then_some((outcome, AMBIGUOUS_ONE_IN));
+                }
+                Backend::Cluster(_, Some(database)) => {
+                    database.set_condition(if is_faulty { Condition::Flaky } else { Condition::Healthy });
+                }
+                Backend::Cluster(_, None) => {}
+            }
+        }
+    }
+
+    pub(super) fn set_cut(&self, is_cut: bool) {
+        self.world
+            .narrate(|| format!("the link between the regions is {}", if is_cut { "cut" } else { "healed" }));
+        self.is_cut.store(is_cut, Relaxed);
+    }
+
+    pub(super) fn set_down(&self, region: usize, is_down: bool) {
+        self.regions[region].is_down.store(is_down, Relaxed);
+        for machine in self.regions[region].machines.iter().filter(|_| is_down) {
+            self.world.crash(*machine, Crash::Process);
+        }
+    }
+
+    /// Pauses a log's owner in the first region, and stops sending it calls. A standalone node resumes by itself.
+    pub(super) async fn freeze_owner(&self, log: &LogId) {
+        let region = &self.regions[0];
+        if let [machine] = region.machines[..] {
+            return self.world.pause(machine, CALL_TIMEOUT);
+        }
+        let owns = |node: &Node| {
+            let table = node.context.router.table().now();
+            table.owner(Router::slot(log)).is_some_and(|owner| *owner.node == *node.me)
+        };
+        loop {
+            let owner =
+                region.nodes.lock().iter().find(|(_, running)| owns(&running.node)).map(|(at, _)| *at);
+            if let Some(owner) = owner {
+                region.nodes.lock().remove(&owner);
+                return self.world.pause(region.machines[owner], 2 * super::STEP_TIMEOUT);
+            }
+            self.world.sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Runs `work` at a node of a region. Returns `None` if none runs, or if it crashes or does not respond in time.
+    pub(super) async fn call<T: Send + 'static>(
+        &self,
+        region: usize,
+        work: impl FnOnce(Node) -> BoxFuture<'static, T>,
+    ) -> Option<T> {
+        let (reply, response) = tokio::sync::oneshot::channel();
+        let node = self.any_node(region)?.node;
+        let (host, work) = (node.context.host.clone(), work(node));
+        host.spawn("call", async move { drop(reply.send(work.await)) });
+        self.clients.timeout(CALL_TIMEOUT, response).await.ok()?.ok()
+    }
+
+    /// Runs an operator's command on the workspace once.
+    pub(super) async fn try_order(
+        &self,
+        region: usize,
+        verb: &'static str,
+        mut args: Value,
+    ) -> Result<Value, String> {
+        args["workspace"] = json!(workspace().as_str());
+        let result =
+            self.call(region, |node| Box::pin(async move { Box::pin(node.operate(verb, &args)).await }));
+        Box::pin(result).await.ok_or("no response")?.map_err(|error| error.to_string())
+    }
+
+    /// Repeats an operator's command until it succeeds.
+    pub(super) async fn order(
+        &self,
+        region: usize,
+        verb: &'static str,
+        args: Value,
+    ) -> Result<Value, Violation> {
+        let deadline = Deadline::new(&self.world);
+        loop {
+            let result = self.try_order(region, verb, args.clone()).await;
+            let text = result.as_ref().map_or_else(String::clone, Value::to_string);
+            self.world.narrate(|| format!("{verb} in {}: {text}", NAMES[region]));
+            match result {
+                Ok(result) => return Ok(result),
+                Err(error) => deadline.retry(format!("{verb} fails in {}: {error}", NAMES[region])).await?,
+            }
+        }
+    }
+
+    /// Waits until both regions name this home and a ready standby.
+    pub(super) async fn wait_until_ready(&self, home: usize) -> Result<(), Violation> {
+        let deadline = Deadline::new(&self.world);
+        for region in [home, 1 - home] {
+            loop {
+                let row = self.order(region, "workspace.home", json!({})).await?;
+                if row["home"] == NAMES[home] && row["state"] == "ready" {
+                    break;
+                }
+                let jobs = self.any_node(home).map(|running| running.node.context.host.jobs());
+                deadline.retry(format!("{} reports {row}; jobs: {jobs:?}", NAMES[region])).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,87 @@
+//! The link between the regions. It delays and reorders messages, and while faults are on, drops and repeats them.
+
+use super::fixture::{Fixture, region_id};
+use crate::world::machine::MachineIncarnation;
+use actors_replication::RegionLink;
+use bytes::Bytes;
+use cluster::region::RegionId;
+use futures::future::BoxFuture;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The least delay in one direction, and the most that is added to it, in microseconds.
+const DELAY_US: u64 = 40_000;
+const JITTER_US: u64 = 20_000;
+/// Maximum delay of a duplicate, in microseconds. It can outlast a copy or a change of home.
+const DUPLICATE_US_MAX: u64 = 8_000_000;
+const DUPLICATE_PERCENT: u64 = 15;
+const DROP_PERCENT: u64 = 1;
+
+/// One node's end of the link.
+#[derive(Clone)]
+pub(super) struct Link {
+    pub(super) fixture: Arc<Fixture>,
+    pub(super) region: usize,
+    pub(super) caller: MachineIncarnation,
+}
+
+impl Link {
+    fn has_fault(&self, name: &str, percent: u64) -> bool {
+        let happens = self.fixture.is_faulty.load(Relaxed) && self.fixture.rng.chance(percent, 100);
+        self.fixture.world.count(name, u64::from(happens));
+        happens
+    }
+
+    /// Runs `arrive` at a node after a delay, unless the message is lost.
+    fn carry(&self, to: MachineIncarnation, jitter_us: u64, arrive: impl FnOnce() + Send + 'static) {
+        let (link, delay) =
+            (self.clone(), Duration::from_micros(DELAY_US + self.fixture.rng.below(jitter_us)));
+        self.fixture.world.schedule(delay, Some(to), "region link", [0, 0], move || {
+            if !link.fixture.is_cut.load(Relaxed) && !link.has_fault("homes.dropped", DROP_PERCENT) {
+                arrive();
+            }
+        });
+    }
+
+    fn send(
+        &self,
+        service: &str,
+        request: Bytes,
+        jitter_us: u64,
+    ) -> oneshot::Receiver<Result<Bytes, String>> {
+        let (reply, response) = oneshot::channel();
+        let Some(target) = self.fixture.any_node(1 - self.region) else { return response };
+        let (link, service) = (self.clone(), service.to_owned());
+        self.carry(target.incarnation, jitter_us, move || {
+            let handling = target.services.handle(region_id(link.region), &service, request);
+            target.node.context.host.spawn("region call", async move {
+                let result = handling.await;
+                if let Err(error) = &result {
+                    link.fixture
+                        .world
+                        .narrate(|| format!("{service} from {}: {error}", region_id(link.region)));
+                }
+                link.carry(link.caller, JITTER_US, move || drop(reply.send(result)));
+            });
+        });
+        response
+    }
+}
+
+impl RegionLink for Link {
+    fn call(&self, _: &RegionId, service: &str, request: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
+        if self.has_fault("homes.duplicated", DUPLICATE_PERCENT) {
+            drop(self.send(service, request.clone(), DUPLICATE_US_MAX));
+        }
+        let (response, link) = (self.send(service, request, JITTER_US), self.clone());
+        Box::pin(async move {
+            if let Ok(result) = response.await {
+                return result;
+            }
+            link.fixture.world.sleep_of(Some(link.caller), Duration::from_micros(DELAY_US)).await;
+            Err("the connection was lost".to_owned())
+        })
+    }
+}
