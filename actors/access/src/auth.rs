@@ -79,7 +79,6 @@ pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusa
     let hash = hash_of(context, token)?;
     let (cache, read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
     if let Some((row, user)) = cache.as_ref().and_then(|cache| cache.find(&hash)) {
-        check_home(context, &row.workspace).await?;
         return identity(hash, row, Some(user))
             .inspect(|me| Dormancy::of(context).record_use(&me.login.workspace));
     }
@@ -159,8 +158,9 @@ pub enum LoginSource {
 /// Like [`login_by_token`], and also returns where the login was found.
 pub async fn login_with_source(context: &Context, token: &str) -> Result<(Login, LoginSource), Refusal> {
     let hash = hash_of(context, token)?;
-    if let Some(cached) = context.returns.find(&hash) {
-        check_home(context, cached.login.workspace.as_str()).await?;
+    if let Some(cached) = context.returns.find(&hash)
+        && !context.router.is_known_elsewhere(&cached.login.workspace)
+    {
         return Ok((cached.login.clone(), LoginSource::Earlier));
     }
     let LoginSnapshot { token, user, own, stays } =

@@ -78,7 +78,7 @@ impl Runner {
         let context = &self.context;
         let Some(record) = records::get(context, &records::log(), id).await? else { return Ok(false) };
         let workspace = WorkspaceId::parse(&record.workspace)?;
-        let standing = context.router.standing(&workspace).await?;
+        let standing = context.router.home_standing(&workspace).await?;
         if !standing.is_served() {
             if standing.is_elsewhere() && context.router.is_local(Router::slot(&records::log())) {
                 Box::pin(homes::hand_over(context, &workspace, &record)).await?;

@@ -92,7 +92,7 @@ pub async fn sweep(context: &Context, store: &FileStore) -> Result<usize, SweepE
             continue;
         }
         // Only the home decides about completed content.
-        let standing = context.router.standing(&workspace).await?;
+        let standing = context.router.home_standing(&workspace).await?;
         if !standing.is_served() && !standing.is_elsewhere() {
             continue;
         }

@@ -89,7 +89,7 @@ impl Cursors {
     pub(super) async fn read(&self, log: &LogId, tail: u64, floor_us: Micros) -> Result<u64, StoreError> {
         let stored =
             logs::number(&self.context, &logs::cursors(&log.workspace), &log.channel.to_string()).await?;
-        let current = self.context.router.standing(&log.workspace).await?.generation();
+        let current = self.context.router.home_standing(&log.workspace).await?.generation();
         let stored = Position::decode(stored).seq_in(current, &*self.context.store, log).await?;
         if tail.saturating_sub(stored) <= BUCKET_ROWS {
             return Ok(stored);
@@ -204,7 +204,7 @@ impl Cursors {
     }
 
     async fn save(&self, log: LogId, position: Position) -> Result<(), Refusal> {
-        if self.context.router.standing(&log.workspace).await?.generation() != position.generation {
+        if self.context.router.home_standing(&log.workspace).await?.generation() != position.generation {
             self.lock().cursors.remove(&log);
             return Ok(());
         }

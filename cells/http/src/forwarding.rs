@@ -326,7 +326,7 @@ impl Forwarder<'_> {
         let (Some(workspace), host) = (workspace, &self.context.host) else { return false };
         let deadline = host.monotonic() + PAUSE_WAIT_MAX;
         loop {
-            match self.context.router.standing(workspace).await {
+            match self.context.router.home_standing(workspace).await {
                 Ok(Standing::Paused { .. } | Standing::Unconfirmed { .. }) if host.monotonic() < deadline => {
                 }
                 standing => return matches!(standing, Ok(Standing::Elsewhere { .. })),

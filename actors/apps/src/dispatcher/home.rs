@@ -6,7 +6,9 @@ use actors_channel::home::Standing;
 impl AppDispatcher {
     /// Returns false once the workspace has left, even if it has come back. A failed read changes nothing.
     pub(super) async fn is_at_home(&mut self) -> bool {
-        let Ok(standing) = self.context.router.standing(&self.login.workspace).await else { return true };
+        let Ok(standing) = self.context.router.home_standing(&self.login.workspace).await else {
+            return true;
+        };
         !standing.is_elsewhere() && (self.filter.is_none() || standing.generation() == self.generation)
     }
 

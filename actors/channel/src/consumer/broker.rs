@@ -145,7 +145,7 @@ impl Consumer {
         }
         let mut by_log: BTreeMap<&LogId, Vec<Option<&Event>>> = BTreeMap::new();
         for Record { log, event } in records {
-            let standing = shared.router.standing(&log.workspace).await?;
+            let standing = shared.router.home_standing(&log.workspace).await?;
             // An event of an earlier generation may be beyond its log's cut.
             let is_current = |event: &&Event| home::generation(event.epoch) >= standing.generation();
             if standing.is_served() {

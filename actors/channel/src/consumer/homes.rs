@@ -14,7 +14,7 @@ impl Consumer {
 
     /// Returns whether the sink gets a workspace's events now.
     pub(super) async fn reads_workspace(&self, workspace: &WorkspaceId) -> Result<bool, ConsumerError> {
-        Ok(self.reads(self.0.router.standing(workspace).await?))
+        Ok(self.reads(self.0.router.home_standing(workspace).await?))
     }
 
     /// Returns the workspaces of those logs whose events the sink does not get now.

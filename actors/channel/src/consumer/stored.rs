@@ -84,7 +84,7 @@ impl StoredCursors {
 
     /// Returns the seq after which a sink with this cursor continues.
     pub async fn seq_at(&self, log: &LogId, mut cursor: u64) -> Result<u64, ConsumerError> {
-        let current = self.router.standing(&log.workspace).await?.generation();
+        let current = self.router.home_standing(&log.workspace).await?.generation();
         if Position::decode(cursor).generation < current {
             // Another region may have continued meanwhile.
             cursor = cursor.max(self.read(std::slice::from_ref(log), true).await?[0]);
@@ -118,7 +118,7 @@ impl StoredCursors {
         let mut items = Vec::new();
         for (log, cursor) in cursors {
             let current = Standing::Served { generation: Position::decode(*cursor).generation };
-            if self.router.standing(&log.workspace).await? == current {
+            if self.router.home_standing(&log.workspace).await? == current {
                 let (holder, id) = self.place(log, self.router.has_homes());
                 items.push((holder, id, *cursor));
             }

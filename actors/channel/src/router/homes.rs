@@ -64,7 +64,7 @@ impl Router {
     }
 
     /// Returns what this region may do for a workspace.
-    pub async fn standing(&self, workspace: &WorkspaceId) -> Result<Standing, StoreError> {
+    pub async fn home_standing(&self, workspace: &WorkspaceId) -> Result<Standing, StoreError> {
         let Some(state) = self.home_state() else { return Ok(Standing::Served { generation: 0 }) };
         let standing = match state.homes.cached(workspace) {
             Some(standing) => standing,
@@ -76,14 +76,14 @@ impl Router {
         Ok(standing)
     }
 
-    /// Like [`Self::standing`], for many workspaces.
+    /// Like [`Self::home_standing`], for many workspaces.
     pub async fn standings(
         &self,
         workspaces: BTreeSet<WorkspaceId>,
     ) -> Result<BTreeMap<WorkspaceId, Standing>, StoreError> {
         let (workspaces, mut standings) = (Vec::from_iter(workspaces), Vec::new());
         for some in workspaces.chunks(READS_MAX) {
-            let reads: Vec<_> = some.iter().map(|workspace| self.standing(workspace)).collect();
+            let reads: Vec<_> = some.iter().map(|workspace| self.home_standing(workspace)).collect();
             standings.extend(try_join_all(reads).await?);
         }
         Ok(workspaces.into_iter().zip(standings).collect())
@@ -91,19 +91,19 @@ impl Router {
 
     /// Returns whether background work for a workspace may run now. If not, a change is announced when it may.
     pub async fn serves(&self, workspace: &WorkspaceId) -> Result<bool, StoreError> {
-        Ok(self.standing(workspace).await?.is_served())
+        Ok(self.home_standing(workspace).await?.is_served())
     }
 
     /// Returns a workspace's generation, or an error unless this region is its home.
     pub async fn require_home(&self, workspace: &WorkspaceId) -> Result<u32, StoreError> {
-        let standing = self.standing(workspace).await?;
+        let standing = self.home_standing(workspace).await?;
         standing.obstacle().map_or(Ok(standing.generation()), |why| Err(StoreError::Unavailable(why.into())))
     }
 
     /// Like [`Self::require_home`], after waiting for the end of a pause.
     pub async fn wait_until_writable(&self, workspace: &WorkspaceId) -> Result<u32, StoreError> {
         let mut waited = Duration::ZERO;
-        while matches!(self.standing(workspace).await?, Standing::Paused { .. }) {
+        while matches!(self.home_standing(workspace).await?, Standing::Paused { .. }) {
             if waited >= PAUSE_WAIT_MAX {
                 return Err(home::paused());
             }
@@ -115,7 +115,7 @@ impl Router {
 
     /// Returns why no node of this region will serve a workspace, if that is known.
     pub(super) async fn obstacle(&self, workspace: &WorkspaceId) -> Option<&'static str> {
-        self.standing(workspace).await.ok()?.obstacle()
+        self.home_standing(workspace).await.ok()?.obstacle()
     }
 
     /// See [`Homes::discards`].
@@ -210,7 +210,7 @@ impl HomeJob {
     }
 
     async fn visit(&self, workspace: WorkspaceId) -> Result<(), JobError> {
-        let standing = self.router.standing(&workspace).await?;
+        let standing = self.router.home_standing(&workspace).await?;
         (self.step)(workspace, standing).await
     }
 }

@@ -14,7 +14,6 @@ impl Router {
         log: &LogId,
         send: impl Fn(oneshot::Sender<Result<T, StoreError>>) -> Result<(), Refusal>,
     ) -> Result<(T, Option<Micros>), StoreError> {
-        self.require_home(&log.workspace).await?;
         let refused = |why: &str| Err(StoreError::Unavailable(why.into()));
         let stale_since = match self.0.appender.tenure.read_mode(Self::slot(log)).await {
             ReadMode::Sure => None,
@@ -24,6 +23,10 @@ impl Router {
             }
             ReadMode::Replaced => return refused("another node owns this channel now"),
         };
+        // Without the store, the home record is unreadable, and the reply says that it may be stale.
+        if stale_since.is_none() {
+            self.require_home(&log.workspace).await?;
+        }
         self.retry(send).await.map(|found| (found, stale_since))
     }
 

@@ -37,7 +37,7 @@ impl Job {
     /// may yet create the file or a message.
     pub(super) async fn run(&mut self) -> Result<bool, Failure> {
         // A new home starts the job again.
-        if self.context.router.standing(&self.workspace).await?.is_elsewhere() {
+        if self.context.router.home_standing(&self.workspace).await?.is_elsewhere() {
             return self.remove_record().await;
         }
         let upload_us = self.store.limits.upload_ms.saturating_mul(1000 * sweep::AGE_FACTOR);

@@ -69,7 +69,7 @@ fn log_named(workspace: &WorkspaceId, name: &str) -> Result<LogId> {
 pub async fn answer(context: &Context, request: &[u8]) -> Result<Vec<u8>> {
     let Request { workspace, cursor, channel, after, limit } = Request::decode(request)?;
     let workspace = &WorkspaceId::parse(&workspace)?;
-    if !matches!(context.router.standing(workspace).await?, Standing::Elsewhere { .. }) {
+    if !matches!(context.router.home_standing(workspace).await?, Standing::Elsewhere { .. }) {
         return Err(
             format!("cannot recover {workspace} yet: its old home has not learned of the failover").into()
         );

@@ -208,7 +208,7 @@ impl Sink for StemmingIndexer {
         async move {
             let generations = self.generations(workspaces).await?;
             for (workspace, generation) in &generations {
-                if !self.router.standing(workspace).await?.has_logs() {
+                if !self.router.home_standing(workspace).await?.has_logs() {
                     // The logs may have been reset during the read.
                     batches.retain(|batch| batch.log.workspace != *workspace);
                 } else if generation.discards > 0

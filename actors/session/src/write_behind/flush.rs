@@ -49,7 +49,7 @@ pub(super) async fn run(queues: WriteBehind, queue: QueueId) {
 /// Sends posts without waiting for each other. Each names its predecessor, so the owner appends them in order.
 async fn send_window(queues: &WriteBehind, queue: &QueueId, window: usize) -> Round {
     let context = &queues.0.context;
-    if context.router.standing(&queue.0.workspace).await.is_ok_and(Standing::is_elsewhere) {
+    if context.router.home_standing(&queue.0.workspace).await.is_ok_and(Standing::is_elsewhere) {
         let Some(command) = queues.peek(queue, 1).pop() else { return Round::Done };
         let result = Box::pin(other_region::send(context, &queue.0, &command)).await;
         if !is_final(&result) {

@@ -201,7 +201,7 @@ impl Forwarder<'_> {
     }
 
     async fn describe(self, workspace: &WorkspaceId) -> Result<Match, Failure> {
-        let standing = self.context.router.standing(workspace).await?;
+        let standing = self.context.router.home_standing(workspace).await?;
         let is_home = !matches!(standing, Standing::Elsewhere { .. });
         Ok(Match { workspace: workspace.to_string(), generation: standing.generation(), is_home })
     }
