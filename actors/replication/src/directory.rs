@@ -32,8 +32,7 @@ const RECORD_BYTES_MAX: usize = 1792;
 
 type Found = Option<Arc<HomeRecord>>;
 
-/// Returns the id of the log of home records. No workspace lists it, so code that copies a whole store must name it.
-pub fn records_log() -> LogId {
+pub(crate) fn records_log() -> LogId {
     table::log_named(LOG_NAME)
 }
 

@@ -20,7 +20,6 @@ mod sweep;
 mod table;
 mod wrapper;
 
-pub use directory::records_log;
 pub use link::{MESSAGE_BYTES_MAX, Peering, RegionLink, Services};
 pub use record::{HomeRecord, Mode, Stage};
 
@@ -32,6 +31,7 @@ use cluster::host::Host;
 use cluster::jobs::{Job, JobError, Next, Work};
 use cluster::node::RegionId;
 use cluster::ownership::router::{Route, Router as Routes};
+use directory::records_log;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use proto::id::WorkspaceId;

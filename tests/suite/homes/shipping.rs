@@ -198,4 +198,11 @@ async fn a_home_that_has_lost_events_does_not_overwrite_its_standby() {
     world.sleep(5 * SECOND).await;
     assert!(record(&world, "b", &team).await.is_ready());
     assert_eq!(world.texts("b", &team).await, ["only in the standby"]);
+    let is_reported =
+        async || world.operate("a", "cluster.health", json!({})).await.to_string().contains("its home lacks");
+    assert!(is_reported().await);
+    world.operate("b", "region.failover", json!({ "from": "a" })).await;
+    world.assert_same("a", "b", &team.id).await;
+    assert_eq!(world.texts("a", &team).await, ["only in the standby"]);
+    assert!(!is_reported().await);
 }

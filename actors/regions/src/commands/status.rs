@@ -122,8 +122,9 @@ impl Region {
 pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String>)>> {
     let region = Region::of(context)?;
     Some(Box::pin(async move {
+        let loss = region.replication.health_issue().await.unwrap_or_else(|error| Some(error.to_string()));
         match region.peers().await {
-            Ok(peers) => (json!(peers), peers.iter().filter_map(Peer::issue).collect()),
+            Ok(peers) => (json!(peers), peers.iter().filter_map(Peer::issue).chain(loss).collect()),
             Err(error) => (json!([]), vec![format!("the home records cannot be read: {error}")]),
         }
     }))
