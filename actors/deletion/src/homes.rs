@@ -41,6 +41,15 @@ pub async fn prepare_copy(context: &Context, workspace: &WorkspaceId) -> Result<
     Ok(())
 }
 
+/// Lists a workspace's deletions in a former home: its records, and the requests whose records it has dropped.
+pub async fn list_in_old_home(context: &Context, workspace: &WorkspaceId) -> Result<Vec<Deletion>, Refusal> {
+    let mut all = records::list(context, Some(workspace)).await?;
+    let mut requests = running(context, &log(workspace), "").await?;
+    requests.retain(|request| all.iter().all(|record| records::id_of(record) != records::id_of(request)));
+    all.extend(requests);
+    Ok(all)
+}
+
 async fn running(context: &Context, log: &LogId, prefix: &str) -> Result<Vec<Deletion>, Refusal> {
     let (schedule, mut found) = (context.store.due(log).await?, Vec::new());
     let ids: Vec<&str> = unfinished(&schedule).filter(|id| id.starts_with(prefix)).collect();

@@ -17,7 +17,7 @@ mod runner;
 mod steps;
 
 pub use count::{Count, count};
-pub use homes::prepare_copy;
+pub use homes::{list_in_old_home, prepare_copy};
 pub use runner::{attach_file_storage, install, timer_fired};
 
 use actors_context::Context;
