@@ -2,6 +2,7 @@
 //! an operator adds a standby, moves the workspace or fails over. The seed selects the episode and the deployment.
 
 mod checks;
+mod files;
 mod fixture;
 mod link;
 mod users;
@@ -33,9 +34,12 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let channels = Box::pin(users::start(&fixture)).await?;
     fixture.clients.spawn("prefixes", checks::watch_prefixes(fixture.clone(), channels.clone()));
     fixture.set_faulty(true);
-    let home = Box::pin(Operator(fixture.clone()).run_episode(&channels[0])).await?;
-    fixture.set_faulty(false);
-    Box::pin(checks::finish(&fixture, home, &channels)).await
+    let episode = async {
+        let home = Box::pin(Operator(fixture.clone()).run_episode(&channels[0])).await?;
+        fixture.set_faulty(false);
+        Box::pin(checks::finish(&fixture, home, &channels)).await
+    };
+    futures::future::try_join(episode, Box::pin(files::run(&fixture))).await.map(drop)
 }
 
 /// The limit of a wait for a condition.

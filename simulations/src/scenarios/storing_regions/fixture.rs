@@ -15,6 +15,8 @@ use crate::world::{World, partitions};
 use actors::node::Node;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
+use actors_files::FileLimits;
+use actors_files::memory::MemoryBlobs;
 use actors_replication::{Peering, Services};
 use actors_store::memory::MemoryStore;
 use actors_store::{LogId, Store};
@@ -70,6 +72,7 @@ pub(super) struct Region {
     pub(super) machines: Vec<MachineId>,
     /// The store, for checks that need no node.
     pub(super) store: Arc<dyn Store>,
+    pub(super) blobs: MemoryBlobs,
     backend: Backend,
     nodes: Mutex<BTreeMap<usize, RunningNode>>,
     is_down: AtomicBool,
@@ -111,7 +114,14 @@ impl Region {
                 (Arc::new(database.engine(&host, store_machine)), Backend::Cluster(network, Some(database)))
             }
         };
-        Self { machines, store, backend, nodes: Mutex::default(), is_down: AtomicBool::new(false) }
+        Self {
+            machines,
+            store,
+            blobs: MemoryBlobs::default(),
+            backend,
+            nodes: Mutex::default(),
+            is_down: AtomicBool::new(false),
+        }
     }
 
     async fn start_node(&self, host: Host, id: NodeId, peering: Peering) -> Node {
@@ -186,6 +196,12 @@ impl Fixture {
                 let services = peering.services.clone();
                 let starting = Box::pin(region.start_node(host, node_id(at, number), peering));
                 if let Some(node) = world.while_alive(incarnation, starting).await {
+                    let blobs = actors_regions::files::attach(&node.context, Arc::new(region.blobs.clone()));
+                    node.context.files.open(
+                        &node.context,
+                        blobs,
+                        FileLimits { size_max: 100, upload_ms: 3_600_000 },
+                    );
                     let root = node.clone();
                     world.on_crash(machine, move |_: Crash| root.kill());
                     region.nodes.lock().insert(number, RunningNode { incarnation, node, services });
