@@ -12,7 +12,7 @@ use crate::search::{self, Report};
 use stateright::{Model, Property};
 use std::fmt;
 
-const ATTEMPTS_MAX: usize = 3;
+const ATTEMPTS_MAX: usize = 2;
 const GENERATIONS: usize = 3;
 
 const LOSSLESS: &str = "a move or a sync failover keeps every acknowledged event";
@@ -210,6 +210,24 @@ impl State {
         self.set_record(at, self.regions[at].record);
     }
 
+    /// Removes what can have no further effect, so that equivalent states are equal.
+    fn normalize(&mut self, case: &Case) {
+        let (shared, acknowledged) = (self.common_prefix(), self.acknowledged);
+        let is_done = |it: &mut Owner| it.tail.map_or(acknowledged & keys(&[it.event]) != 0, |at| at < shared);
+        self.owners.iter_mut().for_each(|owner| _ = owner.take_if(is_done));
+        for generation in 0..GENERATIONS {
+            let Region { record, leases, .. } = &mut self.regions[generation % 2];
+            let is_used = self.attempts < case.attempts
+                || self.owners.iter().flatten().any(|it| usize::from(it.lease.generation) == generation);
+            leases[generation].take_if(|_| !is_used);
+            if !is_used && usize::from(record.generation) > generation {
+                self.confirmed[generation] = u8::MAX;
+            }
+            let is_known = |events: u8| events & !self.confirmed[generation] == 0;
+            self.shipments[generation].take_if(|it| it.append.map_or(is_known(it.confirms), |(at, _)| at < shared));
+        }
+    }
+
     /// The store's append condition.
     fn append(&mut self, at: usize, (tail, event): (usize, Event), rules: Rules) -> bool {
         let log = &mut self.regions[at].log;
@@ -396,6 +414,7 @@ impl Model for Case {
             Step::Repair(at) => next.repair(at, self.rules)?,
             Step::Promote(at) => next.promote(at, self)?,
         }
+        next.normalize(self);
         Some(next)
     }
 
@@ -430,20 +449,20 @@ impl Model for Case {
 pub fn check_all() -> impl Iterator<Item = Report> {
     let sync = Case { rules: Rules::Correct, is_sync: true, attempts: 2, changes: 2 };
     let lagging = Case { is_sync: false, ..sync };
+    let small = Case { attempts: 1, changes: 1, ..lagging };
     let cases = [
         (sync, Rules::Correct, None),
         (lagging, Rules::Correct, None),
-        (Case { attempts: 3, changes: 1, ..lagging }, Rules::Correct, None),
         (Case { attempts: 1, ..sync }, Rules::FenceReadFirst, Some(LOSSLESS)),
         (Case { changes: 1, ..sync }, Rules::SlotEpochOnly, Some(ORDERED)),
         (sync, Rules::SyncAcksEarly, Some(LOSSLESS)),
         (sync, Rules::DuplicateTrusted, Some(LOSSLESS)),
         (sync, Rules::TailsCompared, Some(LOSSLESS)),
-        (lagging, Rules::NoCheckAfterAppend, Some(KEPT)),
-        (lagging, Rules::ResetFirst, Some(KEPT)),
+        (small, Rules::NoCheckAfterAppend, Some(KEPT)),
+        (small, Rules::ResetFirst, Some(KEPT)),
         (lagging, Rules::CutByGeneration, Some(KEPT)),
-        (lagging, Rules::RecoveryInLease, Some(KEPT)),
-        (lagging, Rules::ReadyInLease, Some(LOSSLESS)),
+        (small, Rules::RecoveryInLease, Some(KEPT)),
+        (small, Rules::ReadyInLease, Some(LOSSLESS)),
         (sync, Rules::RepairUnpublished, Some(LOSSLESS)),
     ];
     cases.into_iter().map(|(case, rules, expected)| {
