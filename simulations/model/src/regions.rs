@@ -213,7 +213,8 @@ impl State {
     /// Removes what can have no further effect, so that equivalent states are equal.
     fn normalize(&mut self, case: &Case) {
         let (shared, acknowledged) = (self.common_prefix(), self.acknowledged);
-        let is_done = |it: &mut Owner| it.tail.map_or(acknowledged & keys(&[it.event]) != 0, |at| at < shared);
+        let is_done =
+            |it: &mut Owner| it.tail.map_or(acknowledged & keys(&[it.event]) != 0, |at| at < shared);
         self.owners.iter_mut().for_each(|owner| _ = owner.take_if(is_done));
         for generation in 0..GENERATIONS {
             let Region { record, leases, .. } = &mut self.regions[generation % 2];
@@ -224,7 +225,8 @@ impl State {
                 self.confirmed[generation] = u8::MAX;
             }
             let is_known = |events: u8| events & !self.confirmed[generation] == 0;
-            self.shipments[generation].take_if(|it| it.append.map_or(is_known(it.confirms), |(at, _)| at < shared));
+            self.shipments[generation]
+                .take_if(|it| it.append.map_or(is_known(it.confirms), |(at, _)| at < shared));
         }
     }
 

@@ -21,7 +21,7 @@ use users::LossWindow;
 /// Number of episodes.
 const EPISODES: u64 = 6;
 /// The time within which each step of an episode must finish.
-const STEP_TIMEOUT: Duration = Duration::from_secs(180);
+const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of commands that a region must acknowledge between two steps.
 const ACKS_PER_STEP: usize = 8;
 /// Maximum delay of a crash after the start of a step.

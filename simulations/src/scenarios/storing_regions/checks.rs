@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const PREFIX_CHECK_INTERVAL: Duration = Duration::from_millis(700);
+const COMPARISON_INTERVAL: Duration = Duration::from_secs(3);
 /// The time within which every late request and every planned crash has happened.
 const QUIET_AFTER: Duration = Duration::from_secs(9);
 
@@ -30,6 +31,9 @@ fn unreadable(error: StoreError) -> Violation {
 pub(super) async fn watch_prefixes(fixture: Arc<Fixture>, channels: Vec<LogId>) {
     for log in channels.iter().cycle() {
         fixture.world.sleep(PREFIX_CHECK_INTERVAL).await;
+        if fixture.history.lock().is_over {
+            return;
+        }
         if let Some(Err(violation)) = Box::pin(check_prefix(&fixture, log)).await {
             fixture.world.violate(violation);
         }
@@ -72,6 +76,7 @@ pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -
     for log in &all {
         while let Some(difference) = Box::pin(difference(fixture, log)).await.map_err(unreadable)? {
             deadline.retry(format!("{log:?}: {difference}")).await?;
+            world.sleep(COMPARISON_INTERVAL).await;
         }
     }
     fixture.wait_until_ready(home).await?;
@@ -105,6 +110,12 @@ async fn rows(store: &dyn Store, log: &LogId) -> Result<Vec<Row>, StoreError> {
         let (page, next) = replica::export(store, log, cursor).await?;
         rows.extend(page);
         cursor = next;
+    }
+    for row in &mut rows {
+        // A follower joins appends, and then stores the id of the last.
+        if let Row::Event(row) = row {
+            row.batch.clear();
+        }
     }
     Ok(rows)
 }

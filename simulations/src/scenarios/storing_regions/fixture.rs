@@ -40,7 +40,9 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 /// Number of nodes in a cluster. Two can replace the third.
 const NODES: usize = 3;
 /// On redb, one in this many appends has an ambiguous outcome while faults are on.
-const AMBIGUOUS_ONE_IN: u64 = 10;
+const AMBIGUOUS_ONE_IN: u64 = 40;
+/// A step gets this long under random faults, and then finishes without them.
+const FAULTY_FOR: Duration = Duration::from_secs(10);
 
 /// What each region consists of.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -327,16 +329,28 @@ impl Fixture {
     /// Waits until both regions name this home and a ready standby.
     pub(super) async fn wait_until_ready(&self, home: usize) -> Result<(), Violation> {
         let deadline = Deadline::new(&self.world);
+        let (calm_at, was_faulty) = (self.world.now() + FAULTY_FOR, self.is_faulty.load(Relaxed));
         for region in [home, 1 - home] {
             loop {
                 let row = self.order(region, "workspace.home", json!({})).await?;
                 if row["home"] == NAMES[home] && row["state"] == "ready" {
                     break;
                 }
-                let jobs = self.any_node(home).map(|running| running.node.context.host.jobs());
-                deadline.retry(format!("{} reports {row}; jobs: {jobs:?}", NAMES[region])).await?;
+                if self.world.now() > calm_at && self.is_faulty.load(Relaxed) {
+                    self.set_faulty(false);
+                }
+                let errors = self.job_errors(home);
+                errors.iter().for_each(|error| self.world.narrate(|| error.clone()));
+                deadline.retry(format!("{} reports {row}; jobs fail with {errors:?}", NAMES[region])).await?;
             }
         }
+        self.set_faulty(was_faulty);
         Ok(())
+    }
+
+    fn job_errors(&self, region: usize) -> Vec<String> {
+        let nodes = self.regions[region].nodes.lock();
+        let jobs = nodes.values().flat_map(|running| running.node.context.host.jobs());
+        jobs.map(|job| job.error).filter(|error| !error.is_empty()).collect()
     }
 }

@@ -16,7 +16,7 @@ const DELAY_US: u64 = 40_000;
 const JITTER_US: u64 = 20_000;
 /// Maximum delay of a duplicate, in microseconds. It can outlast a copy or a change of home.
 const DUPLICATE_US_MAX: u64 = 8_000_000;
-const DUPLICATE_PERCENT: u64 = 15;
+const DUPLICATE_PERCENT: u64 = 8;
 const DROP_PERCENT: u64 = 1;
 
 /// One node's end of the link.

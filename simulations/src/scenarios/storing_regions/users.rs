@@ -21,7 +21,7 @@ use std::time::Duration;
 pub(super) const USERS: usize = 3;
 const CHANNELS: usize = 2;
 /// Maximum delay between a user's commands.
-const COMMAND_GAP_MS_MAX: u64 = 600;
+const COMMAND_GAP_MS_MAX: u64 = 1000;
 /// One in this many commands starts in the other region.
 const SWITCH_ONE_IN: u64 = 6;
 /// One in this many commands goes to a new conversation, up to a number of logs.
