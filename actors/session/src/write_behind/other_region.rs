@@ -45,10 +45,8 @@ async fn post(context: Context, request: Bytes) -> Result<CommandResult, Refusal
     let queue = queue_of(&row).ok_or_else(|| Refusal::Unavailable("the journaled post is invalid".into()))?;
     let command = command_of(&queue.1, &row);
     let result = Box::pin(context.router.execute(queue.0.clone(), command.clone())).await;
-    // A reused key means that the post was recovered from the orphaned tail, with its original time.
     if let Err(refusal) = &result
         && is_final(&result)
-        && *refusal != Refusal::KeyReused
         && !is_final(&Box::pin(tell_sender(&context, &queue, &command, refusal)).await)
     {
         return Err(Refusal::Unknown);
