@@ -14,7 +14,9 @@ async fn change(fixture: &Fixture, name: &str, is_removal: bool) -> Result<(), V
     let deadline = Deadline::new(&fixture.world);
     loop {
         let blob = name.to_owned();
-        let result = fixture.call(fixture.rng.below(2) as usize, move |node| {
+        // No upload reaches the second region before it has the workspace, because it knows no token.
+        let has_copy = matches!(fixture.regions[1].store.workspace(&workspace()).await, Ok(Some(_)));
+        let result = fixture.call(usize::from(has_copy && fixture.rng.chance(1, 2)), move |node| {
             let blobs = node.context.files.store().expect("it was opened at the start").blobs.clone();
             Box::pin(async move {
                 if is_removal {

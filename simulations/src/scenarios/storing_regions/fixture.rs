@@ -39,8 +39,8 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 /// Number of nodes in a cluster. Two can replace the third.
 const NODES: usize = 3;
-/// On redb, one in this many appends has an ambiguous outcome while faults are on.
-const AMBIGUOUS_ONE_IN: u64 = 40;
+/// On redb, one in this many appends has an ambiguous outcome while faults are on. Seeds alternate in blocks.
+const AMBIGUOUS_ONE_IN: [u64; 2] = [40, 10];
 /// A step gets this long under random faults, and then finishes without them.
 const FAULTY_FOR: Duration = Duration::from_secs(10);
 
@@ -237,7 +237,8 @@ impl Fixture {
                     let outcomes =
                         [AmbiguousOutcome::Late, AmbiguousOutcome::Twice, AmbiguousOutcome::AppliedUnheard];
                     let outcome = outcomes[self.rng.below(outcomes.len() as u64) as usize];
-                    faults.lock().lie = is_faulty.then_some((outcome, AMBIGUOUS_ONE_IN));
+                    let block = (self.world.seed() / super::EPISODES) as usize / DEPLOYMENTS.len();
+                    faults.lock().lie = is_faulty.then_some((outcome, AMBIGUOUS_ONE_IN[block % 2]));
                 }
                 Backend::Cluster(_, Some(database)) => {
                     database.set_condition(if is_faulty { Condition::Flaky } else { Condition::Healthy });
