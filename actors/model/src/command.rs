@@ -227,7 +227,7 @@ pub enum Operation {
     NoteLeft {
         /// The conversation.
         channel: ConversationId,
-        /// The seq of `Left`.
+        /// The seq of `Left`. 0 forgets a join or leave that a failover has lost.
         seq: u64,
     },
     /// Follow-up of a message that mentions the user.

@@ -121,6 +121,16 @@ fn fell_due(log: &LogId, user: &UserId, event: &Event, fell: &FellDue) -> Option
     }
 }
 
+/// Returns the due time of the timer that an event fires, and an id that is the same in every region that fires it.
+pub fn timer_occurrence(log: &LogId, event: &Event) -> Option<(Micros, String)> {
+    let Some(Body::FellDue(fell)) = &event.body else { return None };
+    let us = crate::schedule::time_of(fell.item.as_ref()?)?;
+    Some((
+        us,
+        timestamped_key(&format!("timer:{}:{}", log.channel, fell.id), &Event { us, ..Event::default() }),
+    ))
+}
+
 fn post_as_user(log: &LogId, user: &UserId, channel: &str, command: Command) -> Option<(LogId, Command)> {
     let channel = ConversationId::parse(channel).ok()?;
     Some((
@@ -173,8 +183,16 @@ fn create_operation(added: &ConversationAdded) -> Operation {
     Operation::Create { name, kind: added.kind(), members }
 }
 
+/// Names an event in a key. A failover reuses seqs, so this includes the generation, the upper half of the epoch.
+fn position(event: &Event) -> String {
+    match event.epoch >> u32::BITS {
+        0 => event.seq.to_string(),
+        generation => format!("{}:{generation}", event.seq),
+    }
+}
+
 fn to_conversation(log: &LogId, channel: ConversationId, event: &Event, verb: Operation) -> (LogId, Command) {
-    let key = format!("ws:{}", event.seq);
+    let key = format!("ws:{}", position(event));
     (LogId::of_conversation(&log.workspace, &channel), Command::system(key, verb))
 }
 
@@ -187,7 +205,7 @@ fn of_conversation(
     let seq = event.seq;
     let to = |user: &str, what: &str, verb: Operation| {
         let user = UserId::parse(user).ok()?;
-        let key = format!("{what}:{channel}:{seq}");
+        let key = format!("{what}:{channel}:{}", position(event));
         Some((LogId::of_user(&log.workspace, &user), Command::system(key, verb)))
     };
     let joined = |user: &str, kind: ConversationKind| {

@@ -62,7 +62,7 @@ impl UserLog {
                 })),
             },
             Operation::NoteLeft { channel, seq } => match self.joined.get(channel) {
-                Some(row) if row.left || row.seq >= *seq => Decision::Nothing(None),
+                Some(row) if *seq != 0 && (row.left || row.seq >= *seq) => Decision::Nothing(None),
                 _ => append(Body::ConversationLeft(v1::ConversationLeft {
                     channel: channel.to_string(),
                     seq: *seq,
@@ -162,7 +162,8 @@ impl UserLog {
                 let known = known.and_then(|channel| self.joined.get(&channel).copied());
                 // Keep the seq at which the membership began: it bounds what may still be replayed.
                 let row = known.unwrap_or(JoinedRow { seq: left.seq, ..JoinedRow::default() });
-                self.joined_write(&left.channel, JoinedRow { left: true, left_seq: left.seq, ..row })
+                let seq = row.seq.min(left.seq);
+                self.joined_write(&left.channel, JoinedRow { seq, left: true, left_seq: left.seq, ..row })
             }
             Some(Body::Marked(marked)) => {
                 let row = MarkRow {

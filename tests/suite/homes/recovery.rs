@@ -1,5 +1,8 @@
 //! The recovery of orphaned tails, and the rewinding of clients' cursors.
 
+mod reused_seqs;
+mod revocations;
+
 use super::{Team, World};
 use crate::core::rig::{post_op, user_id};
 use actors_context::Context;

@@ -1,15 +1,20 @@
 //! Runs follow-ups, the commands that a channel's events cause in other logs. Each runs in its own task.
 
+use super::dedup::SKEW_US;
 use super::outbox::StartedFollowUp;
 use super::reply_guard::ReplyGuard;
-use super::{ChannelMessage, ChannelState};
+use super::{ChannelMessage, ChannelState, load};
+use crate::home;
 use crate::router::{Router, back_off};
-use actors_model::command::Command;
+use actors_model::command::{Command, Operation};
 use actors_model::follow_ups;
-use actors_store::LogId;
+use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
 use proto::refusal::Refusal;
+use proto::ts::Micros;
+use proto::v1::event::Body;
 use ractor::{ActorRef, ActorStatus};
+use std::sync::Arc;
 
 /// The name of a follow-up's task.
 pub const FOLLOW_UP: &str = "channel follow-up";
@@ -17,16 +22,28 @@ pub const FOLLOW_UP: &str = "channel follow-up";
 impl ChannelState {
     /// Starts all follow-ups that may run now.
     pub(crate) fn run_follow_ups(&mut self) {
-        while let Some(StartedFollowUp { seq, log, command, failures }) = self.outbox.next() {
+        while let Some(StartedFollowUp { seq, log, mut command, failures }) = self.outbox.next() {
             let (router, host) = (self.args.router.clone(), self.args.pilot.host.clone());
             let (own, channel) = (self.args.id.clone(), self.myself.clone());
+            let may_repeat = router.has_homes() && matches!(*command.verb, Operation::Post { .. });
+            let store = may_repeat.then(|| self.args.pilot.store.clone());
             let guard = ReplyGuard::new(&self.myself, ChannelMessage::Followed(log.clone(), None));
             self.args.pilot.host.spawn(FOLLOW_UP, async move {
                 if let Some(tries) = failures.checked_sub(1) {
                     host.sleep(back_off(tries)).await;
                 }
                 host.fault(FaultPoint::BeforeFollowUp);
-                let refusal = router.execute(log.clone(), command.clone()).await.err();
+                let mut is_new = true;
+                if let Some(store) = store {
+                    match Box::pin(identify_post(&*store, (&own, seq), &log, &mut command)).await {
+                        Ok(answer) => is_new = answer,
+                        Err(error) => {
+                            return tracing::debug!(?log, %error, "cannot check a timer's post; will retry");
+                        }
+                    }
+                }
+                let refusal =
+                    if is_new { router.execute(log.clone(), command.clone()).await.err() } else { None };
                 if let Some(refusal) = &refusal {
                     if refusal.retry_after_ms() > 0 && !cluster::planted!(FollowUpGivesUp) {
                         // Let other logs go first. This one is retried later.
@@ -57,6 +74,55 @@ impl ChannelState {
         }
         self.run_follow_ups();
     }
+}
+
+/// Gives a timer's post the id of its occurrence. Returns false if an earlier home has posted it: a failover can keep
+/// the post and lose the event that fired the timer, which then fires again under another key.
+async fn identify_post(
+    store: &dyn Store,
+    (own, seq): (&LogId, u64),
+    log: &LogId,
+    command: &mut Command,
+) -> Result<bool, StoreError> {
+    let fired = store.log(own, seq - 1, 1).await?.events;
+    let Some(fired) = fired.first().filter(|event| event.seq == seq) else { return Ok(true) };
+    let Some((due_us, id)) = follow_ups::timer_occurrence(own, fired) else { return Ok(true) };
+    if let Operation::Post { client_msg_id, .. } = Arc::make_mut(&mut command.verb) {
+        client_msg_id.clone_from(&id);
+    }
+    let generation = home::generation(fired.epoch);
+    if generation == 0 {
+        return Ok(true);
+    }
+    let sender = command.sender.as_ref().map_or("", |user| user.as_str());
+    let mut after = last_before(store, log, due_us.saturating_sub(SKEW_US)).await?;
+    loop {
+        let events = store.log(log, after, READ_ROWS_MAX).await?.events;
+        for event in &events {
+            if event.sender == sender
+                && matches!(&event.body, Some(Body::Posted(post)) if post.client_msg_id == id)
+            {
+                return Ok(false);
+            }
+        }
+        match events.last() {
+            Some(last) if home::generation(last.epoch) < generation => after = last.seq,
+            _ => return Ok(true),
+        }
+    }
+}
+
+/// Returns the seq of a log's last event that is dropped or older than `us`.
+async fn last_before(store: &dyn Store, log: &LogId, us: Micros) -> Result<u64, StoreError> {
+    let (mut before, mut later) = (0u64, load::tail(store, log).await? + 1);
+    while before + 1 < later {
+        let middle = before.midpoint(later);
+        match store.log(log, middle - 1, 1).await?.events.first() {
+            Some(event) if event.seq == middle && event.us >= us => later = middle,
+            _ => before = middle,
+        }
+    }
+    Ok(before)
 }
 
 /// Records a follow-up's outcome in the channel's own log. Retries while the channel is running and the error is

@@ -24,6 +24,9 @@ const SYSTEM_USERS: [&str; 5] = ["UNOTIFY", "WFILE", "UCURSORS", "WDELETIONS", R
 /// The starts of those among them that keep the content of a recovered file from being removed.
 const FILE_REFERENCES: [&str; 2] = ["WFILEREFERENCES", "WFILEHOLDERS"];
 
+/// The id of the credential that holds a user's password.
+const PASSWORD: &str = "password";
+
 const SKIP: Plan = Plan::End(Outcome::Skipped);
 const GRANT: Plan = report("grants_access");
 const CONFLICT: Plan = report("conflict");
@@ -87,9 +90,17 @@ pub(super) fn is_derived(log: &LogId, event: &Event) -> bool {
             Some(ItemKind::FileRecord) => !FILE_REFERENCES.iter().any(|start| user.starts_with(start)),
             Some(kind) => is_derived_item(kind, &kept.id),
         },
-        Some(Body::ItemDropped(dropped)) => is_derived_item(dropped.kind(), &dropped.id),
+        Some(Body::ItemDropped(dropped)) => {
+            dropped.id.is_empty() || is_derived_item(dropped.kind(), &dropped.id)
+        }
         _ => is_system,
     }
+}
+
+/// Returns whether an item is a password, a second factor or a used code. Each ends an earlier way to sign in.
+fn restricts_sign_in(kept: &v1::ItemKept) -> bool {
+    kept.item.as_ref().map(kind_of) == Some(ItemKind::Credential)
+        && (kept.id == PASSWORD || kept.id == "totp" || kept.id.starts_with("used:"))
 }
 
 /// Returns whether an event may take away access or content, or decides how a post is recovered.
@@ -98,6 +109,7 @@ pub(super) fn is_restriction(event: &Event) -> bool {
         Some(Body::TokenRevoked(_) | Body::UserChanged(_) | Body::Deleted(_) | Body::Erased(_)) => true,
         Some(Body::ItemDropped(_) | Body::FellDue(_)) => true,
         Some(Body::Left(left)) => left.user != event.sender,
+        Some(Body::ItemKept(kept)) if restricts_sign_in(kept) => true,
         Some(Body::ItemKept(kept)) => kept
             .item
             .as_ref()
@@ -139,6 +151,7 @@ impl Tail<'_> {
             }) => self.delete(&record.subject).boxed().await?,
             _ if self.is_superseded(event) => SUPERSEDED,
             _ if self.is_contested(event) => CONFLICT,
+            Body::ItemKept(kept) if restricts_sign_in(kept) => self.keep_credential(event, kept).await?,
             Body::Left(left) if left.user == event.sender => send(event, Operation::Leave),
             Body::Left(left) => send(event, Operation::Kick { user: UserId::parse(&left.user)? }),
             _ => self.add(event, body).boxed().await?,
@@ -152,7 +165,9 @@ impl Tail<'_> {
             return Ok(report("account_inactive"));
         }
         Ok(match body {
-            _ if is_deleted(&self.log.channel.text()) => report("deleted"),
+            _ if is_deleted(&self.log.channel.text()) || is_deleted(self.log.workspace.as_str()) => {
+                report("deleted")
+            }
             Body::Posted(posted) => self.post(event, posted).boxed().await?,
             Body::Edited(v1::Edited { target_us, content: Some(content), unfurled: false })
                 if !content.redacted =>
@@ -204,6 +219,22 @@ impl Tail<'_> {
             Body::UserAdded(_) | Body::TokenIssued(_) => GRANT,
             _ => NOT_REPEATABLE,
         })
+    }
+
+    /// A first password replaces none, so it only grants access.
+    async fn keep_credential(&self, event: &Event, kept: &v1::ItemKept) -> Result<Plan> {
+        let ChannelId::User(user) = &self.log.channel else { return Ok(GRANT) };
+        if self.user(user.as_str()).await?.is_none_or(|row| row.deactivated) {
+            return Ok(report("account_inactive"));
+        }
+        let current = self.recovery.context.store.item(&self.log, ItemKind::Credential, &kept.id).await?;
+        let when = match current {
+            Some(_) => PutCondition::Present,
+            None if kept.id == PASSWORD => return Ok(GRANT),
+            None => PutCondition::Absent,
+        };
+        let what = kept.item.clone().and_then(|item| item.what);
+        Ok(what.map_or(SKIP, |what| keep_if(event, kept.id.clone(), what, when)))
     }
 
     fn keep_item(&self, event: &Event, id: &str, what: &What) -> Plan {
@@ -393,7 +424,8 @@ impl Tail<'_> {
         let (store, mut plan) = (with_deleted(&*context.store), NOT_REPEATABLE);
         let started = actors_deletion::list(context, Some(workspace)).await?;
         for record in &self.recovery.deletions {
-            let Some(subject) = Subject::of(record).filter(|_| record.subject == id) else { continue };
+            let applies = record.subject == id || record.subject == record.workspace;
+            let Some(subject) = Subject::of(record).filter(|_| applies) else { continue };
             let names = match &subject {
                 Subject::Channel(channel) => {
                     store.conversation(workspace, channel).await?.map(|row| vec![row.name])

@@ -11,7 +11,8 @@ use actors_store::{LogId, READ_ROWS_MAX};
 use futures::FutureExt;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::v1::{ConversationRow, MarkRow};
+use proto::v1::event::Body;
+use proto::v1::{ConversationRow, JoinedRow, MarkRow};
 use std::collections::BTreeMap;
 
 /// A conversation that is younger than this may still wait for the follow-up that starts its log.
@@ -108,7 +109,7 @@ impl Check<'_> {
         let members = store.memberships(workspace, user, channels).await?;
         for ((channel, row), member) in joined.into_iter().zip(members) {
             match member {
-                Some(_) if !row.left => *self.members.entry(channel).or_default() += 1,
+                Some(_) if !row.left => *self.members.entry(channel.clone()).or_default() += 1,
                 Some(member) if member.seq < row.left_seq => {
                     self.report(&channel, row.left_seq, user.as_str(), "leave_lost").await?;
                 }
@@ -118,13 +119,48 @@ impl Check<'_> {
                     } else {
                         self.tell(
                             user,
-                            Command::system("", Operation::NoteLeft { channel, seq: row.seq + 1 }),
+                            Command::system(
+                                "",
+                                Operation::NoteLeft { channel: channel.clone(), seq: row.seq + 1 },
+                            ),
                         )
                         .await?;
                     }
                 }
                 _ => {}
             }
+            self.rewind_membership(user, &channel, row).boxed().await?;
+        }
+        Ok(())
+    }
+
+    /// Replaces a user's record of a lost join or leave. Its seq would make the next ones look like repeats.
+    async fn rewind_membership(&mut self, user: &UserId, channel: &ConversationId, row: JoinedRow) -> Result {
+        let (seq, cut) = (row.seq.max(row.left_seq), self.cut(channel).await?);
+        if seq <= cut {
+            return Ok(());
+        }
+        let (store, log) = (&self.context.store, LogId::of_conversation(self.workspace, channel));
+        let page = store.log(&log, seq - 1, 1).await?;
+        let is_current = match page.events.first().and_then(|event| event.body.as_ref()) {
+            Some(Body::Created(_)) => !row.left,
+            Some(Body::Joined(joined)) => !row.left && joined.user == user.as_str(),
+            Some(Body::Left(left)) => row.left && left.user == user.as_str(),
+            _ => false,
+        };
+        if is_current || seq < page.first {
+            return Ok(());
+        }
+        let left = |seq: u64| Command::system("", Operation::NoteLeft { channel: channel.clone(), seq });
+        self.tell(user, left(0)).await?;
+        let Some(member) = store.member(&log, user).await? else { return Ok(()) };
+        // Sessions follow from this seq, and have had the events before the cut.
+        let seq = member.seq.max(cut);
+        let joined = Operation::NoteJoined { channel: channel.clone(), seq, kind: row.kind() };
+        self.tell(user, Command::system("", joined)).await?;
+        // The notice of a leave may have arrived between the two commands.
+        if store.member(&log, user).await?.is_none() {
+            self.tell(user, left(seq + 1)).await?;
         }
         Ok(())
     }

@@ -1,0 +1,71 @@
+//! Follow-ups whose results reached the standby, while the events that caused them did not.
+
+use super::{isolate, promote, replicated, report_after_return, run};
+use crate::core::rig::user_id;
+use actors_model::command::{Command, Operation};
+use actors_store::{Append, BatchId, LogId, Store, ViewWrite, row_keys};
+use proto::v1::ConversationKind;
+use serde_json::json;
+use std::time::Duration;
+
+#[tokio::test(start_paused = true)]
+async fn of_two_equal_scheduled_messages_only_the_unshipped_one_is_posted_again() {
+    let (world, team) = Box::pin(replicated()).await;
+    let (a, b, log) = (world.store("a"), world.store("b"), team.log());
+    let post_at = world.context("a").host.now_us() / 1_000_000 + 30;
+    for _ in 0..2 {
+        let args = json!({ "channel": team.channel.as_str(), "text": "timed", "post_at": post_at });
+        assert_eq!(world.api("a", &team.token, "chat.scheduleMessage", args).await["ok"], true);
+    }
+    isolate(&world, &team).await;
+    world.until("the timers in a", async || world.texts("a", &team).await.len() == 2).await;
+    let (bucket, head) = b.head(&log).await.unwrap().unwrap();
+    let (tail, slot, batch) = (head.tail, row_keys::home_slot(&log), BatchId([7; 16]));
+    let events = a.log(&log, tail, 1).await.unwrap().events;
+    let (epoch, us) = (events[0].epoch, events[0].us);
+    let views = vec![ViewWrite::Message(a.message(&log, us).await.unwrap().unwrap())];
+    b.append(Append { log, slot, bucket, tail, epoch, batch, followed: tail, events, views }).await.unwrap();
+    assert_eq!(world.texts("b", &team).await, ["timed"]);
+
+    promote(&world).await;
+    let own = LogId::of_user(&team.id, &team.user);
+    world.until("the timers in b", async || b.due(&own).await.unwrap().dues.is_empty()).await;
+    assert_eq!(world.texts("b", &team).await, ["timed", "timed"]);
+    assert_eq!(report_after_return(&world, &team).await, ["posted fired_again"]);
+    assert_eq!(world.texts("b", &team).await, ["timed", "timed"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn joins_leaves_and_renames_take_effect_at_seqs_that_another_log_has_seen() {
+    let (world, team) = Box::pin(replicated()).await;
+    let (a, b, log, channel) = (world.context("a"), world.context("b"), team.log(), &team.channel);
+    let (bob, eve, listing) = (user_id("bob"), user_id("eve"), LogId::of_workspace(&team.id));
+    run(&a, &log, Command::by(&eve, Operation::Leave)).await;
+    world.assert_same("a", "b", &team.id).await;
+    let next = a.store.head(&listing).await.unwrap().unwrap().1.tail + 1;
+    let rename = Operation::Rename { name: "lost".into(), by: String::new() };
+    let cut = run(&a, &log, Command::system(format!("ws:{next}"), rename)).await.seq;
+    let joined =
+        Operation::NoteJoined { channel: channel.clone(), seq: cut + 9, kind: ConversationKind::Public };
+    let left = Operation::NoteLeft { channel: channel.clone(), seq: cut + 1 };
+    run(&a, &LogId::of_user(&team.id, &eve), Command::system("", joined)).await;
+    run(&a, &LogId::of_user(&team.id, &bob), Command::system(format!("left:{channel}:{}", cut + 1), left))
+        .await;
+    isolate(&world, &team).await;
+    promote(&world).await;
+    world.sleep(Duration::from_secs(5)).await;
+
+    for (user, left) in [(&bob, true), (&eve, false), (&bob, false), (&eve, true)] {
+        let seq =
+            run(&b, &log, Command::by(user, if left { Operation::Leave } else { Operation::Join })).await.seq;
+        let is_noted = async || {
+            let rows = b.store.joined(&team.id, user, None, 10).await.unwrap().rows;
+            rows.iter().any(|(id, row)| id == channel && row.left == left && row.seq.max(row.left_seq) == seq)
+        };
+        world.until("the user's log to follow", is_noted).await;
+    }
+    let rename = Operation::RenameConversation { channel: channel.clone(), name: "kept".into() };
+    assert_eq!(run(&b, &listing, Command::system("", rename)).await.seq, next);
+    let is_renamed = async || b.store.conversation(&team.id, channel).await.unwrap().unwrap().name == "kept";
+    world.until("the new name", is_renamed).await;
+}

@@ -1,0 +1,157 @@
+//! Orphaned changes of credentials, and deletions of files, people and workspaces.
+
+use super::{isolate, promote, replicated, report_after_return, run};
+use crate::core::rig::{post_op, user_id};
+use crate::homes::{Team, World};
+use actors_files::FileLimits;
+use actors_files::memory::MemoryBlobs;
+use actors_files::pipeline::PipelineOptions;
+use actors_files::upload::{FileUpload, UploadMetadata};
+use actors_model::command::{Command, Operation};
+use actors_model::item_table::PutCondition;
+use actors_store::{LogId, Store};
+use proto::v1::item_row::What;
+use proto::v1::{Credential, ItemKind, ItemRow};
+use serde_json::json;
+use std::sync::Arc;
+
+fn credential(value: &str) -> Option<What> {
+    (!value.is_empty()).then(|| What::Credential(Credential { data: value.into(), ..Credential::default() }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_passwords_and_second_factors_return_unless_the_new_home_has_changed_them() {
+    let (world, team) = Box::pin(replicated()).await;
+    // The values before the outage, in the old home, in the new home, and after the return. An empty one is absent.
+    let cases = [
+        (team.user.clone(), "password", ["old", "changed", "old", "changed"]),
+        (user_id("bob"), "password", ["old", "", "old", ""]),
+        (user_id("eve"), "password", ["old", "changed", "newer", "newer"]),
+        (user_id("eve"), "totp", ["", "enrolled", "", "enrolled"]),
+        (user_id("eve"), "used:code", ["", "used", "", "used"]),
+    ];
+    for (step, region) in ["a", "a", "b"].into_iter().enumerate() {
+        for (user, id, values) in &cases {
+            let (id, item) =
+                ((*id).to_owned(), ItemRow { what: credential(values[step]), ..ItemRow::default() });
+            let verb = match (values[0], values[step]) {
+                ("", "") => continue,
+                (_, "") => Operation::Drop { kind: ItemKind::Credential, id },
+                _ => Operation::Keep { id, item, when: PutCondition::Either },
+            };
+            run(&world.context(region), &LogId::of_user(&team.id, user), Command::system("", verb)).await;
+        }
+        match step {
+            0 => isolate(&world, &team).await,
+            1 => promote(&world).await,
+            _ => assert_eq!(report_after_return(&world, &team).await, ["itemKept conflict"]),
+        }
+    }
+    for (user, id, values) in &cases {
+        let item =
+            world.store("b").item(&LogId::of_user(&team.id, user), ItemKind::Credential, id).await.unwrap();
+        assert_eq!(item.and_then(|item| item.what), credential(values[3]), "{id} of {user}");
+    }
+}
+
+/// Two isolated regions that both have a post by Bob and a file by Ann.
+struct Outage {
+    world: World,
+    team: Team,
+    file: String,
+    blobs: [MemoryBlobs; 2],
+}
+
+impl Outage {
+    async fn start() -> Self {
+        let (world, team) = Box::pin(replicated()).await;
+        let (a, blobs) = (world.context("a"), <[MemoryBlobs; 2]>::default());
+        for (region, blobs) in ["a", "b"].into_iter().zip(&blobs) {
+            let (context, limits) = (world.context(region), FileLimits { size_max: 1024, upload_ms: 15_000 });
+            let blobs = actors_regions::files::attach(&context, Arc::new(blobs.clone()));
+            context.files.open_with(&context, blobs, limits, PipelineOptions::default());
+        }
+        run(&a, &team.log(), Command::by(&user_id("bob"), post_op("secret plan"))).await;
+        let mut upload =
+            FileUpload::for_owner(&a, &team.id, &team.user, UploadMetadata::default()).await.unwrap();
+        upload.write(b"content".to_vec().into()).await.unwrap();
+        let file = Box::pin(upload.finish()).await.unwrap().0.to_string();
+        let args = json!({ "file": file, "channels": team.channel.as_str(), "title": "minutes" });
+        assert_eq!(world.api("a", &team.token, "files.upload", args).await["ok"], true);
+        let outage = Self { world, team, file, blobs };
+        outage.world.until("the copy of the file", async || outage.copies() == 2).await;
+        isolate(&outage.world, &outage.team).await;
+        outage
+    }
+
+    fn copies(&self) -> usize {
+        self.blobs.iter().filter(|blobs| blobs.names().iter().any(|name| name.starts_with("kept/"))).count()
+    }
+
+    async fn until_deleted(&self, region: &str) {
+        let context = self.world.context(region);
+        let is_done =
+            async || actors_deletion::list(&context, None).await.unwrap().iter().any(|it| it.finished_us > 0);
+        self.world.until("the deletion", is_done).await;
+    }
+
+    /// Returns the workspace's events as text, once both regions have the same.
+    async fn events(&self) -> String {
+        let (Self { world, team, .. }, mut events) = (self, Vec::new());
+        world.assert_same("a", "b", &team.id).await;
+        for log in world.rows("b", &team.id).await.keys() {
+            events.extend(world.store("b").log(log, 0, 1000).await.unwrap().events);
+        }
+        format!("{events:?}")
+    }
+
+    async fn recover(&self) {
+        promote(&self.world).await;
+        report_after_return(&self.world, &self.team).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_file_leaves_both_regions() {
+    let outage = Box::pin(Outage::start()).await;
+    let (Outage { world, team, .. }, args) = (&outage, json!({ "file": outage.file }));
+    assert_eq!(world.api("a", &team.token, "files.delete", args.clone()).await["ok"], true);
+    outage.recover().await;
+    assert_eq!(outage.copies(), 0);
+    assert_eq!(world.api("b", &team.token, "files.info", args).await["ok"], false);
+    let args = json!({ "channel": team.channel.as_str() });
+    let history = world.api("b", &team.token, "conversations.history", args).await;
+    assert!(history["ok"] == true && !history.to_string().contains("minutes"), "{history}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_erased_person_leaves_both_regions() {
+    let outage = Box::pin(Outage::start()).await;
+    let (a, id, bob) = (outage.world.context("a"), &outage.team.id, user_id("bob"));
+    Box::pin(actors_access::deactivation::deactivate(&a, id, &bob)).await.unwrap();
+    let subject = actors_deletion::Subject::User { user: bob.clone(), messages: true, files: true };
+    Box::pin(actors_deletion::start(&a, id, &subject, vec!["bob".to_owned()])).await.unwrap();
+    outage.until_deleted("a").await;
+    outage.recover().await;
+    outage.until_deleted("b").await;
+    assert!(outage.world.store("b").user(id, &bob).await.unwrap().unwrap().erased);
+    let events = outage.events().await;
+    assert!(!events.contains("secret plan") && !events.contains("\"bob\""), "{events}");
+    assert_eq!(outage.copies(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_deleted_workspace_leaves_both_regions() {
+    let outage = Box::pin(Outage::start()).await;
+    let Outage { world, team, .. } = &outage;
+    world.operate("a", "workspace.delete", json!({ "workspace": "acme", "confirm": "acme" })).await;
+    outage.until_deleted("a").await;
+    outage.recover().await;
+    outage.until_deleted("b").await;
+    assert_eq!(world.try_post("b", team, "late").await["ok"], false);
+    world.until("the removal of the content", async || outage.copies() == 0).await;
+    let events = outage.events().await;
+    for text in ["secret plan", "\"bob\"", "minutes", "acme"] {
+        assert!(!events.contains(text), "{text} is in {events}");
+    }
+}
