@@ -314,7 +314,15 @@ impl Forwarder<'_> {
         if self.has_left(workspace).await {
             return misdirected();
         }
-        let mut response = local(Request::from_parts(head, body.for_attempt())).await;
+        // An unconfirmed home may lack a revocation, and routes without a token do not check the standing.
+        let may_serve = match workspace {
+            Some(workspace) => self.context.router.require_home(workspace).await.is_ok(),
+            None => true,
+        };
+        let mut response = match may_serve {
+            true => local(Request::from_parts(head, body.for_attempt())).await,
+            false => failure(&head, false),
+        };
         if Outcome::of(&response) != Outcome::Answered && self.has_left(workspace).await {
             response.headers_mut().insert(MOVED, HeaderValue::from_static("1"));
         }

@@ -80,10 +80,14 @@ impl Network {
 
     /// Calls a method with a form, as a client that states a false address.
     async fn call(&self, at: &str, method: &str, form: &str) -> Value {
+        self.request(at, &format!("POST /api/{method}"), form).await
+    }
+
+    async fn request(&self, at: &str, target: &str, form: &str) -> Value {
         let ((mut client, server), gateway) = (duplex(BUFFER_BYTES), self.gateways[&region(at)].clone());
         self.host.spawn("client", gateway.serve(Box::new(server) as RegionStream, [192, 0, 2, 7].into()));
         let request = format!(
-            "POST /api/{method} HTTP/1.1\r\nconnection: close\r\nwaggle-forwarded-for: 192.0.2.99\r\n\
+            "{target} HTTP/1.1\r\nconnection: close\r\nwaggle-forwarded-for: 192.0.2.99\r\n\
              content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{form}",
             form.len()
         );
@@ -164,4 +168,19 @@ async fn posts_in_all_regions_succeed_once_while_the_workspace_moves_and_returns
     stored.sort();
     posted.sort();
     assert_eq!(stored, posted);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restarted_home_opens_no_public_link_until_its_standby_answers() {
+    let world = World::start(2).await;
+    let team = world.team("a", "acme").await;
+    world.add_standby("a", &team, "b", "async").await;
+    world.cut("a", "b");
+    world.sleep(Duration::from_secs(1)).await;
+    world.restart("a").await;
+    let (network, link) = (Network::of(&world, &["a", "b"]), format!("GET /files-pub/{}-F1/secret", team.id));
+    assert_eq!(network.request("a", &link, "").await["error"], "service_unavailable");
+    world.heal("a", "b");
+    let is_served = async || network.request("a", &link, "").await["error"] == "file_not_found";
+    world.until("the standby's answer", is_served).await;
 }

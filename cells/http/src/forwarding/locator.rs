@@ -99,7 +99,12 @@ impl Forwarder<'_> {
             let own = self.describe(workspace).await;
             if place.home == Home::Changing || own.is_ok_and(|own| own.generation > place.generation) {
                 let by_id = RoutingKey::Workspace(workspace.to_string());
-                (place, is_new) = (Box::pin(self.search_home(&by_id)).await?, true);
+                let found = Box::pin(self.search_home(&by_id)).await?;
+                // The home has deleted or lost the workspace. The local route would serve this region's copy.
+                if found.workspace.is_none() && self.context.store.workspace(workspace).await?.is_some() {
+                    return Err(Failure::named("service_unavailable"));
+                }
+                (place, is_new) = (found, true);
             }
         }
         if is_new {
