@@ -244,6 +244,11 @@ impl Storage {
             }
             for name in &there - &here {
                 self.fetch(home, &name).await?;
+                // The workspace's copy may have been removed during the transfer.
+                let record = self.replication.fresh_record(&workspace_of(folder)?).await?;
+                if record.is_some_and(|record| !has_copy(&record, self.replication.region())) {
+                    self.blobs.remove(&name).await?;
+                }
             }
         }
         Err(format!("{folder} keeps changing in region {home}").into())
