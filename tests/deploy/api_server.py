@@ -6,6 +6,7 @@ import functools
 import json
 import re
 import secrets
+import socket
 import subprocess
 from collections import defaultdict
 from pathlib import Path
@@ -39,6 +40,8 @@ def client_environment() -> dict[str, str]:
     etcd, url = f"http://{address}:2379", f"https://{address}:6443"
     peers = f"--listen-peer-urls http://{address}:2380"
     spawn("etcd", f"--listen-client-urls {etcd} --advertise-client-urls {etcd} {peers} --unsafe-no-fsync", home)
+    # The API server exits if it has to wait long for etcd.
+    eventually(lambda: socket.create_connection((address, 2379)).close())
     arguments = f"""--etcd-servers {etcd} --bind-address {address} --advertise-address {address} --cert-dir .
         --endpoint-reconciler-type none --tls-cert-file cert --tls-private-key-file key --token-auth-file tokens
         --service-account-issuer {url} --service-account-key-file cert --service-account-signing-key-file key"""

@@ -11,6 +11,7 @@ import os
 import pathlib
 import select
 import signal
+import socket
 import subprocess
 import tempfile
 import threading
@@ -46,8 +47,10 @@ class Up(Node):
 
 
 class Region:
-    def __init__(self, up: Up, index: int) -> None:
+    def __init__(self, up: Up, index: int, workspace: str) -> None:
         ready = up.ready["regions"][index]
+        # Unlike its name, a workspace's id is found without the other region while the copy is being replaced.
+        self.workspace = workspace
         self.up, self.name, self.balancer, self.data = up, ready["region"], ready["base_url"], ready["data"]
         nodes = {node["node"]: node for node in up.ready["nodes"]}
         self.processes = [nodes[name] for name in ready["processes"]]
@@ -59,8 +62,11 @@ class Region:
         assert run.returncode == 0, f"{words} failed in {self.name}: {run.stderr}"
         return json.loads(run.stdout)
 
+    def reaches_peer(self) -> bool:
+        return self.admin("region", "status")["peers"][0]["reachable"]
+
     def is_ready_standby(self) -> bool:
-        row = self.admin("workspace", "home", *WORKSPACE)
+        row = self.admin("workspace", "home", "--workspace", self.workspace)
         return (row["standby"], row["state"]) == (self.name, "ready")
 
     def kill(self) -> None:
@@ -157,7 +163,9 @@ class Regions(unittest.TestCase):
 
     def survive(self, mode: str, *, kills: bool = True, database: Callable[[bool], None] = lambda _: None) -> None:
         """Moves to the second region, loses it, and gets it back. `database` stops or starts that region's database."""
-        first, second = Region(self.up, 0), Region(self.up, 1)
+        workspace = self.client(self.up.base_url).auth_test()["team_id"]
+        first, second = Region(self.up, 0, workspace), Region(self.up, 1, workspace)
+        wait_for(lambda: first.reaches_peer() and second.reaches_peer(), "the links between the regions")
         revoked = self.up.admin("token", "create", *WORKSPACE, "--user", self.user)
         first.admin("workspace", "standby", *WORKSPACE, "--region", second.name, "--mode", mode)
         wait_for(lambda: first.admin("workspace", "home", *WORKSPACE)["state"] == "ready", "the standby")
@@ -175,6 +183,7 @@ class Regions(unittest.TestCase):
             self.client(second.url, revoked).auth_revoke()
             if kills:
                 second.kill()
+                self.reserve_ports(second)
                 database(False)
             self.assertEqual(first.admin("region", "failover", "--from", second.name)["promoted"], 1)
         self.post(first.url, "promoted")
@@ -190,6 +199,7 @@ class Regions(unittest.TestCase):
             database(True)
             self.restart(second)
         wait_for(second.is_ready_standby, "the lost region to be the standby")
+        wait_for(second.reaches_peer, "the returned region's own link")
         recovered = self.history(first)
         self.assertEqual(recovered.keys(), self.acknowledged.keys())
         # Only the recovered posts have new timestamps. The move back shows that the rewound copy is complete.
@@ -199,6 +209,14 @@ class Regions(unittest.TestCase):
         with self.assertRaisesRegex(SlackApiError, "token_revoked"):
             self.client(second.url, revoked).auth_test()
         self.has_passed = True
+
+    def reserve_ports(self, region: Region) -> None:
+        """Keeps the kernel from assigning a killed region's TCP ports. The region can still listen on them again."""
+        for node in region.processes:
+            for url in (node["base_url"], f"//{node['address']}"):
+                holder = self.enterContext(socket.socket())
+                holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                holder.bind(("127.0.0.1", urllib.parse.urlsplit(url).port))
 
     def restart(self, region: Region) -> None:
         for node in region.processes:

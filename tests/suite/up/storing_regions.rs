@@ -37,7 +37,12 @@ async fn use_sockets(wrong: &str, ann: &TestUser, channel: &str) -> Result<()> {
         let options = ClientOptions::new(http::socket_url(wrong, "connect"), ann.token.clone());
         let client = connected(ClientOptions { token_in_hello, ..options }).await?;
         client.post(channel, &token_in_hello.to_string(), &KeyGenerator::default().make()).await?;
-        assert_eq!(rtm.until("message").await?["text"], token_in_hello.to_string());
+        let mut message = rtm.until("message").await?;
+        // The join is delivered too if it reaches the user's log after the socket has opened.
+        if !token_in_hello && message["subtype"] == "channel_join" {
+            message = rtm.until("message").await?;
+        }
+        assert_eq!(message["text"], token_in_hello.to_string());
     }
     Ok(())
 }
