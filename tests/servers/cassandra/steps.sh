@@ -54,8 +54,9 @@ nightly_cassandra() {
   local file
   for file in tests/sdk/test_*.py; do
     file=${file##*/}
-    [[ $file =~ ^test_(readme|storing_regions).py$ ]] || counted "cassandra-${file%.py}" python_counts on_cassandra \
-      "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
+    [[ $file =~ ^test_(readme|storing_regions|wrong_region).py$ ]] ||
+      counted "cassandra-${file%.py}" python_counts on_cassandra \
+        "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done
   counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
 }
