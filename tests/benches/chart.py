@@ -8,7 +8,7 @@ BAR_WIDTH_MAX = 480
 ROW_HEIGHT = 22
 LABELS = {
     "waggle": "Waggle",
-    "indexing": "Waggle with search",
+    "unindexed": "Waggle, no search",
     "baseline": "Waggle, baseline",
     "nats": "nats-server",
     "jetstream": "JetStream",

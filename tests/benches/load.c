@@ -85,6 +85,8 @@ static void die(const char *what) {
   exit(1);
 }
 
+#include "load_encoding.h"
+
 // ---- latencies: buckets of 1/32 of a power of two of nanoseconds ----
 
 static void measure(uint64_t ns) {
@@ -132,36 +134,10 @@ static void send_frame(Conn *c, int opcode, const uint8_t *payload, size_t size)
   write_all(c, frame, at + size);
 }
 
-static uint8_t *put_varint(uint8_t *at, uint64_t value) {
-  for (; value > 127; value >>= 7) *at++ = value | 128;
-  *at++ = value;
-  return at;
-}
-
-static uint8_t *put_field(uint8_t *at, int field, const void *bytes, size_t size) {
-  at = put_varint(put_varint(at, field << 3 | 2), size);
-  memcpy(at, bytes, size);
-  return at + size;
-}
-
-// A UUIDv7 (RFC 9562) of its own.
-static int put_key(char *key) {
-  static uint64_t serial, chance;
-  struct timespec t;
-  if (!chance && getrandom(&chance, sizeof chance, 0) < 0) die("getrandom");
-  clock_gettime(CLOCK_REALTIME, &t);
-  uint64_t ms = t.tv_sec * 1000ull + t.tv_nsec / 1000000;
-  serial++;
-  return sprintf(key, "%08x-%04x-7%03x-8%03x-%012llx", (uint32_t)(ms >> 16), (uint32_t)(ms & 0xffff),
-                 (uint32_t)(serial >> 24 & 0xfff), (uint32_t)(serial >> 12 & 0xfff),
-                 (unsigned long long)(serial & 0xfff) << 36 | (chance & 0xfffffffffull));
-}
-
 static void post(Conn *c, uint64_t due) {
   uint8_t content[160], body[512], frame[600], *at;
   char text[TEXT_BYTES + 1], key[40];
-  memset(text, '.', TEXT_BYTES);
-  memcpy(text + sprintf(text, "^t%016llxz", (unsigned long long)due), ".", 1);
+  put_text(text, due);
   const char *channel = c->channels[c->channel_at++ % c->channel_count];
   c->due[++c->next_id % window] = due;
   c->waiting++;
@@ -204,16 +180,6 @@ static void connect_one(int i) {
 }
 
 // ---- reading ----
-
-static uint64_t varint(const uint8_t **at, const uint8_t *end) {
-  uint64_t value = 0;
-  for (int shift = 0; *at < end && shift < 64; shift += 7) {
-    uint8_t byte = *(*at)++;
-    value |= (uint64_t)(byte & 127) << shift;
-    if (byte < 128) break;
-  }
-  return value;
-}
 
 static void pushed(uint64_t due, uint64_t t) {
   uint32_t at = due * 0x9e3779b97f4a7c15ull >> 46;
@@ -410,7 +376,7 @@ static int turn(int wait_ms) {
 }
 
 static void publish(double rate, uint64_t total) {
-  uint64_t sent = 0, start = now() + 50000000, heard = now(), heard_count = 0;
+  uint64_t sent = 0, start = now() + (rate > 0 ? 50000000 : 0), heard = now(), heard_count = 0;
   int at = 0;
   seen.first = start;
   while (seen.acked + seen.refused < total && now() - heard < STALL_NS) {

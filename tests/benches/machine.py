@@ -32,9 +32,8 @@ def free_port():
 
 def cpu_s(pid):
     """Seconds of CPU, user and system, that the operating system has counted for a process."""
-    with open(f"/proc/{pid}/stat") as stat:
-        fields = stat.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / TICKS
+    # The clock that clock_getcpuclockid returns on Linux. /proc counts only in steps of 10 ms.
+    return time.clock_gettime(~pid << 3 | 2)
 
 
 def rss_kib(pid):

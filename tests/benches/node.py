@@ -69,11 +69,16 @@ def settings_of(settings):
     return [word for name, value in chosen.items() for word in ("--set", f"{name}={value}")]
 
 
-def counted(port, *names):
-    """Values of these metrics of the process that listens there."""
+def metrics(port):
+    """All metrics of the process that listens there, by name with labels."""
     with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as answer:
         lines = [line.split() for line in answer.read().decode().splitlines() if not line.startswith("#")]
-    values = {words[0]: float(words[-1]) for words in lines if words}
+    return {words[0]: float(words[-1]) for words in lines if words}
+
+
+def counted(port, *names):
+    """Values of these metrics of the process that listens there."""
+    values = metrics(port)
     return [values[name] for name in names]
 
 

@@ -11,12 +11,18 @@ from pathlib import Path
 
 import machine
 from machine import Process
-from node import PLAIN, Node, Town, write_lines
+from node import PLAIN, Node, Town, metrics, write_lines
 
 NATS_VERSION = "2.15.2"
 SERVERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "waggle-servers" / "dist"
 START_SECONDS_MAX = 30
 UNINDEXED = {"search.enabled": "false"}
+# A server is quiet if it uses less than this share of a core for this long. Pings to 10,000 clients stay below it, and
+# the time exceeds a log consumer's pause between rounds.
+QUIET_CORES, QUIET_SECONDS = 0.15, 0.4
+# Waggle's store writes a checkpoint after 2 s without a commit. After fewer posts than this, waiting for it would
+# mostly measure pings.
+CHECKPOINT_SECONDS, CHECKPOINT_POSTS_MIN = 2, 500
 
 # The members of each channel, by their numbers.
 Members = list[list[int]]
@@ -51,6 +57,22 @@ class Subject:
 
     def close(self) -> None:
         """Removes the server's data."""
+
+    def has_backlog(self) -> bool:
+        """Returns whether the running server reports work that it has yet to do."""
+        return False
+
+    def catch_up(self, server: Process) -> None:
+        """Waits for deferred work: the backlog, and what only CPU time shows, such as merges and garbage collection."""
+        deadline, had_backlog = time.monotonic() + machine.STEP_S, self.has_backlog()
+        while time.monotonic() < deadline:
+            before_s = server.cpu_s()
+            time.sleep(QUIET_SECONDS)
+            is_quiet, has_backlog = server.cpu_s() - before_s < QUIET_CORES * QUIET_SECONDS, self.has_backlog()
+            if is_quiet and not had_backlog and not has_backlog:
+                return
+            had_backlog = has_backlog
+        raise RuntimeError(f"{self.protocol} is still busy or behind after {machine.STEP_S} s")
 
     def watch(self, sockets: int, users: range, core: int | None) -> machine.Watch:
         os.environ["LOAD_PROTOCOL"] = self.protocol
@@ -87,11 +109,18 @@ class Template:
 class Waggle(Subject):
     """A node of this binary. Every start is a new process on the same data."""
 
+    # The number of acknowledged posts, over all starts.
+    posted = 0
+    checkpoint_at = 0.0
+
     def __init__(self, binary: str, settings: dict, template: Template) -> None:
         self.binary, self.settings = binary, {**PLAIN, **settings}
         self.town, self.channels = template.town, template.town.channels
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         shutil.copytree(template.data, self.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
+        # The first start works off the backlog of the set-up.
+        with self.start(None) as node:
+            self.catch_up(node)
         os.sync()
 
     def start(self, core: int | None) -> Node:
@@ -100,8 +129,26 @@ class Waggle(Subject):
             node = Node(core, self.settings, self.data)
         finally:
             machine.WAGGLE = default
-        self.port = node.port
+        self.node, self.port = node, node.port
         return node
+
+    def post(self, targets: Members, load: tuple[int, int, int], core: int | None) -> dict:
+        sent = super().post(targets, load, core)
+        self.posted += sent["acked"]
+        if sent["acked"] >= CHECKPOINT_POSTS_MIN:
+            self.checkpoint_at = time.monotonic() + CHECKPOINT_SECONDS
+        return sent
+
+    def has_backlog(self) -> bool:
+        if time.monotonic() < self.checkpoint_at:
+            return True
+        values, gauge = metrics(self.port), "waggle_consumer_logs_behind"
+        if any(logs for name, logs in values.items() if name.startswith(gauge)):
+            return True
+        if gauge + '{consumer="search"}' not in values:
+            return False
+        index = self.node.ask_all([("search.status", {})])[0]["nodes"][0]
+        return index["state"] != "current" or index["messages"] < self.posted
 
     def hellos(self, users: range, is_listener: bool) -> str:
         return self.town.hellos(manual=not is_listener, users=users)
