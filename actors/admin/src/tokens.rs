@@ -14,6 +14,7 @@ use actors_context::Context;
 use actors_model::access::{InConversation, InWorkspace, may_use_credential};
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::scopes::Scopes;
+use actors_store::StoreError;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::{TokenKind, TokenRow};
 use serde::Serialize;
@@ -131,10 +132,8 @@ impl Command for Revoke {
 
 impl Revoke {
     async fn apply(self, context: &Context, admin: Option<&Identity>) -> Result<Revoked, AdminError> {
-        let token = self.token.expose();
-        let hash = hash_of_id(context, token).await?.unwrap_or_else(|| auth::hash(token));
         let not_found = || AdminError::NotFound { kind: "token", name: "<redacted>".to_owned() };
-        let row = context.store.token(&hash).await?.ok_or_else(not_found)?;
+        let (hash, row) = look_up(context, self.token.expose()).await?.ok_or_else(not_found)?;
         let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&row.workspace), UserId::parse(&row.user)) else {
             return Err(not_found());
         };
@@ -376,8 +375,18 @@ pub(crate) fn token_id(hash: &str) -> String {
     format!("{TOKEN_ID_PREFIX}{}", hash.get(..TOKEN_ID_DIGITS).unwrap_or(hash))
 }
 
+/// Finds a token by its secret or its id. Returns its hash and its row.
+pub(crate) async fn look_up(
+    context: &Context,
+    token: &str,
+) -> Result<Option<(String, TokenRow)>, StoreError> {
+    let hash = hash_of_id(context, token).await?.unwrap_or_else(|| auth::hash(token));
+    let row = context.store.token(&hash).await?;
+    Ok(row.map(|row| (hash, row)))
+}
+
 /// Returns a token's hash if this text is its id.
-async fn hash_of_id(context: &Context, id: &str) -> Result<Option<String>, AdminError> {
+async fn hash_of_id(context: &Context, id: &str) -> Result<Option<String>, StoreError> {
     let digits = id.strip_prefix(TOKEN_ID_PREFIX).filter(|digits| digits.len() == TOKEN_ID_DIGITS);
     let Some(digits) = digits else { return Ok(None) };
     let page = context.store.tokens(Some(digits.to_owned()), 1).await?;

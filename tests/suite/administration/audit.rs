@@ -51,3 +51,16 @@ async fn administrators_read_their_own_workspaces_entries_until_they_expire() ->
     assert!(node.admin(&["audit"]).await?.contains("name=marker"), "the operators' log does not expire");
     Ok(())
 }
+
+#[tokio::test]
+async fn an_operators_revocation_is_recorded_in_the_tokens_workspace() -> Result<()> {
+    let node = Node::serve(ServeOptions::default()).await?;
+    let token = node.admin(&["token", "create", "--workspace", "demo", "--user", "admin"]).await?;
+    node.admin(&["token", "revoke", token.trim()]).await?;
+    assert!(node.admin(&["token", "revoke", "xoxb-unknown"]).await.is_err());
+
+    let entries = node.admin(&["audit", "--workspace", "demo", "--json"]).await?;
+    assert_eq!(entries.matches("token.revoke").count(), 1, "{entries}");
+    assert!(!entries.contains(token.trim()), "{entries}");
+    Ok(())
+}

@@ -2,7 +2,7 @@
 
 use super::{Action, AuditLog, Caller, List, OpenEntry, Outcome};
 use crate::command::{Argument, Arguments, Command, Definition, Description, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings};
+use crate::{AdminError, arguments, find, settings, tokens};
 use actors_audit::appender::Appender;
 use actors_audit::{RETENTION_ITEM_ID, report_failure};
 use actors_context::Context;
@@ -26,10 +26,14 @@ pub struct WorkspaceEntry {
     verb: &'static str,
 }
 
-/// Returns the workspace that a request names, if it exists.
+/// Returns the workspace that a request names, directly or by one of its tokens, if it exists.
 pub async fn named_by(context: &Context, args: &Value) -> Result<Option<WorkspaceId>, StoreError> {
-    let Some(name) = args["workspace"].as_str() else { return Ok(None) };
-    match find::workspace(context, name).await {
+    let name = match (args["workspace"].as_str(), args["token"].as_str()) {
+        (None, Some(token)) => tokens::look_up(context, token).await?.map(|(_, row)| row.workspace),
+        (name, _) => name.map(str::to_owned),
+    };
+    let Some(name) = name else { return Ok(None) };
+    match find::workspace(context, &name).await {
         Err(AdminError::Refused(refusal)) => Err(StoreError::Unavailable(refusal.to_string())),
         found => Ok(found.ok()),
     }
