@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import type { Page } from "@playwright/test";
 import { Server } from "../testing/server";
 import { inspect } from "./accessibility";
+import { openPage, row } from "./administration";
 import { button, composer, expect, message, team, test } from "./fixtures";
 
 const OWNER = { id: "", name: "admin", token: "" };
@@ -57,6 +58,11 @@ test("an administrator moves a workspace with its files to another server", asyn
   await expect(to.getByText("Added 1 attached file")).toBeVisible(SOON);
   const reader = await visit(path, { as: ada, on: target });
   await expect(message(reader, "The plan")).toContainText("plan.txt");
+
+  for (const page of [from, to]) await openPage(page, "Audit log");
+  await expect(row(from, "finished an export")).toHaveCount(1);
+  await expect(row(to, "finished an import or its preview")).toHaveCount(2);
+  await expect(row(to, "tried to finish an import")).toHaveCount(1);
 });
 
 test("a person meets their quota, and exports their own data", async ({ visit }) => {

@@ -44,10 +44,12 @@ const ACTIONS: Record<string, string> = {
   "emoji.remove": t("remove the emoji :{name}:"),
   "emoji.rename": t("rename the emoji :{name}:"),
   "export.download": t("download an export"),
+  "export.end": t("finish an export"),
   "export.personal": t("export their own data"),
   "export.start": t("start an export"),
   "file.delete": t("delete a file"),
   "file.unpublish": t("revoke a file’s public link"),
+  "import.end": t("finish an import or its preview"),
   "import.start": t("start an import"),
   "import.upload": t("upload an archive"),
   "invitation.accept": t("accept an invitation"),
@@ -165,7 +167,7 @@ export function actionOf({ verb, args = {}, id, outcome }: Entry, names: Names):
   const template = verb === "report.resolve" && args.delete ? t("delete a reported message") : ACTIONS[verb];
   const action = template?.replace(/\{(\w+)\}/g, fill) ?? t("run {verb}", { verb });
   if (args.dry_run) return t("previewed what it would mean to {action}", { action });
-  if (outcome !== "done") return t("tried to {action}", { action });
+  if (outcome !== "done" || args.succeeded === false) return t("tried to {action}", { action });
   // The catalogue has only infinitives, and the rule for the past tense is English.
   if (language !== "en") return t("did this: {action}", { action });
   return action.replace(/^\w+/, (word) => IRREGULAR[word] ?? word.replace(/e?$/, "ed"));
