@@ -151,6 +151,30 @@ test.describe("a cluster", () => {
   });
 });
 
+test("a standby region is shown with its lag, and then as lost", async ({ visit }) => {
+  const on = await Server.start(["up", "--storing-regions", "2", "--nodes", "1"]);
+  try {
+    await on.admin("workspace", "standby", "--region", "region-2");
+    const page = await visit(await on.run("admin", "console", "link"), { on });
+    const standby = region(page, "Other storing regions").getByRole("cell");
+    await expect(standby).toHaveText(["region-2", "reachable", /\d m?s$/, "1 workspace", "0", "0"], {
+      timeout: 60_000,
+    });
+    // Neither the store node nor the only member can be drained.
+    await expect(region(page, "cell-1").getByRole("listitem")).toHaveText([/node-1/]);
+    await expect(region(page, "region-1")).toContainText("store");
+    await expect(button(page, /^Drain/)).toHaveCount(0);
+
+    for (const { node, pid } of on.ready.nodes ?? []) if (node.startsWith("region-2")) process.kill(pid, "SIGKILL");
+    await expect(standby.nth(1)).toHaveText("unreachable", { timeout: 60_000 });
+    await inspect(page, "console-region-lost");
+    await open(page, "Health");
+    await expect(page.getByRole("article").filter({ hasText: "region-2 is unreachable" })).toContainText("Repair it");
+  } finally {
+    await on.stop();
+  }
+});
+
 test("quantiles add the nodes' buckets, and skip a node that has restarted", () => {
   const of = (nodes: Record<string, number[]>) => ({
     bounds_us: [100, 200, 1000],

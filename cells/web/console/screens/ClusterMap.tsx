@@ -22,6 +22,13 @@ interface MapProps {
   highlight(node?: string): void;
 }
 
+/** A store node may announce a cell's name, but the cell counts only its members and gateways. */
+function nodesOf(status: Status, cell: CellRow): NodeRow[] {
+  const announced = status.nodes.filter((row) => row.cell === cell.cell);
+  const members = announced.filter((row) => row.is_member);
+  return members.length === cell.nodes ? members : announced;
+}
+
 const Drained = ({ percent }: { percent: number }) =>
   percent > 0 ? <Pill tone="warning">{percent < 100 ? `${percent} % drained` : "drained"}</Pill> : null;
 
@@ -56,9 +63,9 @@ function NodeTile({ row, canMove, before, highlight }: Omit<MapProps, "status"> 
 }
 
 function Cell({ cell, canMove, status, ...tile }: MapProps & { cell: CellRow; canMove: boolean }) {
-  const nodes = status.nodes.filter((row) => row.cell === cell.cell);
+  const nodes = nodesOf(status, cell);
   const canMoveCell = canMove && status.cells.length > 1;
-  const canMoveNodes = canMove && status.nodes.length > 1 && cell.drain_percent < 100;
+  const canMoveNodes = canMove && (status.cells.length > 1 || nodes.length > 1) && cell.drain_percent < 100;
   return (
     <section class="cell" aria-label={cell.cell}>
       <header>
@@ -83,7 +90,8 @@ function Region({ region, ...map }: MapProps & { region: RegionRow }) {
   const { status } = map;
   const isHere = (row: { region?: string | null }) => (row.region ? row.region === region.region : region.is_home);
   const cells = status.cells.filter(isHere);
-  const others = status.nodes.filter((row) => isHere(row) && !status.cells.some(({ cell }) => cell === row.cell));
+  const inCells = new Set(status.cells.flatMap((cell) => nodesOf(status, cell)));
+  const others = status.nodes.filter((row) => isHere(row) && !inCells.has(row));
   const hasOthers = (status.regions?.length ?? 0) > 1;
   return (
     <section class="panel region" aria-label={region.region}>

@@ -12,7 +12,7 @@ import { count, duration, plural } from "../state/format";
 import { issuesOf } from "../state/remedies";
 import { link } from "../state/router";
 import { ClusterMap } from "./ClusterMap";
-import { Panel, Table } from "./parts";
+import { Panel, Pill, Table } from "./parts";
 
 function Verdict({ status }: { status: Status }) {
   const issues = issuesOf(health.value?.troubles ?? []);
@@ -39,10 +39,13 @@ function StoringRegions() {
   return (
     <Panel title="Other storing regions">
       <Table
-        head={["Region", "Lag", "Standby for", "Unfinished", "Copies here"]}
+        head={["Region", "State", "Lag", "Standby for", "Unfinished", "Copies here"]}
         rows={regions.map((row) => [
           row.region,
-          row.reachable ? duration(row.lag_ms === null ? undefined : row.lag_ms * 1000) : "Unreachable",
+          <Pill key="state" tone={row.reachable ? "good" : "critical"}>
+            {row.reachable ? "reachable" : "unreachable"}
+          </Pill>,
+          duration(row.reachable && row.lag_ms !== null ? row.lag_ms * 1000 : undefined),
           plural(row.standby_for, "workspace"),
           count(row.unfinished),
           count(row.copies_here),
