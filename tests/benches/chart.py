@@ -12,6 +12,7 @@ LABELS = {
     "baseline": "Waggle, baseline",
     "nats": "nats-server",
     "jetstream": "JetStream",
+    "centrifugo": "Centrifugo",
     "floor": "C floor",
 }
 

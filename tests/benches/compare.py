@@ -1,7 +1,7 @@
-"""The comparison row: the same workloads on Waggle, nats-server and the C floor, interleaved.
+"""The comparison rows: the same workloads on Waggle, nats-server, Centrifugo and the C floor, interleaved.
 
-WAGGLE_BASELINE may name the binary of an earlier release, which is then measured too. The row prints Waggle's ratios to
-the others, and draws them in target/benches/compare.svg. COMPARE_ONLY may list workloads, and COMPARE_SUBJECTS servers,
+WAGGLE_BASELINE may name the binary of an earlier release, which is then measured too. A row prints Waggle's ratios to
+the others, and draws them in target/benches/ROW.svg. COMPARE_ONLY may list workloads, and COMPARE_SUBJECTS servers,
 with commas between them.
 """
 
@@ -17,7 +17,7 @@ import machine
 from machine import Floor, Meter
 from node import PLAIN, Cluster
 from rows import Samples, idle, rounded
-from subjects import UNINDEXED, Members, Nats, Subject, Template, Waggle
+from subjects import UNINDEXED, Centrifugo, Members, Nats, Subject, Template, Tls, Waggle
 
 FIGURES = {
     "fan_out_us": "One channel of 10,000, saturated: CPU per delivery, µs",
@@ -42,11 +42,14 @@ class Comparison:
     samples: Samples
     repeats: int
     scale: float
+    tls: Tls | None
     stack: contextlib.ExitStack
     templates: dict[tuple, Template] = dataclasses.field(default_factory=dict)
 
     def includes(self, name: str) -> bool:
         if name == "baseline" and not os.environ.get("WAGGLE_BASELINE"):
+            return False
+        if self.tls and name in ("unindexed", "centrifugo", "floor"):
             return False
         return is_selected("COMPARE_SUBJECTS", name)
 
@@ -58,14 +61,19 @@ class Comparison:
 
     def subjects(self, users: int, members: Members, settings: dict, *extra: str) -> dict[str, Subject]:
         """Prepares the servers that all workloads measure, and the extra ones, with the same users and channels."""
+
+        def waggle(binary: str, own_settings: dict) -> Waggle:
+            return Waggle(binary, settings | own_settings, self.template(users, members), self.tls)
+
         makers = {
-            "waggle": lambda: Waggle(machine.WAGGLE, settings, self.template(users, members)),
-            "unindexed": lambda: Waggle(machine.WAGGLE, settings | UNINDEXED, self.template(users, members)),
-            "baseline": lambda: Waggle(os.environ["WAGGLE_BASELINE"], settings, self.template(users, members)),
-            "nats": lambda: Nats(False, users, members),
-            "jetstream": lambda: Nats(True, users, members),
+            "waggle": lambda: waggle(machine.WAGGLE, {}),
+            "unindexed": lambda: waggle(machine.WAGGLE, UNINDEXED),
+            "baseline": lambda: waggle(os.environ["WAGGLE_BASELINE"], {}),
+            "nats": lambda: Nats(False, users, members, self.tls),
+            "jetstream": lambda: Nats(True, users, members, self.tls),
+            "centrifugo": lambda: Centrifugo(users, members),
         }
-        names = filter(self.includes, ["waggle", "baseline", "nats", *extra])
+        names = filter(self.includes, ["waggle", "baseline", "nats", "centrifugo", *extra])
         return {name: self.stack.enter_context(contextlib.closing(makers[name]())) for name in names}
 
     def add(self, name: str, **figures: float) -> None:
@@ -170,6 +178,8 @@ def connections(run: Comparison) -> None:
 
 
 def idle_cluster(run: Comparison) -> None:
+    if run.tls or not run.includes("waggle"):
+        return
     with Cluster(6, settings=PLAIN) as cluster:
         time.sleep(10 * run.scale)
         for _ in range(run.repeats):
@@ -189,13 +199,13 @@ def report(samples: Samples) -> None:
         others = {name: value for name, value in medians.items() if name != "waggle"}
         ratios = ", ".join(f"{medians['waggle'] / value:.2f} x {name}" for name, value in others.items())
         print(f"{title}: {medians['waggle']:.4g} = {ratios}")
-    Path(machine.OUT, "compare.svg").write_text(chart.bars(panels, ours=("waggle", "unindexed")))
+    Path(machine.OUT, f"{samples.row}.svg").write_text(chart.bars(panels, ours=("waggle", "unindexed")))
 
 
-def compare(repeats: int, scale: float) -> Samples:
-    samples = Samples("compare")
+def compare(repeats: int, scale: float, tls: Tls | None = None) -> Samples:
+    samples = Samples("compare-tls" if tls else "compare")
     with contextlib.ExitStack() as stack:
-        run = Comparison(samples, repeats, scale, stack)
+        run = Comparison(samples, repeats, scale, tls, stack)
         for workload in (one_channel, small_channels, connects, connections, idle_cluster):
             if is_selected("COMPARE_ONLY", workload.__name__):
                 workload(run)
@@ -203,4 +213,9 @@ def compare(repeats: int, scale: float) -> Samples:
     return samples
 
 
-ROWS = {"compare": compare}
+def compare_tls(repeats: int, scale: float) -> Samples:
+    """Waggle and nats-server over TLS 1.3, with one certificate. The load program chooses the cipher."""
+    return compare(repeats, scale, Tls())
+
+
+ROWS = {"compare": compare, "compare-tls": compare_tls}

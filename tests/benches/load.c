@@ -15,14 +15,19 @@
 // nanoseconds after that it came last, q (or the end) ends it. Pings are answered.
 //
 // With LOAD_PROTOCOL=nats or jetstream, it speaks the NATS protocol instead. A first frame must then end with PING, and a
-// channel is a subject. With JetStream, connection i must subscribe to `ack.i`.
+// channel is a subject. With JetStream, connection i must subscribe to `ack.i`. With LOAD_PROTOCOL=centrifugo, it speaks
+// Centrifugo's protobuf protocol without its pings, and a first frame is a connect command.
+//
+// With LOAD_CERTIFICATE, which names the server's certificate, it connects with TLS.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <openssl/ssl.h>
 #include <poll.h>
+#include <signal.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,7 +44,8 @@ static const uint64_t STALL_NS = 20000000000ull; // a publisher that hears nothi
 
 typedef struct {
   int fd;
-  enum { SHAKING, WELCOME, OPEN, CLOSED } state;
+  SSL *tls;
+  enum { TLS_HANDSHAKE, SHAKING, WELCOME, OPEN, CLOSED } state;
   uint8_t *rest; // bytes of a frame that is not complete yet
   uint32_t held, room;
   uint64_t *due; // times of unacknowledged posts: a ring by frame id
@@ -68,7 +74,8 @@ static struct {
 
 static Conn *conns;
 static int count, port, epoll, opened, ready, publishing, plain;
-static enum { WAGGLE, NATS, JETSTREAM } protocol;
+static enum { WAGGLE, NATS, JETSTREAM, CENTRIFUGO } protocol;
+static SSL_CTX *tls_settings;
 static uint32_t window = 1;
 static Blob *hellos;
 static int hello_count;
@@ -86,6 +93,8 @@ static void die(const char *what) {
 }
 
 #include "load_encoding.h"
+#include "load_files.h"
+#include "load_tls.h"
 
 // ---- latencies: buckets of 1/32 of a power of two of nanoseconds ----
 
@@ -113,7 +122,7 @@ static double quantile_ms(double q) {
 
 static void write_all(Conn *c, const uint8_t *bytes, size_t size) {
   while (size) {
-    ssize_t sent = send(c->fd, bytes, size, MSG_NOSIGNAL);
+    ssize_t sent = c->tls ? tls_result(c->tls, SSL_write(c->tls, bytes, size)) : send(c->fd, bytes, size, MSG_NOSIGNAL);
     if (sent < 0 && errno != EAGAIN) return; // the next read finds the connection closed
     if (sent < 0 && poll(&(struct pollfd){.fd = c->fd, .events = POLLOUT}, 1, 5000) <= 0) die("server reads nothing");
     if (sent > 0) bytes += sent, size -= sent;
@@ -135,12 +144,18 @@ static void send_frame(Conn *c, int opcode, const uint8_t *payload, size_t size)
 }
 
 static void post(Conn *c, uint64_t due) {
-  uint8_t content[160], body[512], frame[600], *at;
+  uint8_t content[400], body[512], frame[600], *at;
   char text[TEXT_BYTES + 1], key[40];
   put_text(text, due);
   const char *channel = c->channels[c->channel_at++ % c->channel_count];
   c->due[++c->next_id % window] = due;
   c->waiting++;
+  if (protocol == CENTRIFUGO) {
+    size_t size = put_field(put_field(content, 1, channel, strlen(channel)), 2, text, TEXT_BYTES) - content;
+    size = put_field(put_varint(put_varint(body, 1 << 3), c->next_id), 7, content, size) - body;
+    at = mempcpy(put_varint(frame, size), body, size);
+    return send_frame(c, 2, frame, at - frame);
+  }
   if (protocol != WAGGLE) {
     char reply[32] = "";
     if (protocol == JETSTREAM) sprintf(reply, " ack.%d", (int)(c - conns));
@@ -158,6 +173,19 @@ static void post(Conn *c, uint64_t due) {
 
 // ---- connecting ----
 
+// Asks for a WebSocket, as soon as any TLS handshake is complete.
+static void request_upgrade(Conn *c) {
+  if (c->tls && !tls_handshake(c->tls)) return;
+  c->state = SHAKING;
+  char request[512];
+  int size = snprintf(request, sizeof request,
+                      "GET /connect HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                      "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n"
+                      "Sec-WebSocket-Protocol: %s\r\n\r\n",
+                      port, protocol == CENTRIFUGO ? "centrifuge-protobuf" : "waggle.v1.proto");
+  write_all(c, (uint8_t *)request, size);
+}
+
 static void connect_one(int i) {
   Conn *c = &conns[i];
   struct sockaddr_in at = {.sin_family = AF_INET, .sin_port = htons(port)};
@@ -170,13 +198,8 @@ static void connect_one(int i) {
   setsockopt(c->fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
   fcntl(c->fd, F_SETFL, O_NONBLOCK);
   if (epoll_ctl(epoll, EPOLL_CTL_ADD, c->fd, &(struct epoll_event){.events = EPOLLIN, .data.u32 = i})) die("epoll");
-  char request[512];
-  int size = snprintf(request, sizeof request,
-                      "GET /connect HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
-                      "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n"
-                      "Sec-WebSocket-Protocol: waggle.v1.proto\r\n\r\n",
-                      port);
-  write_all(c, (uint8_t *)request, size);
+  if (tls_settings && !((c->tls = SSL_new(tls_settings)) && SSL_set_fd(c->tls, c->fd))) tls_die("cannot start TLS");
+  request_upgrade(c);
 }
 
 // ---- reading ----
@@ -231,6 +254,23 @@ static void nats_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_t 
   for (; (at = memmem(at, end - at, ack, strlen(ack))); at++) seen.acked++, answered(c, c->next_id - c->waiting + 1, t);
 }
 
+// One frame of Centrifugo, which holds whole replies, each after its length.
+static void centrifugo_frame(Conn *c, const uint8_t *at, const uint8_t *frame_end, uint64_t t) {
+  enum { ERROR = 2, PUSH = 4, CONNECT = 5, PUBLISH = 8 };
+  for (const uint8_t *end; at < frame_end; at = end) {
+    uint64_t size = varint(&at, frame_end), re = 0;
+    if (size > (uint64_t)(frame_end - at)) errno = 0, die("a reply of Centrifugo exceeds its frame");
+    end = at + size;
+    if (at < end && *at == 1 << 3) at++, re = varint(&at, end);
+    switch (varint(&at, end) >> 3) {
+    case PUSH: delivered(at, end, t); break;
+    case CONNECT: c->state = OPEN, ready++; break;
+    case PUBLISH: seen.acked++, answered(c, re, t); break;
+    case ERROR: errno = 0, fprintf(stderr, "%.*s\n", (int)(end - at), at), die("Centrifugo refused a command");
+    }
+  }
+}
+
 // One ServerFrame (proto/schema/session.proto gives the numbers).
 static void server_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_t t) {
   seen.frames++;
@@ -240,6 +280,7 @@ static void server_frame(Conn *c, const uint8_t *at, const uint8_t *end, uint64_
     seen.last = t;
     return;
   }
+  if (protocol == CENTRIFUGO) return centrifugo_frame(c, at, end, t);
   if (protocol != WAGGLE) return nats_frame(c, at, end, t);
   uint64_t re = 0;
   if (at < end && *at == 1 << 3) at++, re = varint(&at, end);
@@ -309,28 +350,38 @@ static void keep(Conn *c, const uint8_t *bytes, size_t size) {
   c->held = size;
 }
 
-static void readable(Conn *c) {
+// Reads once, and returns whether any bytes came.
+static int receive(Conn *c) {
   size_t held = c->held;
   memcpy(read_buffer, c->rest, held);
-  ssize_t got = recv(c->fd, read_buffer + held, READ_BYTES - held, 0);
-  if (got < 0 && errno == EAGAIN) return;
+  ssize_t got = c->tls ? tls_result(c->tls, SSL_read(c->tls, read_buffer + held, READ_BYTES - held))
+                       : recv(c->fd, read_buffer + held, READ_BYTES - held, 0);
+  if (got < 0 && errno == EAGAIN) return 0;
   if (got <= 0) {
     close(c->fd);
     if (c->state != OPEN) errno = 0, die("closed before it was open");
     c->state = CLOSED, c->waiting = 0, seen.closed++;
-    return;
+    return 0;
   }
   uint64_t t = now();
   seen.reads++, seen.bytes += got;
   size_t size = held + got, used = 0;
   if (c->state == SHAKING) {
     uint8_t *end = memmem(read_buffer, size, "\r\n\r\n", 4);
-    if (!end) return keep(c, read_buffer, size);
+    if (!end) return keep(c, read_buffer, size), 1;
     used = end + 4 - read_buffer;
     shaken(c, read_buffer, used);
   }
   used += frames(c, read_buffer + used, size - used, t);
   keep(c, read_buffer + used, size - used);
+  return 1;
+}
+
+static void readable(Conn *c) {
+  if (c->state == TLS_HANDSHAKE) return request_upgrade(c);
+  // epoll does not report the records that OpenSSL has read ahead.
+  while (receive(c) && c->tls && SSL_has_pending(c->tls)) {
+  }
 }
 
 // ---- the loop ----
@@ -401,51 +452,6 @@ static void publish(double rate, uint64_t total) {
   report((seen.last - seen.first) / 1e9);
 }
 
-// ---- files ----
-
-static char *line_of(FILE *file) {
-  char *line = 0;
-  size_t room = 0;
-  ssize_t size = getline(&line, &room, file);
-  if (size <= 0) return 0;
-  line[strcspn(line, "\n")] = 0;
-  return line;
-}
-
-static FILE *file_of(const char *path) {
-  FILE *file = fopen(path, "r");
-  if (!file) die(path);
-  return file;
-}
-
-static void read_hellos(const char *path) {
-  if ((plain = !strcmp(path, "-"))) return;
-  FILE *file = file_of(path);
-  hellos = calloc(count, sizeof *hellos);
-  for (char *line; hello_count < count && (line = line_of(file)); hello_count++) {
-    Blob *hello = &hellos[hello_count];
-    hello->bytes = malloc(hello->size = strlen(line) / 2);
-    for (size_t i = 0; i < hello->size; i++) sscanf(line + 2 * i, "%2hhx", &hello->bytes[i]);
-    free(line);
-  }
-  fclose(file);
-  if (!hello_count) die("no hellos");
-}
-
-static void read_channels(const char *path) {
-  FILE *file = file_of(path);
-  for (int i = 0; i < count; i++) {
-    char *line = line_of(file);
-    if (!line) die("fewer lines of channels than connections");
-    conns[i].due = calloc(window, sizeof(uint64_t));
-    for (char *word = strtok(line, " "); word; word = strtok(0, " ")) {
-      conns[i].channels = realloc(conns[i].channels, (conns[i].channel_count + 1) * sizeof(char *));
-      conns[i].channels[conns[i].channel_count++] = word;
-    }
-  }
-  fclose(file);
-}
-
 int main(int argc, char **argv) {
   publishing = argc == 9 && !strcmp(argv[1], "post");
   if (!publishing && (argc != 5 || strcmp(argv[1], "watch"))) {
@@ -454,6 +460,9 @@ int main(int argc, char **argv) {
   }
   const char *spoken = getenv("LOAD_PROTOCOL") ?: "";
   protocol = !strcmp(spoken, "nats") ? NATS : !strcmp(spoken, "jetstream") ? JETSTREAM : WAGGLE;
+  if (!strcmp(spoken, "centrifugo")) protocol = CENTRIFUGO;
+  const char *certificate = getenv("LOAD_CERTIFICATE") ?: "";
+  if (*certificate) tls_settings = tls_context(certificate);
   port = atoi(argv[2]), count = atoi(argv[3]);
   conns = calloc(count, sizeof *conns);
   epoll = epoll_create1(0);

@@ -21,7 +21,7 @@ def compile_c():
     os.makedirs(OUT, exist_ok=True)
     for name in ("floor", "load", "queue", "web"):
         command = ["gcc", "-O2", "-Wall", "-o", os.path.join(OUT, name), os.path.join(HERE, name + ".c")]
-        subprocess.run(command, check=True)
+        subprocess.run(command + (["-lssl", "-lcrypto"] if name == "load" else []), check=True)
 
 
 def free_port():
@@ -117,8 +117,9 @@ class Floor(Process):
 class Watch(Process):
     """Connections that listen, on core 1 (None: free)."""
 
-    def __init__(self, port, sockets, hellos, core=1):
-        super().__init__([os.path.join(OUT, "load"), "watch", str(port), str(sockets), hellos], core, "watch")
+    def __init__(self, port, sockets, hellos, core=1, environment=None):
+        command = [os.path.join(OUT, "load"), "watch", str(port), str(sockets), hellos]
+        super().__init__(command, core, "watch", environment)
         self.opened_s = float(self.line().split()[1])
 
     def reset(self):
@@ -161,10 +162,10 @@ def settle(watches, wanted, limit_s=STEP_S):
             return seen
 
 
-def post(port, connections, hellos, channels, window, rate, count, core=1):
+def post(port, connections, hellos, channels, window, rate, count, core=1, environment=None):
     """Runs publishers to their end; answers what they saw."""
     command = [os.path.join(OUT, "load"), "post", str(port), str(connections), hellos, channels]
-    with Process(command + [str(window), str(rate), str(count)], core, "post") as publisher:
+    with Process(command + [str(window), str(rate), str(count)], core, "post", environment) as publisher:
         publisher.line()
         return json.loads(publisher.line())
 

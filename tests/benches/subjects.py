@@ -1,19 +1,24 @@
-"""The servers that the comparison measures, behind one interface: Waggle, and nats-server with or without JetStream."""
+"""The servers that the comparison measures, behind one interface: Waggle, nats-server and Centrifugo."""
 
+import base64
+import hmac
 import json
 import os
+import secrets
 import shutil
 import socket
 import subprocess
 import tempfile
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import machine
 from machine import Process
-from node import PLAIN, Node, Town, metrics, write_lines
+from node import PLAIN, Node, Town, field, metrics, varint, write_lines
 
 NATS_VERSION = "2.15.2"
+CENTRIFUGO_VERSION = "6.9.1"
 SERVERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "waggle-servers" / "dist"
 START_SECONDS_MAX = 30
 UNINDEXED = {"search.enabled": "false"}
@@ -40,6 +45,16 @@ def connect(port: int) -> socket.socket:
             time.sleep(0.05)
 
 
+class Tls:
+    """The files of a new self-signed ECDSA P-256 certificate for loopback."""
+
+    def __init__(self) -> None:
+        self.certificate, self.key = f"{machine.OUT}/compare-certificate.pem", f"{machine.OUT}/compare-key.pem"
+        command = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+        command += ["-subj", "/CN=127.0.0.1", "-addext", "subjectAltName=IP:127.0.0.1"]
+        subprocess.run([*command, "-out", self.certificate, "-keyout", self.key], check=True, capture_output=True)
+
+
 class Subject:
     """A server with users and channels. `start` returns its process, whose `port` takes the load program's sockets."""
 
@@ -47,6 +62,7 @@ class Subject:
     protocol = "waggle"
     channels: list[str]
     port: int
+    tls: Tls | None = None
 
     def start(self, core: int | None) -> Process:
         raise NotImplementedError
@@ -74,22 +90,17 @@ class Subject:
             had_backlog = has_backlog
         raise RuntimeError(f"{self.protocol} is still busy or behind after {machine.STEP_S} s")
 
+    def load_environment(self) -> dict[str, str]:
+        return {"LOAD_PROTOCOL": self.protocol, "LOAD_CERTIFICATE": self.tls.certificate if self.tls else ""}
+
     def watch(self, sockets: int, users: range, core: int | None) -> machine.Watch:
-        os.environ["LOAD_PROTOCOL"] = self.protocol
-        try:
-            return machine.Watch(self.port, sockets, self.hellos(users, is_listener=True), core)
-        finally:
-            del os.environ["LOAD_PROTOCOL"]
+        return machine.Watch(self.port, sockets, self.hellos(users, is_listener=True), core, self.load_environment())
 
     def post(self, targets: Members, load: tuple[int, int, int], core: int | None) -> dict:
         """Posts from the first users, each to its channels. `load` is the window, the rate and the count."""
         lines = write_lines("channels.txt", [" ".join(self.channels[c] for c in own) for own in targets])
-        os.environ["LOAD_PROTOCOL"] = self.protocol
-        try:
-            hellos = self.hellos(range(len(targets)), is_listener=False)
-            return machine.post(self.port, len(targets), hellos, lines, *load, core=core)
-        finally:
-            del os.environ["LOAD_PROTOCOL"]
+        hellos = self.hellos(range(len(targets)), is_listener=False)
+        return machine.post(self.port, len(targets), hellos, lines, *load, core, self.load_environment())
 
 
 class Template:
@@ -113,8 +124,10 @@ class Waggle(Subject):
     posted = 0
     checkpoint_at = 0.0
 
-    def __init__(self, binary: str, settings: dict, template: Template) -> None:
-        self.binary, self.settings = binary, {**PLAIN, **settings}
+    def __init__(self, binary: str, settings: dict, template: Template, tls: Tls | None = None) -> None:
+        self.binary, self.settings, self.tls = binary, {**PLAIN, **settings}, tls
+        if tls:
+            self.settings |= {"gateway.tls_cert": tls.certificate, "gateway.tls_key": tls.key}
         self.town, self.channels = template.town, template.town.channels
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
         shutil.copytree(template.data, self.data, dirs_exist_ok=True, ignore=shutil.ignore_patterns("*.sock"))
@@ -124,12 +137,17 @@ class Waggle(Subject):
         os.sync()
 
     def start(self, core: int | None) -> Node:
+        plain_port = machine.free_port()
+        if self.tls:
+            self.settings["gateway.metrics_listen"] = f"127.0.0.1:{plain_port}"
         default, machine.WAGGLE = machine.WAGGLE, self.binary
         try:
             node = Node(core, self.settings, self.data)
         finally:
             machine.WAGGLE = default
-        self.node, self.port = node, node.port
+        self.node, self.port, self.metrics_port = node, node.port, plain_port if self.tls else node.port
+        # The start commits too.
+        self.checkpoint_at = time.monotonic() + CHECKPOINT_SECONDS
         return node
 
     def post(self, targets: Members, load: tuple[int, int, int], core: int | None) -> dict:
@@ -142,7 +160,7 @@ class Waggle(Subject):
     def has_backlog(self) -> bool:
         if time.monotonic() < self.checkpoint_at:
             return True
-        values, gauge = metrics(self.port), "waggle_consumer_logs_behind"
+        values, gauge = metrics(self.metrics_port), "waggle_consumer_logs_behind"
         if any(logs for name, logs in values.items() if name.startswith(gauge)):
             return True
         if gauge + '{consumer="search"}' not in values:
@@ -157,52 +175,71 @@ class Waggle(Subject):
         shutil.rmtree(self.data, ignore_errors=True)
 
 
-class Nats(Subject):
-    """nats-server over WebSocket. With JetStream, it syncs each message to disk before it acknowledges it."""
+def go_install(directory: str, module: str, version: str) -> str:
+    """Builds the program of a module whose path ends in its major version, unless it is cached. Returns its path."""
+    binary = SERVERS / f"{directory}-{version}" / module.split("/")[-2]
+    if not binary.exists():
+        environment = {**os.environ, "GOBIN": str(binary.parent)}
+        subprocess.run(["go", "install", f"{module}@v{version}"], env=environment, check=True)
+    return str(binary)
 
-    def __init__(self, is_durable: bool, users: int, members: Members) -> None:
-        self.protocol, self.data = "jetstream" if is_durable else "nats", Path(tempfile.mkdtemp(dir=machine.OUT))
+
+class Peer(Subject):
+    """A server that knows no members. Each client names its subscriptions when it connects."""
+
+    def __init__(self, binary: str, users: int, members: Members) -> None:
+        self.binary, self.data = binary, Path(tempfile.mkdtemp(dir=machine.OUT))
         self.channels = [f"chat.{number}" for number in range(len(members))]
-        self.subscriptions: list[list[str]] = [[] for _ in range(users)]
+        # A Waggle session also follows its user's and its workspace's log.
+        self.subscriptions = [[f"user.{user}", "workspace"] for user in range(users)]
         for channel, own in zip(self.channels, members, strict=True):
             for user in own:
                 self.subscriptions[user].append(channel)
-        self.binary = SERVERS / f"nats-{NATS_VERSION}" / "nats-server"
-        if not self.binary.exists():
-            install = ["go", "install", f"github.com/nats-io/nats-server/v2@v{NATS_VERSION}"]
-            subprocess.run(install, env={**os.environ, "GOBIN": str(self.binary.parent)}, check=True)
 
-    def start(self, core: int | None) -> Process:
-        port, self.port, config = machine.free_port(), machine.free_port(), self.data / "nats.conf"
-        shutil.rmtree(self.data / "jetstream", ignore_errors=True)
-        lines = [f"listen: 127.0.0.1:{port}", 'ping_interval: "600s"', "max_connections: 100000"]
-        lines.append(f'websocket {{ listen: "127.0.0.1:{self.port}", no_tls: true, compression: false }}')
-        if self.protocol == "jetstream":
-            lines.append(f'jetstream {{ store_dir: "{self.data}", sync_interval: always }}')
-        config.write_text("\n".join(lines))
-        server = Process([str(self.binary), "-c", str(config)], core, "nats")
+    def launch(self, config: Path, core: int | None, prepare: Callable[[], None] = lambda: None) -> Process:
+        """Starts the server, and calls `prepare` once it listens."""
+        server = Process([self.binary, "-c", str(config)], core, self.protocol)
         try:
             connect(self.port).close()
-            if self.protocol == "jetstream":
-                create_stream(port)
+            prepare()
         except BaseException:
             server.kill()
             raise
         return server
 
+    def close(self) -> None:
+        shutil.rmtree(self.data, ignore_errors=True)
+
+
+class Nats(Peer):
+    """nats-server over WebSocket. With JetStream, it syncs each message to disk before it acknowledges it."""
+
+    def __init__(self, is_durable: bool, users: int, members: Members, tls: Tls | None = None) -> None:
+        super().__init__(go_install("nats", "github.com/nats-io/nats-server/v2", NATS_VERSION), users, members)
+        self.protocol, self.tls = "jetstream" if is_durable else "nats", tls
+
+    def start(self, core: int | None) -> Process:
+        port, self.port, config = machine.free_port(), machine.free_port(), self.data / "nats.conf"
+        shutil.rmtree(self.data / "jetstream", ignore_errors=True)
+        lines = [f"listen: 127.0.0.1:{port}", 'ping_interval: "600s"', "max_connections: 100000"]
+        tls = "no_tls: true"
+        if self.tls:
+            tls = f'tls {{ cert_file: "{self.tls.certificate}", key_file: "{self.tls.key}" }}'
+        lines.append(f'websocket {{ listen: "127.0.0.1:{self.port}", {tls}, compression: false }}')
+        if self.protocol == "jetstream":
+            lines.append(f'jetstream {{ store_dir: "{self.data}", sync_interval: always }}')
+        config.write_text("\n".join(lines))
+        return self.launch(config, core, lambda: create_stream(port) if self.protocol == "jetstream" else None)
+
     def hellos(self, users: range, is_listener: bool) -> str:
         def hello(user: int) -> str:
             # Without JetStream, the acknowledgement is the +OK of verbose mode.
             options = {"verbose": self.protocol == "nats" and not is_listener, "echo": False}
-            # A Waggle session also follows its user's and its workspace's log.
-            subjects = [f"user.{user}", "workspace", *self.subscriptions[user]] if is_listener else [f"ack.{user}"]
+            subjects = self.subscriptions[user] if is_listener else [f"ack.{user}"]
             subscribe = "".join(f"SUB {subject} {number}\r\n" for number, subject in enumerate(subjects))
             return f"CONNECT {json.dumps(options)}\r\n{subscribe}PING\r\n".encode().hex()
 
         return write_lines(f"hellos-nats-{is_listener}.txt", map(hello, users))
-
-    def close(self) -> None:
-        shutil.rmtree(self.data, ignore_errors=True)
 
 
 def create_stream(port: int) -> None:
@@ -213,3 +250,52 @@ def create_stream(port: int) -> None:
         reply = next(line for line in connection.makefile() if line.startswith("{"))
     if "error" in json.loads(reply):
         raise RuntimeError(f"cannot create the stream: {reply}")
+
+
+class Centrifugo(Peer):
+    """Centrifugo over protobuf, with history and recovery in memory. A client's JWT lists its subscriptions."""
+
+    protocol = "centrifugo"
+
+    def __init__(self, users: int, members: Members) -> None:
+        binary = go_install("centrifugo", "github.com/centrifugal/centrifugo/v6", CENTRIFUGO_VERSION)
+        super().__init__(binary, users, members)
+        self.secret = secrets.token_hex(32)
+
+    def start(self, core: int | None) -> Process:
+        self.port, config = machine.free_port(), self.data / "centrifugo.json"
+        # By default, a client may recover at most 300 messages.
+        history = {"history_size": 300, "history_ttl": "600s", "force_recovery": True}
+        # These need less memory per connection than the default buffers.
+        buffers = {"use_write_buffer_pool": True, "read_buffer_size": 1024}
+        settings = {
+            "http_server": {"address": "127.0.0.1", "port": self.port},
+            "http_api": {"disabled": True},
+            # No other outbound call is on by default.
+            "usage_stats": {"disabled": True},
+            "log": {"level": "warn", "file": f"{machine.OUT}/centrifugo.log"},
+            "engine": {"type": "memory"},
+            # The write timeout and the ping interval are the same as for nats-server.
+            "websocket": {"handler_prefix": "/connect", "write_timeout": "10s", **buffers},
+            "client": {"token": {"hmac_secret_key": self.secret}, "ping_interval": "600s"},
+            "channel": {"without_namespace": {"allow_publish_for_client": True, **history}},
+        }
+        config.write_text(json.dumps(settings))
+        return self.launch(config, core)
+
+    def hellos(self, users: range, is_listener: bool) -> str:
+        def hello(user: int) -> str:
+            claims = {"sub": str(user), "channels": self.subscriptions[user] if is_listener else []}
+            # A Command with id 1 and `connect`, after its length.
+            command = b"\x08\x01" + field(4, field(1, signed_jwt(claims, self.secret)))
+            return (varint(len(command)) + command).hex()
+
+        return write_lines(f"hellos-centrifugo-{is_listener}.txt", map(hello, users))
+
+
+def signed_jwt(claims: dict, secret: str) -> bytes:
+    def encode(part: bytes) -> bytes:
+        return base64.urlsafe_b64encode(part).rstrip(b"=")
+
+    content = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256", "typ": "JWT"}, claims))
+    return content + b"." + encode(hmac.digest(secret.encode(), content, "sha256"))
