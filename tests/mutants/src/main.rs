@@ -6,6 +6,9 @@
 //!
 //! A mutant is killed if a test or a simulation run fails with it. See `mutate` for the mutations, and `survivors.txt`
 //! for why some mutants survive.
+//!
+//! The arguments are the parts to mutate, by default all. With `WAGGLE_MUTANT_SEED`, the tool tries only a sample of
+//! the mutants that are not listed as survivors, and judges the samples of all parts together.
 
 mod mutate;
 mod run;
@@ -14,7 +17,8 @@ mod tree;
 
 use anyhow::Context;
 use mutate::Mutant;
-use std::{collections::BTreeMap, env, path::PathBuf};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::{collections::BTreeMap, env, path::PathBuf, time::Duration};
 
 /// The parts to mutate: a name, and paths relative to the workspace.
 const PARTS: [(&str, &[&str]); 4] = [
@@ -45,6 +49,30 @@ const PARTS: [(&str, &[&str]); 4] = [
 ];
 /// The minimum percentage of mutants that must be killed in each part.
 const KILLED_MIN: usize = 90;
+/// The number of mutants of each part in a sample.
+const SAMPLE_SIZE: usize = 8;
+
+/// Selects [`SAMPLE_SIZE`] mutants of each part.
+fn sample(mutants: &BTreeMap<u32, Mutant>, seed: &str) -> BTreeMap<u32, Mutant> {
+    let hasher = BuildHasherDefault::<DefaultHasher>::default();
+    let mut shuffled: Vec<&Mutant> = mutants.values().collect();
+    shuffled.sort_by_cached_key(|mutant| hasher.hash_one((seed, mutant.name())));
+    let mut chosen = BTreeMap::new();
+    for (part, _) in PARTS {
+        for mutant in shuffled.iter().copied().filter(|mutant| mutant.part == part).take(SAMPLE_SIZE) {
+            chosen.insert(mutant.number, mutant.clone());
+        }
+    }
+    chosen
+}
+
+fn judge_sample(timed: &[(Duration, tree::Binary)], mutants: &BTreeMap<u32, Mutant>) -> anyhow::Result<()> {
+    let all = mutants.len();
+    let killed = all - run::all(timed, mutants)?.len();
+    println!("{killed} of {all} sampled mutants killed");
+    anyhow::ensure!(all > 0 && 100 * killed >= KILLED_MIN * all, "fewer than {KILLED_MIN} % were killed");
+    Ok(())
+}
 
 fn main() -> anyhow::Result<()> {
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize()?;
@@ -67,10 +95,19 @@ fn main() -> anyhow::Result<()> {
             );
         }
     }
+    let seed = env::var("WAGGLE_MUTANT_SEED").ok();
+    if let Some(seed) = &seed {
+        mutants.retain(|_, mutant| !known.contains(mutant));
+        eprintln!("sampling {} mutants with seed {seed}", mutants.len());
+        mutants = sample(&mutants, seed);
+    }
     let planned = mutants.len();
     let binaries = tree.build(&mut mutants)?;
     eprintln!("{} of {planned} mutants compile", mutants.len());
     let timed = run::timed(binaries)?;
+    if seed.is_some() {
+        return judge_sample(&timed, &mutants);
+    }
     let (mut is_enough, mut unlisted) = (true, 0);
     for (part, _) in &PARTS {
         let of_part: BTreeMap<u32, Mutant> =
@@ -78,7 +115,7 @@ fn main() -> anyhow::Result<()> {
         if of_part.is_empty() {
             continue;
         }
-        let (all, survivors) = (of_part.len(), run::all(&timed, part, &of_part));
+        let (all, survivors) = (of_part.len(), run::all(&timed, &of_part)?);
         unlisted += known.report(part, &of_part, &survivors);
         let killed = all - survivors.len();
         println!("{part}: {killed} of {all} mutants killed, {} %", 100 * killed / all);

@@ -4,20 +4,17 @@ use crate::{
     mutate::Mutant,
     tree::{Binaries, Binary, CHOOSES, STORE_CONTRACT},
 };
-use anyhow::ensure;
+use anyhow::bail;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    env, fs,
     os::unix::process::CommandExt,
     path::Path,
     process::{Command, Stdio},
-    sync::{
-         
-        atomic::{AtomicUsize, Ordering::Relaxed},
-    },
+    sync::atomic::{AtomicUsize, Ordering::Relaxed},
     thread,
     time::{Duration, Instant},
 };
-use parking_lot::{Mutex};
 
 /// The slowdown factor at which a test program is assumed to loop. The mutant then counts as killed.
 const SLOWER_MAX: u32 = 5;
@@ -29,45 +26,64 @@ pub fn timed(binaries: Binaries) -> anyhow::Result<Vec<(Duration, Binary)>> {
     let mut timed = Vec::new();
     for (program, arguments) in binaries {
         let began = Instant::now();
-        ensure!(
-            passes(&program, &arguments, 0, Duration::from_secs(600)),
-            "{program:?} fails without a mutant"
-        );
+        if let Some(output) = failure(&program, &arguments, 0, Duration::from_secs(600))? {
+            bail!("{program:?} {arguments:?} fails without a mutant:\n{output}");
+        }
         timed.push((began.elapsed(), (program, arguments)));
     }
     timed.sort();
     Ok(timed)
 }
 
-/// Runs the tests with each mutant of a part, and returns the survivors.
-pub fn all(timed: &[(Duration, Binary)], part: &str, mutants: &BTreeMap<u32, Mutant>) -> BTreeSet<u32> {
-    let concerns = |(_, (_, arguments)): &&(Duration, Binary)| {
-        let of_engines = arguments.iter().any(|argument| argument == STORE_CONTRACT);
-        !of_engines || part == "fence"
-    };
-    let timed: Vec<_> = timed.iter().filter(concerns).collect();
-    let numbers: Vec<u32> = mutants.keys().copied().collect();
-    let (next, survivors) = (AtomicUsize::new(0), Mutex::new(BTreeSet::new()));
-    thread::scope(|scope| {
-        for _ in 0..thread::available_parallelism().map_or(2, usize::from) {
-            scope.spawn(|| {
-                while let Some(number) = numbers.get(next.fetch_add(1, Relaxed)) {
-                    let survives = timed.iter().all(|(took, (program, arguments))| {
-                        passes(program, arguments, *number, (*took * SLOWER_MAX).max(TIMEOUT_MIN))
-                    });
-                    if survives {
-                        eprintln!("survives: {}", mutants[number]);
-                        survivors.lock().insert(*number);
-                    }
-                }
-            });
+/// Runs the tests with each mutant, and returns the survivors.
+pub fn all(timed: &[(Duration, Binary)], mutants: &BTreeMap<u32, Mutant>) -> anyhow::Result<BTreeSet<u32>> {
+    let (queue, next): (Vec<&Mutant>, _) = (mutants.values().collect(), AtomicUsize::new(0));
+    let work = || {
+        let mut survivors = Vec::new();
+        while let Some(mutant) = queue.get(next.fetch_add(1, Relaxed)) {
+            if survives(timed, mutant)? {
+                eprintln!("survives: {mutant}");
+                survivors.push(mutant.number);
+            }
         }
-    });
-    survivors.into_inner()
+        anyhow::Ok(survivors)
+    };
+    thread::scope(|scope| {
+        let cores = thread::available_parallelism().map_or(2, usize::from);
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+        let mut survivors = BTreeSet::new();
+        for worker in workers {
+            survivors.extend(worker.join().expect("a worker does not panic")?);
+        }
+        anyhow::Ok(survivors)
+    })
 }
 
-fn passes(program: &Path, arguments: &[String], number: u32, patience: Duration) -> bool {
-    let child = Command::new(program)
+fn survives(timed: &[(Duration, Binary)], mutant: &Mutant) -> anyhow::Result<bool> {
+    for (took, (program, arguments)) in timed {
+        let applies = mutant.part == "fence" || !arguments.iter().any(|argument| argument == STORE_CONTRACT);
+        let timeout = (*took * SLOWER_MAX).max(TIMEOUT_MIN);
+        if applies && failure(program, arguments, mutant.number, timeout)?.is_some() {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Runs a test program with a mutant, until its first failed test. Returns its output unless it passes.
+fn failure(
+    program: &Path,
+    arguments: &[String],
+    number: u32,
+    timeout: Duration,
+) -> anyhow::Result<Option<String>> {
+    // A killed program cannot remove its temporary files.
+    let scratch = env::temp_dir().join(format!("mutant-{}-{number}", std::process::id()));
+    fs::create_dir_all(&scratch)?;
+    let log = scratch.join("output");
+    let output = || fs::read(&log).map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
+    let mut child = Command::new(program)
+        .env("TMPDIR", &scratch)
         .args(arguments)
         .env(CHOOSES, number.to_string())
         .current_dir(program.parent().unwrap_or(Path::new(".")))
@@ -76,23 +92,21 @@ fn passes(program: &Path, arguments: &[String], number: u32, patience: Duration)
         .env("PROPTEST_DISABLE_FAILURE_PERSISTENCE", "true")
         .env("RUST_BACKTRACE", "0")
         .stdin(Stdio::null())
-        .stdout(Stdio::null())
+        .stdout(fs::File::create(&log)?)
         .stderr(Stdio::null())
         // Use a new process group, so that the nodes that a test starts can be killed with it.
         .process_group(0)
-        .spawn();
-    let Ok(mut child) = child else { return false };
-    let until = Instant::now() + patience;
-    loop {
-        match child.try_wait() {
-            Ok(Some(status)) => return status.success(),
-            Ok(None) if Instant::now() < until => thread::sleep(Duration::from_millis(10)),
-            _ => {
-                let group = format!("-{}", child.id());
-                let _ = Command::new("kill").args(["-KILL", "--", &group]).status();
-                let _ = child.wait();
-                return false;
-            }
+        .spawn()?;
+    let until = Instant::now() + timeout;
+    while child.try_wait()?.is_none() {
+        // Without a mutant, the program finishes so that it prints the cause of a failure.
+        if Instant::now() >= until || (number != 0 && output()?.contains(" ... FAILED")) {
+            Command::new("kill").args(["-KILL", "--", &format!("-{}", child.id())]).status()?;
+            break;
         }
+        thread::sleep(Duration::from_millis(20));
     }
+    let failure = if child.wait()?.success() { None } else { Some(output()?) };
+    let _ = fs::remove_dir_all(&scratch); // A node that is still ending may write to it.
+    Ok(failure)
 }

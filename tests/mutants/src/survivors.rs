@@ -34,6 +34,11 @@ impl KnownSurvivors {
         Ok(Self(known))
     }
 
+    /// Returns whether the list has a reason for this mutant.
+    pub fn contains(&self, mutant: &Mutant) -> bool {
+        self.0.contains_key(&mutant.name())
+    }
+
     /// Prints a part's survivors with their reasons, and the list entries that are obsolete. Returns the number of
     /// unlisted survivors.
     pub fn report(&self, part: &str, tried: &BTreeMap<u32, Mutant>, survivors: &BTreeSet<u32>) -> usize {

@@ -16,14 +16,28 @@ const ROUNDS_MAX: u32 = 12;
 /// The environment variable that selects a mutant at run time.
 pub const CHOOSES: &str = "WAGGLE_MUTANT";
 
-/// The cargo arguments that build all test programs and binaries.
-const BUILD: [&str; 4] = ["build", "--workspace", "--tests", "--bins"];
+/// The packages whose test programs and binaries are built. `tests` enables the same features as the workspace.
+const PACKAGES: [&str; 11] = [
+    "cluster",
+    "actors-store",
+    "actors-model",
+    "actors-slack",
+    "actors-channel",
+    "actors-session",
+    "actors-api",
+    "actors",
+    "cells",
+    "simulations",
+    "tests",
+];
 /// The filter for the store contract tests. Of the mutated parts, they exercise only the fence.
 pub const STORE_CONTRACT: &str = "store_contract::";
 /// The groups of the integration suite to run: those that need no process, and those in which a client uses one server.
 const SUITE: [&str; 4] = ["core::", STORE_CONTRACT, "native::", "slack::"];
-/// The test program of the model checker, which does not run the mutated code.
-const MODEL_CHECKER: &str = "simulations_model";
+/// Leaves out the tests that need a database server.
+const NO_DATABASE: &str = "--skip=cassandra::";
+/// The test program that bounds allocations. It is slow, and does not check behaviour.
+const COSTS: &str = "costs";
 /// Files that are never mutated, because a normal build does not run their code.
 const NOT_MUTATED: [&str; 2] = ["tests.rs", "injected_bugs.rs"];
 
@@ -107,7 +121,7 @@ impl Tree {
         let files: BTreeSet<String> = mutants.values().map(|mutant| mutant.file.clone()).collect();
         for round in 0..ROUNDS_MAX {
             let written = self.write(&files, mutants)?;
-            let (is_built, messages) = self.cargo(&BUILD)?;
+            let (is_built, messages) = self.cargo()?;
             if is_built {
                 return Ok(binaries(&messages));
             }
@@ -123,10 +137,11 @@ impl Tree {
         anyhow::bail!("still not compiling after {ROUNDS_MAX} rounds")
     }
 
-    fn cargo(&self, arguments: &[&str]) -> anyhow::Result<(bool, Vec<Value>)> {
+    fn cargo(&self) -> anyhow::Result<(bool, Vec<Value>)> {
         let target = self.originals.join("target/mutants/build");
         let output = Command::new("cargo")
-            .args(arguments)
+            .args(["build", "--tests", "--bins"])
+            .args(PACKAGES.map(|package| format!("--package={package}")))
             .args(["--locked", "--message-format=json", "--keep-going", "--target-dir"])
             .arg(&target)
             .current_dir(&self.root)
@@ -158,7 +173,10 @@ impl Tree {
                 text += insert;
             }
             text += &source[from..];
-            fs::write(self.root.join(file), text)?;
+            // Rewriting an unchanged file would make Cargo compile its crate again.
+            if fs::read_to_string(self.root.join(file))? != text {
+                fs::write(self.root.join(file), text)?;
+            }
             written.insert(file.clone(), places);
         }
         Ok(written)
@@ -217,8 +235,10 @@ fn binaries(messages: &[Value]) -> Binaries {
             simulator = Some(PathBuf::from(program));
         } else if message["profile"]["test"] == true {
             if message["target"]["name"] == "suite" {
-                found.extend(SUITE.map(|group| (program.into(), vec![group.to_owned()])));
-            } else if message["target"]["name"] != MODEL_CHECKER {
+                found.extend(
+                    SUITE.map(|group| (program.into(), vec![group.to_owned(), NO_DATABASE.to_owned()])),
+                );
+            } else if message["target"]["name"] != COSTS {
                 found.push((program.into(), Vec::new()));
             }
         }
