@@ -3,6 +3,7 @@
     python3 tests/package.py Packages        the archive and the Debian package; set WAGGLE_BINARY to skip the build
     python3 tests/package.py CargoInstall    `cargo install` from the checkout's last commit
 
+WAGGLE_INSTALL_PROFILE selects another Cargo profile than `release` for `cargo install`.
 The tests unpack into a temporary directory and install nothing on the system.
 """
 
@@ -144,7 +145,8 @@ class Packages(InstallTest):
 
 class CargoInstall(InstallTest):
     def test_install_from_git(self) -> None:
-        run("cargo", "install", "--locked", "--git", ROOT.as_uri(), "--root", self.directory, "cells")
+        profile = f"--profile={os.environ.get('WAGGLE_INSTALL_PROFILE', 'release')}"
+        run("cargo", "install", "--locked", profile, "--git", ROOT.as_uri(), "--root", self.directory, "cells")
         self.assert_accepts_a_post(self.directory / "bin/waggle")
 
 

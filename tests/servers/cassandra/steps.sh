@@ -11,11 +11,6 @@ have_cassandra() {
   required install-cassandra $cassandra fetch
 }
 
-# cassandra_suite NAME ARGUMENTS...: runs tests of tests/suite that need Cassandra.
-cassandra_suite() {
-  counted "$1" cargo_counts cargo test --locked --workspace --test suite -- "${@:2}"
-}
-
 # on_cassandra COMMAND...: runs tests with every node that they start on one Cassandra server.
 # Each node creates a keyspace, so the server gets more memory and does not flush its schema after every table.
 on_cassandra() {
@@ -26,7 +21,7 @@ on_cassandra() {
 
 cassandra_tests() {
   have_cassandra cassandra || return 0
-  cassandra_suite cassandra-suite cassandra:: --skip three_replicas:: --skip whole_matrix
+  suite cassandra-suite cassandra:: --skip three_replicas:: --skip whole_matrix
   if have_python cassandra-sdk; then
     local tests=(-k test_the_web_client_does_all -k test_nothing_that_was_acknowledged_is_lost -k TwoDatabases)
     if step install-s3 tests/servers/s3 fetch; then
@@ -39,24 +34,4 @@ cassandra_tests() {
       env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v "${tests[@]}" \
       test_tour test_slack_sdk server_procedures storing_regions
   fi
-}
-
-# Runs the three-node failures, all pairs of restores, and each file of SDK tests on a new server. The documentation's
-# commands are left out, because they describe the embedded store. The storing regions choose their own stores.
-nightly_cassandra() {
-  have_cassandra cassandra-nightly || return 0
-  cassandra_suite cassandra-replicas cassandra::three_replicas:: --test-threads=1 --nocapture
-  counted restore-matrix cargo_counts on_cassandra \
-    cargo test --locked --workspace --test suite -- restores::cassandra::whole_matrix --nocapture
-  sdk_tests
-  counted storing-regions python_counts \
-    env PYTHONPATH=tests/sdk "$venv/bin/python" -m unittest -v storing_regions.Nightly
-  local file
-  for file in tests/sdk/test_*.py; do
-    file=${file##*/}
-    [[ $file =~ ^test_(readme|storing_regions|wrong_region).py$ ]] ||
-      counted "cassandra-${file%.py}" python_counts on_cassandra \
-        "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
-  done
-  counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
 }

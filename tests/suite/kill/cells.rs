@@ -13,6 +13,7 @@ use super::recorder::Recorder;
 use super::{env_number, verify};
 use crate::native::fixture::{NodeFixture, TestUser};
 use crate::up::multi_cell::fixture::{CellsFixture, total};
+use actors_store::Store;
 use anyhow::{Context, Result, ensure};
 use cluster::host::Entropy;
 use serde_json::json;
@@ -21,7 +22,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tests::client::KeyGenerator;
-use tests::harness::{http, step};
+use tests::harness::{ScratchDir, http, step};
+
+const CELLS: [&str; 3] = ["cell-1", "cell-2", "cell-3"];
+/// The number of bytes from the end of the nodes' log that a failure shows.
+const LOG_TAIL_BYTES: usize = 8192;
 
 /// Native senders and subscribers, and one caller of the Web API.
 struct Traffic {
@@ -31,6 +36,7 @@ struct Traffic {
     api_url: String,
     caller: TestUser,
     api_channel: String,
+    data: Arc<ScratchDir>,
 }
 
 impl Traffic {
@@ -42,7 +48,8 @@ impl Traffic {
         let api_channel = fixture.channel("calls", &[&caller]).await?;
         let large_channel = Box::pin(LargeChannel::start(fixture, &recorder)).await?;
         let load = Box::pin(Load::start(fixture, recorder.clone(), &rng)).await?;
-        Ok(Self { recorder, load, large_channel, api_url: fixture.node.api_url.clone(), caller, api_channel })
+        let (api_url, data) = (fixture.node.api_url.clone(), fixture.node.data.clone());
+        Ok(Self { recorder, load, large_channel, api_url, caller, api_channel, data })
     }
 
     /// Waits until every sender has an ack for a new command, and every subscriber has a new message.
@@ -65,7 +72,9 @@ impl Traffic {
             is_over.store(true, Relaxed);
             anyhow::Ok(())
         });
-        tokio::try_join!(event, Box::pin(self.post_until(&is_over))).context(name.to_owned())?;
+        tokio::try_join!(event, Box::pin(self.post_until(&is_over))).with_context(|| {
+            format!("{name} failed; the log ends:\n{}", self.data.log_tail(LOG_TAIL_BYTES))
+        })?;
         println!("{name}: the longest wait was {:?}", self.recorder.longest_wait());
         ensure!(
             self.load.refused() == refused,
@@ -95,10 +104,18 @@ impl Traffic {
 
     /// Stops the traffic and the cluster, and checks the invariants against the stored data.
     async fn verify(self, cells: CellsFixture) -> Result<()> {
+        Box::pin(self.verify_on(cells, None)).await
+    }
+
+    /// Like [`Self::verify`], for a cluster on this database, or else on its store node.
+    async fn verify_on(self, cells: CellsFixture, database: Option<&dyn Store>) -> Result<()> {
         let subscribers = self.large_channel.verify().await?;
         let readers = verify::collect_deliveries(&cells.fixture.node, self.load, &self.recorder).await?;
         let data = cells.stop().await?;
-        let verdict = verify::check_run(&data.path().join("store"), &self.recorder, &readers).await?;
+        let verdict = match database {
+            Some(store) => Box::pin(verify::check_store(store, &self.recorder, &readers)).await?,
+            None => verify::check_run(&data.path().join("store"), &self.recorder, &readers).await?,
+        };
         println!("{verdict:?}\n{subscribers:?}");
         Ok(())
     }
@@ -113,6 +130,16 @@ async fn undrain(cells: &CellsFixture, cell: &str) -> Result<()> {
     cells.until_up().await?;
     cells.json(&["undrain", cell]).await?;
     cells.until_status(&format!("{cell} to own slots"), |status| total(status, cell, "slots") > 0).await
+}
+
+/// Restarts a cell with this build, as the documented upgrade does.
+async fn upgrade_cell(cells: &mut CellsFixture, cell: &str) -> Result<()> {
+    drain(cells, cell).await?;
+    for member in cells.members_of(cell) {
+        cells.stop_node(&member.name).await?;
+    }
+    cells.restart(cell).await?;
+    undrain(cells, cell).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -141,17 +168,9 @@ async fn draining_freezing_killing_and_upgrading_cells_is_invisible_to_clients()
         cells.json(&["rebalance"]).await.map(drop)
     };
     traffic.during("return of a cell", Box::pin(returned)).await?;
-    // This follows the documented upgrade, with the same binary. `from_release` starts from the released one.
-    for cell in ["cell-1", "cell-2", "cell-3"] {
-        let upgrade = async {
-            drain(&cells, cell).await?;
-            for member in cells.members_of(cell) {
-                cells.stop_node(&member.name).await?;
-            }
-            cells.restart(cell).await?;
-            undrain(&cells, cell).await
-        };
-        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade)).await?;
+    // The binary stays the same here. `from_release` starts from a released one.
+    for cell in CELLS {
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
     }
     Box::pin(traffic.verify(cells)).await
 }

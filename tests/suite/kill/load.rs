@@ -60,8 +60,13 @@ impl Load {
             readers.push(client);
         }
         let mut load = Self { channels, auditor, readers, senders: Vec::new(), lanes: JoinSet::new() };
+        // Create all users first, because that is slow once the first senders load the cluster.
+        let mut users = Vec::new();
         for n in 0..SENDERS {
-            load.add(fixture, n, &recorder, rng).await?;
+            users.push(fixture.person(&format!("sender{n}")).await?);
+        }
+        for (n, person) in users.iter().enumerate() {
+            load.add(fixture, n, person, &recorder, rng).await?;
         }
         Ok(load)
     }
@@ -70,15 +75,15 @@ impl Load {
         &mut self,
         fixture: &NodeFixture,
         n: usize,
+        person: &TestUser,
         recorder: &Arc<Recorder>,
         rng: &Entropy,
     ) -> Result<()> {
         let name = format!("sender{n}");
-        let person = fixture.person(&name).await?;
         let form = if n % 4 == 3 { WireForm::Json } else { WireForm::Proto };
         let backoff_base_ms = BACKOFF_MS;
         let options =
-            ClientOptions { form, name, backoff_base_ms, keep_events: false, ..fixture.options(&person) };
+            ClientOptions { form, name, backoff_base_ms, keep_events: false, ..fixture.options(person) };
         let client = connected(options).await?;
         let channels = [n % CHANNELS, (n + 1 + n / CHANNELS) % CHANNELS].map(|n| self.channels[n].clone());
         for channel in &channels {

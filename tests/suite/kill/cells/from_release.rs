@@ -1,20 +1,41 @@
-//! The nightly upgrade: one cell of the released build is upgraded node by node under load, and gains two more cells.
+//! Clusters of each release are upgraded under load, by the procedures in `docs/operating/upgrading.md`.
 //!
-//! `WAGGLE_RELEASED` names the released binary. `tests/run nightly` builds it.
+//! Only `tests/run nightly upgrades` runs these tests. It builds the binaries, and names their folder in
+//! `WAGGLE_RELEASES`.
 
-use super::{Traffic, drain, undrain};
+use super::{CELLS, Traffic, drain, undrain, upgrade_cell};
+use crate::cassandra::PATIENT;
 use crate::native::fixture;
 use crate::native::fixture::NodeFixture;
 use crate::serve::{text, waggle};
-use crate::up::multi_cell::fixture::{CellsFixture, total};
+use crate::up::multi_cell::fixture::{CellsFixture, serve_options, total};
 use crate::up::wait_until_healthy;
 use anyhow::{Context, Result, ensure};
+use cells_machine::{Machine, Threads};
+use cells_store_cassandra::Config;
 use std::fs;
+use std::path::PathBuf;
+use std::sync::atomic::Ordering::Relaxed;
+use tests::harness::cassandra::{new_url, shared_contact};
 use tests::harness::{LaunchMode, ServeOptions};
 
+/// This release has one cell and the embedded store.
+const FIRST_RELEASE: &str = "ceaf4d3";
+/// This release adds cells and Cassandra.
+const SECOND_RELEASE: &str = "427d8617";
 const NODES: usize = 2;
 /// A stopping node drains its sessions within 1 s.
 const DRAIN_WINDOW: (&str, &str) = ("WAGGLE_NODE__DRAIN_WINDOW_MS", "1000");
+/// Required while nodes of the first release run.
+const NO_SHARED_FILES: (&str, &str) = ("WAGGLE_FILES__DEDUPLICATE", "false");
+const LINKS_ON_DEMAND: (&str, &str) = ("WAGGLE_CLUSTER__FULL_MESH_NODES_MAX", "0");
+
+#[allow(clippy::disallowed_methods, reason = "the released binaries are named in the environment")]
+fn released_binary(commit: &str) -> Result<PathBuf> {
+    let folder = std::env::var("WAGGLE_RELEASES")
+        .context("WAGGLE_RELEASES must name the released binaries' folder")?;
+    Ok(PathBuf::from(folder).join(format!("waggle-{commit}")))
+}
 
 /// Issues a certificate and writes a configuration for a node of a new cell.
 async fn configure(cells: &CellsFixture, name: &str, cell: &str) -> Result<()> {
@@ -39,32 +60,91 @@ async fn configure(cells: &CellsFixture, name: &str, cell: &str) -> Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn released_cell_is_upgraded_node_by_node_and_gains_two_cells() -> Result<()> {
-    Box::pin(upgrade_and_grow(&[DRAIN_WINDOW])).await
+async fn first_release_is_upgraded_node_by_node_and_gains_two_cells() -> Result<()> {
+    Box::pin(upgrade_and_grow(FIRST_RELEASE, &[DRAIN_WINDOW, NO_SHARED_FILES])).await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn released_nodes_work_with_nodes_that_connect_on_demand() -> Result<()> {
-    Box::pin(upgrade_and_grow(&[DRAIN_WINDOW, ("WAGGLE_CLUSTER__FULL_MESH_NODES_MAX", "0")])).await
+async fn first_release_works_with_nodes_that_connect_on_demand() -> Result<()> {
+    Box::pin(upgrade_and_grow(FIRST_RELEASE, &[DRAIN_WINDOW, NO_SHARED_FILES, LINKS_ON_DEMAND])).await
 }
 
-/// Runs the upgrade. The nodes of this build get `settings`.
-#[allow(clippy::disallowed_methods, reason = "the released binary is named in the environment")]
-async fn upgrade_and_grow(settings: &[(&str, &str)]) -> Result<()> {
-    let program =
-        std::env::var("WAGGLE_RELEASED").context("WAGGLE_RELEASED must name the released binary")?;
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn second_release_is_upgraded_node_by_node_and_gains_two_cells() -> Result<()> {
+    Box::pin(upgrade_and_grow(SECOND_RELEASE, &[DRAIN_WINDOW])).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn second_release_is_upgraded_cell_by_cell() -> Result<()> {
+    let mut cells = Box::pin(CellsFixture::open(released_cells()?)).await?;
+    let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
+    Box::pin(upgrade_store(&mut cells, &traffic)).await?;
+    for cell in CELLS {
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
+        Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
+    }
+    traffic.recorder.holds_edits.store(false, Relaxed);
+    traffic.served().await?;
+    Box::pin(traffic.verify(cells)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn second_release_on_cassandra_is_upgraded_cell_by_cell_and_migrated() -> Result<()> {
+    let config = Config { url: new_url(&shared_contact()), timeout_ms: 60_000, ..Config::default() };
+    let migrate = ["admin", "store", "migrate", "--store", config.url.as_str()];
+    let mut release = tokio::process::Command::new(released_binary(SECOND_RELEASE)?);
+    let created = release.args(migrate).envs([PATIENT]).output().await?;
+    ensure!(created.status.success(), "{}", text(&created.stderr));
+    let mut serve = released_cells()?;
+    serve.args.extend(["--store".to_owned(), config.url.clone()]);
+    serve.env.push((PATIENT.0.to_owned(), PATIENT.1.to_owned()));
+    let mut cells = Box::pin(CellsFixture::open(serve)).await?;
+    let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
+    for cell in CELLS {
+        let early = waggle(&migrate, &[PATIENT]).await?;
+        ensure!(!early.status.success() && text(&early.stderr).contains("of an older release"), "{early:?}");
+        traffic.during(&format!("upgrade of {cell}"), Box::pin(upgrade_cell(&mut cells, cell))).await?;
+        Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
+    }
+    traffic.recorder.holds_edits.store(false, Relaxed);
+    let migration = async {
+        let output = waggle(&migrate, &[PATIENT]).await?;
+        ensure!(
+            output.status.success() && text(&output.stdout).contains("migrated to version"),
+            "{output:?}"
+        );
+        anyhow::Ok(())
+    };
+    traffic.during("migration of the schema", Box::pin(migration)).await?;
+    let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 1 })?;
+    let store = Box::pin(cells_store_cassandra::connect(&machine.host(), &config)).await?;
+    Box::pin(traffic.verify_on(cells, Some(&store))).await
+}
+
+/// Returns the options for three cells of the second release, with one node each.
+fn released_cells() -> Result<ServeOptions> {
+    Ok(ServeOptions { program: Some(released_binary(SECOND_RELEASE)?), ..serve_options(CELLS.len(), 1) })
+}
+
+/// Restarts the store node with this build. Posts are refused meanwhile, and native clients retry them.
+async fn upgrade_store(cells: &mut CellsFixture, traffic: &Traffic) -> Result<()> {
+    cells.stop_node("store").await?;
+    cells.start_nodes(&["store".to_owned()]).await?;
+    Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
+    traffic.served().await
+}
+
+/// Upgrades one cell of a release node by node, and adds two cells. The nodes of this build get `settings`.
+async fn upgrade_and_grow(release: &str, settings: &[(&str, &str)]) -> Result<()> {
     let plain = fixture::serve_options(&[DRAIN_WINDOW]);
-    let serve = ServeOptions { launch: LaunchMode::Up(NODES), program: Some(program.into()), ..plain };
+    let serve =
+        ServeOptions { launch: LaunchMode::Up(NODES), program: Some(released_binary(release)?), ..plain };
     let env = fixture::serve_options(settings).env;
     let mut cells = CellsFixture::around(NodeFixture::open(serve).await?, env);
     // A released node keeps the text from before an edit, which the final check forbids.
     let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
 
-    // Posts are refused while the store restarts, and native clients retry them.
-    cells.stop_node("store").await?;
-    cells.start_nodes(&["store".to_owned()]).await?;
-    Box::pin(wait_until_healthy(&cells.fixture.node)).await?;
-    traffic.served().await?;
+    Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for (index, member) in cells.members().into_iter().enumerate() {
         if index > 0 {
             let upgraded = cells.members().remove(0).operator;
@@ -80,7 +160,7 @@ async fn upgrade_and_grow(settings: &[(&str, &str)]) -> Result<()> {
         traffic.during(&format!("upgrade of {}", member.name), Box::pin(upgrade)).await?;
     }
 
-    traffic.recorder.holds_edits.store(false, std::sync::atomic::Ordering::Relaxed);
+    traffic.recorder.holds_edits.store(false, Relaxed);
     let growth = async {
         let names: Vec<String> = (NODES..3 * NODES).map(|index| format!("node-{}", index + 1)).collect();
         for (index, name) in names.iter().enumerate() {
@@ -89,14 +169,11 @@ async fn upgrade_and_grow(settings: &[(&str, &str)]) -> Result<()> {
         cells.start_nodes(&names).await?;
         cells.until_up().await?;
         let status = cells.json(&["rebalance"]).await.and(cells.json(&["status"]).await)?;
-        ensure!(
-            ["cell-1", "cell-2", "cell-3"].iter().all(|cell| total(&status, cell, "slots") > 0),
-            "{status}"
-        );
+        ensure!(CELLS.iter().all(|cell| total(&status, cell, "slots") > 0), "{status}");
         Ok(())
     };
     traffic.during("two new cells", Box::pin(growth)).await?;
-    // The load balancer knows only the first cell, whose certificates name no cell. So another one is drained.
+    // The load balancer knows only the first cell, so another one is drained.
     traffic.during("drain of a new cell", Box::pin(drain(&cells, "cell-2"))).await?;
     traffic.during("undrain of a new cell", Box::pin(undrain(&cells, "cell-2"))).await?;
     Box::pin(traffic.verify(cells)).await

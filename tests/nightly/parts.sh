@@ -1,0 +1,231 @@
+# The parts of `tests/run nightly`. That script sources this file. The function `nightly_PART` runs a part, which must
+# not depend on another. A part should take at most 40 minutes on two cores, and repeat nothing that CI runs.
+# shellcheck shell=bash disable=SC2154 # tests/run sets the variables.
+
+# The commits of the releases, oldest first.
+RELEASES=(ceaf4d3 427d8617)
+# How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
+SCENARIO_SECONDS=30
+VARIANT_SECONDS=90
+# Shrinking a plan takes up to 250 runs, so only the plans of these injected bugs are shrunk.
+SHRUNK_BUGS=(ack-before-commit edit-not-shown)
+
+# ---- Real processes ----
+
+nightly_kills() {
+  find_cluster_tools
+  local -x WAGGLE_KILL_SEED=$seed
+  WAGGLE_KILLS=100 suite standalone-kills kill::killed_node --nocapture
+  WAGGLE_KILLS=30 WAGGLE_SOCKETS=5000 suite cluster-kills "${SERIAL_MODULES[@]}" --skip="$UPGRADE_MODULE" \
+    --test-threads=1 --nocapture "${unavailable[@]}"
+  WAGGLE_ALL_POWER_CUTS=1 suite power-cuts store_contract::power_loss::
+}
+
+# build_release COMMIT BINARY: builds a release from the repository's history, without optimisation.
+build_release() {
+  local source=$build/released/$1
+  local -x CARGO_PROFILE_RELEASE_OPT_LEVEL=0 CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_DEBUG=false
+  local -x CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 CARGO_TARGET_DIR=$source/target
+  mkdir -p "$source" && git archive "$1" | tar -x -C "$source" &&
+    cargo build --locked --release --manifest-path "$source/Cargo.toml" -p cells --bin waggle &&
+    install -D "$source/target/release/waggle" "$2.$$" && mv "$2.$$" "$2" && rm -rf "$source"
+}
+
+# find_releases COMMIT...: sets WAGGLE_RELEASES to a folder in the cache with a binary `waggle-COMMIT` of each.
+find_releases() {
+  local commit binary cache=${WAGGLE_CACHE-${XDG_CACHE_HOME:-$HOME/.cache}/waggle}
+  WAGGLE_RELEASES=$(realpath -m "${cache:-$build}/releases")
+  export WAGGLE_RELEASES
+  for commit in "$@"; do
+    binary=$WAGGLE_RELEASES/waggle-$commit
+    [ -x "$binary" ] || check "build-$commit" build_release "$commit" "$binary"
+  done
+}
+
+nightly_upgrades() {
+  local filters=("$UPGRADE_MODULE")
+  have_cassandra cassandra-upgrade || filters+=(--skip on_cassandra)
+  find_releases "${RELEASES[@]}"
+  WAGGLE_KILL_SEED=$seed suite upgrades "${filters[@]}" --test-threads=1 --nocapture
+}
+
+nightly_replicas() {
+  have_cassandra replicas && have_python replicas || return 0
+  suite cassandra-replicas cassandra::three_replicas:: --test-threads=1 --nocapture
+  find_releases "${RELEASES[0]}"
+  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  WAGGLE_RELEASED=$WAGGLE_RELEASES/waggle-${RELEASES[0]} PYTHONPATH=tests/sdk counted storing-regions python_counts \
+    "$venv/bin/python" -m unittest -v storing_regions.Nightly
+  if have_kubernetes chart-zones; then
+    WAGGLE_BINARY=$WAGGLE counted chart-zones python_counts on_cassandra \
+      python3 -m unittest discover -v -s tests/deploy -p three_zones.py
+  fi
+}
+
+nightly_restores() {
+  have_cassandra restore-matrix || return 0
+  counted restore-matrix cargo_counts on_cassandra \
+    cargo test --locked --workspace --test suite -- restores::cassandra::whole_matrix --nocapture
+}
+
+# Runs each file of SDK tests on a new server. The documentation's commands are left out, because they describe the
+# embedded store. The storing regions choose their own stores.
+nightly_clients() {
+  have_cassandra clients && have_python clients && have_node clients || return 0
+  prepare_sdk_clients
+  local file
+  for file in tests/sdk/test_*.py; do
+    file=${file##*/}
+    [[ $file =~ ^test_(readme|storing_regions|wrong_region).py$ ]] ||
+      counted "cassandra-${file%.py}" python_counts on_cassandra \
+        "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
+  done
+  required sdk-packages npm ci --no-audit --no-fund --prefix tests/sdk/javascript
+  counted cassandra-javascript javascript_counts on_cassandra npm test --prefix tests/sdk/javascript
+}
+
+nightly_keycloak() {
+  have_node keycloak || return 0
+  if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji &&
+    have jdk openjdk-17-jdk-headless maven util-linux && step install-keycloak tests/servers/keycloak/run; then
+    required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    WAGGLE_KEYCLOAK=1 FORCE_COLOR=0 counted keycloak browser_counts npm run test:browser --prefix cells/web -- sso.spec
+  else
+    skip keycloak 'needs Chromium, JDK 17 and Maven'
+  fi
+}
+
+# ---- Simulation ----
+
+# simulate_for NAME SECONDS EPISODES ARGUMENTS...: runs a seed for each episode, and more until the time is up.
+simulate_for() {
+  # `failover` spreads its faults over the seeds 1 to 3, 4 to 6, and so on. CI runs the seeds that follow `seed`.
+  local first=$(((seed + SIMULATOR_SEEDS) / 3 * 3 + 4)) end=$((SECONDS + $2)) count=$(($3 > $(nproc) ? $3 : $(nproc)))
+  simulate "$1" --seeds "$first..$((first + count - 1))" "${@:4}"
+  local left=$((end - SECONDS))
+  # A soak waits for the seeds that it has started, so it needs as much time as the first seeds took.
+  [ $((2 * left)) -lt "$2" ] || check "$1-soak" "$simulator" soak --from $((first + count)) \
+    --minutes "$(LC_ALL=C awk "BEGIN { print $left / 60 }")" "${@:4}"
+}
+
+nightly_scenarios() {
+  local scenario episodes
+  while read -r scenario episodes; do
+    simulate_for "scenario-$scenario" $SCENARIO_SECONDS "$episodes" --scenario "$scenario"
+  done < <(grep -v '^#' tests/nightly/scenarios.txt)
+}
+
+nightly_sizes() {
+  simulate_for sparse-failover $VARIANT_SECONDS 3 --scenario failover --nodes 8 --full-mesh-nodes-max 0
+  simulate_for failover-of-12 $VARIANT_SECONDS 3 --scenario failover --nodes 12
+  simulate_for sparse-chaos $VARIANT_SECONDS 1 --nodes 8 --full-mesh-nodes-max 0
+  simulate_for cell-of-3 $VARIANT_SECONDS 1 --nodes 3
+  simulate_for cell-of-12 $VARIANT_SECONDS 1 --nodes 12
+  simulate_for paused-owners $VARIANT_SECONDS 1 --nodes 3 --fault pause
+}
+
+# The memory soak mostly waits, so new seeds of the default scenario run beside it.
+nightly_soak() {
+  # A seed acknowledges 513 messages on average, with a standard deviation of 352, so 1,050 seeds fall short of half a
+  # million less than once in a thousand runs. The limit on CPU time is twice what they take on a 2.0 GHz Xeon.
+  start_background in_background fresh-seeds "$simulator" run --json --fresh 1050 \
+    --hours-min 10 --messages-min 500000 --core-minutes-max 63
+  if have_python sdk-churn; then
+    required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+    check sdk-churn "$venv/bin/python" tests/sdk/churn.py --minutes 30 --rate 25
+  fi
+  wait_for_background
+  counted fresh-seeds seed_counts replay_background fresh-seeds
+}
+
+largest_simulations() {
+  in_background mesh-of-300 "$simulator" run --json --scenario mesh --nodes 300 --seeds "$seed" &
+  in_background large-storm "$simulator" run --json --scenario reconnect-storm --clients 100000 --seeds "$seed"
+  wait
+}
+
+# The test of long pauses mostly waits, so the two longest simulations run beside it.
+nightly_scale() {
+  start_background largest_simulations
+  WAGGLE_PAUSES=20 WAGGLE_KILL_SEED=$seed suite pauses kill::pause:: --nocapture
+  wait_for_background
+  counted mesh-of-300 seed_counts replay_background mesh-of-300
+  counted large-storm seed_counts replay_background large-storm
+}
+
+# ---- Tests of the tests ----
+
+planted_simulator=$build/planted/debug/waggle-sim
+
+# A soak of zero minutes looks up each name without running a seed.
+released_bug_names() {
+  grep -e '^--bug ' tests/golden/released/simulator.txt | xargs -L 1 "$planted_simulator" soak --minutes 0
+}
+
+# find_bugs FIRST: requires the simulator to find every second injected bug, starting with this one.
+find_bugs() {
+  local bugs
+  mapfile -t bugs < <(sed -nE 's/^ +\w+: "([^"]+)".*/\1/p' cluster/src/planted.rs | sed -n "$1~2p")
+  tests/nightly/build-simulator "$build/planted" --cfg=planted && "$planted_simulator" bugs "${bugs[@]/#/--only=}"
+}
+
+nightly_bugs_1() {
+  check injected-bugs-1 find_bugs 1
+  check released-bug-names released_bug_names
+}
+
+nightly_bugs_2() {
+  check injected-bugs-2 find_bugs 2
+  check shrinking "$planted_simulator" bugs --shrink "${SHRUNK_BUGS[@]/#/--only=}"
+}
+
+works_llvm() { tests/coverage --tools 2>/dev/null; }
+
+nightly_coverage() {
+  local package
+  package=$(rustc -vV | sed -n 's/^LLVM version: \([0-9]*\).*/llvm-\1/p')
+  if have llvm "$package"; then
+    check coverage tests/coverage
+  else
+    skip coverage "needs rustup's component llvm-tools (Debian: $package)"
+  fi
+}
+
+nightly_mutants() {
+  tests/cache restore workspace target/mutants/build
+  CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false WAGGLE_MUTANT_SEED=$seed check mutants \
+    cargo run --manifest-path tests/mutants/Cargo.toml
+}
+
+# ---- Parsers and installation ----
+
+nightly_parsers() {
+  find_conformance_runner
+  WAGGLE_ALL_CONFORMANCE_CASES=1 WAGGLE_PARSER_SEED=$seed WAGGLE_PARSER_CASES=100000 \
+    suite parsers conformance:: parsers:: "${unavailable[@]}"
+}
+
+nightly_fuzz() {
+  if have cxx g++; then
+    check fuzz tests/fuzz/run 60
+  else
+    skip fuzz 'needs a C++ compiler for libFuzzer (Debian: g++)'
+  fi
+}
+
+nightly_install() {
+  have_python install || return 0
+  CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$build/install WAGGLE_INSTALL_PROFILE=quick counted install python_counts \
+    python3 tests/package.py -v CargoInstall
+}
+
+# run_nightly PART...
+run_nightly() {
+  local part started
+  build_binaries --bins --test suite
+  for part in "$@"; do
+    started=$SECONDS
+    "nightly_${part//-/_}"
+    printf '\n-- nightly %s: finished after %d s\n' "$part" $((SECONDS - started))
+  done
+}
