@@ -1,7 +1,7 @@
 """The amplification row: copies and bytes between servers for each message to a channel of 200 members.
 
 Six gateways serve one workspace. With Redis, all of them subscribe to the workspace's topic. Waggle sends a message
-only to the gateways that have a member of its channel. Needs redis-server.
+only to the gateways that have a member of its channel. Valkey stands in for Redis, and needs micromamba.
 """
 
 import contextlib
@@ -12,6 +12,7 @@ import urllib.request
 from collections import Counter
 
 import machine
+import servers
 from node import PLAIN, Cluster, Town, write_lines
 from rows import Samples, rounded
 from subjects import connect
@@ -39,9 +40,8 @@ def read_until(connection: socket.socket, marker: bytes) -> int:
 
 
 def on_redis(posts: int) -> dict[str, float]:
-    port, topic, copies, total = machine.free_port(), b"T0000000001", 0, 0
-    arguments = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--loglevel", "warning"]
-    with machine.Process(arguments, None, "redis"), contextlib.ExitStack() as stack:
+    topic, copies, total = b"T0000000001", 0, 0
+    with servers.valkey() as (_, port), contextlib.ExitStack() as stack:
         publisher, *gateways = (stack.enter_context(connect(port)) for _ in range(GATEWAYS + 1))
         for gateway in gateways:
             gateway.sendall(command(b"SUBSCRIBE", topic))
@@ -90,7 +90,7 @@ def amplification(repeats: int, scale: float) -> Samples:
     samples, posts = Samples("amplification"), int(300 * scale)
     for _ in range(repeats):
         results = {"redis": on_redis(posts)}
-        with Cluster(GATEWAYS, settings={**PLAIN, "search.enabled": "false"}) as cluster:
+        with Cluster(GATEWAYS, settings=PLAIN) as cluster:
             town = Town(cluster, MEMBERS + 1, [range(MEMBERS)])
             # A gateway keeps its subscription for a while, so the number of gateways only grows.
             results |= {f"waggle_on_{count}": on_waggle(cluster, town, count, posts) for count in (2, GATEWAYS)}

@@ -7,24 +7,18 @@ number of gateways from which all processes together, Valkey included, need less
 
 import contextlib
 import statistics
-import subprocess
 import time
 
 import machine
+import servers
 from node import PLAIN, Cluster, Town, counted, write_lines
 from rows import Samples, rounded
 
-GATEWAYS = (1, 2, 3, 4, 6, 8, 12, 16)
-POSTS = 600
+GATEWAYS = (1, 4, 6, 8, 12)
+POSTS = 450
 POSTS_PER_SECOND = 300
 WARM_UP_POSTS = 30
 WARM_UPS_MAX = 50
-VALKEY = f"{machine.ROOT}/tests/servers/valkey"
-
-
-def cpu_us(pid: int) -> float:
-    """Reads a process's CPU clock, which is finer than the ticks in /proc."""
-    return time.clock_gettime_ns((~pid << 3) | 2) / 1e3
 
 
 def metric(port: int, name: str) -> float:
@@ -37,7 +31,7 @@ class Subject:
     """A cluster with one channel. Posts go to the channel's owner, and the other nodes get listeners one by one."""
 
     def __init__(self, stack: contextlib.ExitStack, url: str, nodes: int, uses_bus: bool) -> None:
-        settings = {**PLAIN, "search.enabled": "false", "bus.url": url, "bus.gateways_min": 1 if uses_bus else nodes}
+        settings = {**PLAIN, "bus.url": url, "bus.gateways_min": 1 if uses_bus else nodes}
         # Links that open on demand would add their handshakes to each turn.
         settings["cluster.full_mesh_nodes_max"] = 2 * nodes
         self.stack, self.uses_bus = stack, uses_bus
@@ -76,9 +70,9 @@ class Subject:
 
     def measure(self, posts: int, valkey: int) -> dict[str, float]:
         pids, copies = {**self.cluster.pids, "valkey": valkey}, self.bus_copies()
-        before = {name: cpu_us(pid) for name, pid in pids.items()}
+        before = {name: machine.cpu_s(pid) for name, pid in pids.items()}
         self.post(posts)
-        used = {name: (cpu_us(pid) - before[name]) / posts for name, pid in pids.items()}
+        used = {name: 1e6 * (machine.cpu_s(pid) - before[name]) / posts for name, pid in pids.items()}
         return {
             "all_us": sum(used.values()),
             "owner_us": used[self.owner],
@@ -99,11 +93,8 @@ def pays_from(samples: Samples, counts: list[int], figure: str) -> int:
 
 
 def bus(repeats: int, scale: float) -> Samples:
-    samples, port = Samples("bus"), machine.free_port()
-    counts = [count for count in GATEWAYS if count <= max(2, GATEWAYS[-1] * scale)]
-    subprocess.run([VALKEY, "fetch"], check=True)
-    with contextlib.ExitStack() as stack:
-        valkey = stack.enter_context(machine.Process([VALKEY, "run", "--port", str(port)], None, "valkey"))
+    samples, counts = Samples("bus"), list(GATEWAYS)
+    with servers.valkey() as (valkey, port), contextlib.ExitStack() as stack:
         url = f"redis://127.0.0.1:{port}"
         subjects = {path: Subject(stack, url, counts[-1] + 1, path == "bus") for path in ("direct", "bus")}
         for count in counts:

@@ -12,6 +12,7 @@ from pathlib import Path
 from unittest import mock
 
 import machine
+import programs
 from node import PLAIN, Node, Town, write_lines
 from rows import Samples, rounded
 from servers import Cassandra
@@ -22,20 +23,11 @@ POSTS = 2400
 POSTS_PER_SECOND = 300
 
 
-def program() -> list[str]:
-    """Returns the command of the Rust benchmark. $CASSANDRA_BENCH names a build of it to use."""
-    built = os.environ.get("CASSANDRA_BENCH")
-    target = ["-q", "--profile", "dist", "-p", "cells", "--example", "cassandra"]
-    if not built:
-        subprocess.run(["cargo", "build", *target], check=True, cwd=machine.ROOT)
-    return [built] if built else ["cargo", "run", *target, "--"]
-
-
 def engine(repeats: int, scale: float) -> Samples:
     """Runs the Rust benchmark on a server of its own."""
     with_url = ["sh", "-c", f'"$@" "cassandra://$CASSANDRA_CONTACT/bench" {repeats} {scale}', "sh"]
     env = {"CASSANDRA_HEAP": "1G", **os.environ, "CASSANDRA_PORT": "auto", "CASSANDRA_CLUSTER": f"bench-{os.getpid()}"}
-    command = [SCRIPT, "run", *with_url, *program()]
+    command = [SCRIPT, "run", *with_url, programs.path("CASSANDRA_BENCH")]
     output = subprocess.run(command, check=True, cwd=machine.ROOT, env=env, stdout=subprocess.PIPE, text=True).stdout
     samples = Samples("cassandra")
     for line in output.splitlines():
@@ -69,7 +61,7 @@ def post_cost(server: Cassandra, town: Town, posts: int) -> dict[str, float]:
 
 def writes(repeats: int, scale: float) -> Samples:
     """Posts per CPU second of the database, in turn with $WAGGLE_BEFORE if that is set, and then for bare CQL."""
-    samples, bench, posts = Samples("cassandra-writes"), program(), int(POSTS * scale)
+    samples, bench, posts = Samples("cassandra-writes"), programs.path("CASSANDRA_BENCH"), int(POSTS * scale)
     builds = {"before": os.environ.get("WAGGLE_BEFORE"), "now": machine.WAGGLE}
     with Cassandra() as server:
         with contextlib.ExitStack() as nodes:
@@ -83,7 +75,7 @@ def writes(repeats: int, scale: float) -> Samples:
             for _ in range(repeats):
                 for name, town in towns.items():
                     samples.add(**{f"{name}_{key}": value for key, value in post_cost(server, town, posts).items()})
-        command = [*bench, server.url("bare"), str(repeats), str(scale), str(server.pid)]
+        command = [bench, server.url("bare"), str(repeats), str(scale), str(server.pid)]
         for line in subprocess.check_output(command, cwd=machine.ROOT, text=True).splitlines():
             samples.add(**json.loads(line))
     return samples

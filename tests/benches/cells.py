@@ -156,7 +156,7 @@ def order(cluster: Cluster, listeners: Listeners, *words: str) -> float:
     """Runs `waggle cluster`. Returns the seconds until it has exited and every socket has reconnected."""
     began = time.monotonic()
     command = [machine.WAGGLE, "cluster", "--node", cluster.operator, *words]
-    subprocess.run(command, check=True, capture_output=True, timeout=machine.STEP_S)
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=machine.STEP_S)
     listeners.settle()
     return round(time.monotonic() - began, 3)
 

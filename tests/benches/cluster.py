@@ -6,7 +6,7 @@ import time
 import machine
 from machine import Meter, Watch, deliveries, ideal_queue, last_pushes, post, settle
 from node import PLAIN, Cluster, Node, Town, counted, write_lines
-from rows import Samples, crowd, fan_figures, floor_sample, idle, load_phase
+from rows import Samples, crowd, fan_figures, floor_sample, idle, load_phase, wait_until_quiet
 
 
 def relayed(repeats, scale):
@@ -26,9 +26,9 @@ def relayed(repeats, scale):
         halves = [[user for user in range(users) if user // 100 % 2 == half] for half in range(2)]
         with Watch(first, 500, town.hellos(users=halves[0]), core=1) as one, \
                 Watch(second, 500, town.hellos(users=halves[1]), core=1) as two:
-            send = lambda window, rate, count: post(first, 50, manual, lines, window, rate, int(count * scale), core=1)
+            send = lambda window, rate, count: post(first, 50, manual, lines, window, rate, max(50, int(count * scale)), core=1)
 
-            def at(rate, seconds=20):
+            def at(rate, seconds=10):
                 """Posts at this rate: what became of them, and the core's time a post."""
                 one.reset()
                 two.reset()
@@ -48,12 +48,12 @@ def relayed(repeats, scale):
                 return figures, cpu_s
 
             for _ in range(repeats):
-                most = send(4, 0, 20_000)
+                most = send(4, 0, 10_000)
                 settle([one, two], 20 * most["acked"])
                 half_peak, cpu_s = at(most["acked"] / most["span_s"] / 2)
                 rate = 0.5 / cpu_s
                 for _ in range(4):  # the fewer posts there are the more each costs
-                    rate = 0.5 / at(rate, 4)[1]
+                    rate = 0.5 / at(rate, 2)[1]
                 half_load, _ = at(rate)
                 samples.add(**half_load, **{f"half_peak_{name}": value for name, value in half_peak.items()})
     return samples
@@ -74,28 +74,28 @@ def last_push(repeats, scale):
 
 
 def everybody(repeats, scale):
-    """many-gateways: from one post in a channel with 100,000 members and as many listeners at ten gateways to the last of them."""
+    """many-gateways: from one post in a channel with 10,000 members, who listen at each of ten gateways, to the last listener."""
     samples, gateways = Samples("many-gateways"), 10
     sockets = int(10_000 * scale)
-    users = gateways * sockets
+    listeners = gateways * sockets
     with Cluster(gateways, settings=PLAIN) as cluster:
-        town = Town(cluster, users, [list(range(users))])
+        town = Town(cluster, sockets, [list(range(sockets))])
         manual = town.hellos(manual=True, users=[0])
         channels = write_lines("channels.txt", town.channels)
+        wait_until_quiet(cluster, cores=0.5)
         watches = []
         try:
-            for number, port in enumerate(cluster.gateways.values()):
-                mine = range(number * sockets, (number + 1) * sockets)
-                watches.append(Watch(port, sockets, town.hellos(users=mine), core=None))
+            for port in cluster.gateways.values():
+                watches.append(Watch(port, sockets, town.hellos(), core=None))
             began = time.monotonic()
             for _ in range(2 * repeats):
                 time.sleep(3)
                 for watch in watches:
                     watch.reset()
                 sent = post(next(iter(cluster.gateways.values())), 1, manual, channels, 1, 1, 1, core=None)
-                seen = settle(watches, users)
+                seen = settle(watches, listeners)
                 rss = sum(machine.rss_kib(pid) for pid in cluster.pids.values()) // 1024
-                samples.add(last_push_ms=max(of["max_ms"] for of in seen), missing=users - deliveries(seen),
+                samples.add(last_push_ms=max(of["max_ms"] for of in seen), missing=listeners - deliveries(seen),
                             refused=sent["refused"], closed=sum(of["closed"] for of in seen),
                             lagging=sum(of["lagging"] for of in seen), setup_s=round(town.made_s, 1), rss_mib=rss,
                             since_open_s=round(time.monotonic() - began))
@@ -108,15 +108,15 @@ def everybody(repeats, scale):
 def growth(repeats, scale):
     """listener-scaling: server CPU of a delivery in one channel with 1,000 to 16,000 listeners, each beside the floor's."""
     samples = Samples("listener-scaling")
-    for sockets in [int(scale * 1000 * 2 ** power) for power in range(5)]:
-        posts = max(32, 3_000_000 // sockets)
+    for size in (1000, 4000, 16_000):
+        sockets, posts = int(scale * size), 2_000_000 // size
         with crowd(sockets) as (floor, node, watch, publish):
             for _ in range(repeats):
                 floor_us = floor_sample(floor, samples, sockets)
                 seen, meter, sent = load_phase(node, watch, posts * sockets, lambda: publish(32, 0, posts))
                 figures = fan_figures("all", floor_us, seen, meter, sent, posts * sockets)
-                samples.add(**{f"us_{sockets}": figures["all_us"], f"x_floor_{sockets}": figures["all_x_floor"],
-                               f"missing_{sockets}": figures["all_missing"]})
+                samples.add(**{f"us_{size}": figures["all_us"], f"x_floor_{size}": figures["all_x_floor"],
+                               f"missing_{size}": figures["all_missing"]})
     return samples
 
 
@@ -140,36 +140,37 @@ def growth_of_channels(_repeats, scale):
 
 
 def among_a_million(repeats, scale):
-    """million-channels: server CPU of a post to 1,000 channels that lie among 10,000 to a million, in turn with a node that has those
-    1,000 alone; the first post of each, which wakes it, and the next ones. Both nodes are new at each size: they hold the
+    """million-channels: server CPU of a post to 1,000 channels that lie among a million, in turn with a node that has those
+    1,000 alone; the first post of each, which wakes it, and the next ones. Both nodes hold the
     same messages and differ in channels alone. Channels fall asleep after 5 s here."""
     samples, users, used = Samples("million-channels"), 100, 1000
-    settings, members = {**PLAIN, "actors.channel_idle_ms": 5000}, [[c % users] for c in range(used)]
+    # The node would otherwise refuse some of the posts that are to be measured.
+    settings = {**PLAIN, "actors.channel_idle_ms": 5000, "actors.overload_delay_ms": 0}
+    members = [[c % users] for c in range(used)]
 
     def cost(town, channels):
         lines = write_lines("channels.txt", [" ".join(channels[u::users]) for u in range(users)])
         manual = town.hellos(manual=True)
-        for posts in (used, 40 * used):
+        for posts in (used, max(used, int(40 * used * min(1, 10 * scale)))):
             meter = Meter(town.node)
             sent = post(town.node.port, users, manual, lines, 4, 0, posts)
             if sent["acked"] != posts:
                 raise RuntimeError(f"not all of {posts} were taken: {sent}")
+            wait_until_quiet(town.node)
             yield 1e6 * meter.stop()["server_cpu_s"] / posts
 
-    for count in [int(scale * 10 ** power) for power in (4, 5, 6)]:
-        with Node(0, settings) as node:
-            large = Town(node, users, [])
-            large.grow(count)
-            chosen = large.channels[-used:]  # ids are drawn by chance: they lie all over the store
-            large.join(chosen, members)
-            with Node(0, settings) as other:
-                small = Town(other, users, members)
-                for _ in range(repeats):
-                    time.sleep(12)
-                    few, many = list(cost(small, small.channels)), list(cost(large, chosen))
-                    for name, us, base in zip(("first", "next"), many, few):
-                        samples.add(**{f"{name}_us_{count}": round(us, 1), f"{name}_x_{count}": round(us / base, 2)})
-            samples.add(**{f"rss_mib_{count}": machine.rss_kib(node.pid) // 1024})
+    with Node(0, settings) as node, Node(0, settings) as other:
+        large, small = Town(node, users, []), Town(other, users, members)
+        large.grow(max(used, int(scale * 1_000_000)))
+        chosen = large.channels[-used:]  # ids are drawn by chance: they lie all over the store
+        large.join(chosen, members)
+        wait_until_quiet(node)
+        for _ in range(repeats):
+            time.sleep(6)
+            few, many = list(cost(small, small.channels)), list(cost(large, chosen))
+            for name, us, base in zip(("first", "next"), many, few):
+                samples.add(**{f"{name}_us": round(us, 1), f"{name}_x": round(us / base, 2)})
+        samples.add(rss_mib=machine.rss_kib(node.pid) // 1024)
     return samples
 
 
@@ -183,7 +184,7 @@ def kills(repeats, _scale):
         town = Town(cluster, users, [[c % users] for c in range(channels)], spread=256)
         lines = write_lines("channels.txt", [" ".join(town.channels[u::users]) for u in range(users)])
         manual, names = town.hellos(manual=True), list(cluster.gateways)
-        for number in range(5 * repeats):
+        for number in range(repeats):
             time.sleep(16)  # slots go back to a node that has been there for 10 s
             killed, well = names[number % 3], names[(number + 1) % 3]
             command = [os.path.join(machine.OUT, "load"), "post", str(cluster.gateways[well]), str(users), manual, lines,

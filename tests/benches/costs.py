@@ -20,7 +20,7 @@ from search import CHANNELS, wait_until_indexed, write_archive
 from servers import Cassandra, fetch_json, opensearch
 from subjects import UNINDEXED, connect
 
-SOURCE = Path(machine.ROOT) / "cells/capacity/src/measured.rs"
+SOURCE = "cells/capacity/src/measured.rs"
 BARE = {**PLAIN, **UNINDEXED, "storage.cache_bytes": 4 << 20}
 SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
 SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
@@ -162,13 +162,13 @@ def on_cassandra(archive: str, messages: int, posts: int, repeats: int) -> Itera
         yield {"cassandra_bytes": disk_bytes(server.data.glob("**/history/*/*.db")) / messages}
 
 
-def write_source(samples: Samples) -> None:
+def source(samples: dict[str, list[float]]) -> str:
     medians = {name.upper(): float(f"{statistics.median(values):.3g}") for name, values in sorted(samples.items())}
     if min(medians.values()) <= 0:
         raise RuntimeError(f"a cost is not positive, so nothing was written; repeat on an idle machine: {medians}")
     header = "//! The values of the unit costs, written by `WAGGLE_COSTS=write tests/benches/run costs`.\n"
     header += '#![allow(clippy::approx_constant, reason = "a measurement may resemble a constant")]\n\n'
-    SOURCE.write_text(header + "".join(f"pub(crate) const {name}: f64 = {cost};\n" for name, cost in medians.items()))
+    return header + "".join(f"pub(crate) const {name}: f64 = {cost};\n" for name, cost in medians.items())
 
 
 def measure(repeats: int, scale: float) -> Samples:
@@ -185,7 +185,7 @@ def measure(repeats: int, scale: float) -> Samples:
         for costs in on_cassandra(archive, messages, int(CASSANDRA_POSTS * scale), repeats):
             samples.add(**rounded(costs))
     if os.environ.get("WAGGLE_COSTS") == "write":
-        write_source(samples)
+        Path(machine.ROOT, SOURCE).write_text(source(samples))
     return samples
 
 

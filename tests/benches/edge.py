@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Any
 
 import machine
+import programs
 from node import PLAIN, Node, Operator, counted, field, varint
-from rows import Samples, rounded
+from rows import Samples, rounded, wait_until_quiet
 
 USERS, WORKSPACES, IDLE_CHANNELS = 32_000, 10_000, 1_000_000
 # The starting user's channels and direct conversations.
@@ -230,15 +231,6 @@ def dormancy(node: Node, tokens: list[str]) -> dict[str, float]:
     }
 
 
-def idle_channels(count: int) -> dict[str, float]:
-    """Runs tests/benches/idle_channels.rs: the build beside `waggle` if there is one, and otherwise through Cargo."""
-    built = Path(machine.WAGGLE).parent / "examples" / "idle_channels"
-    cargo = ["cargo", "run", "-q", "--profile", "dist", "-p", "cells", "--example", "idle_channels", "--"]
-    command = [str(built)] if built.exists() else cargo
-    result = subprocess.run([*command, str(count)], cwd=machine.ROOT, check=True, stdout=subprocess.PIPE)
-    return json.loads(result.stdout)
-
-
 def edge(repeats: int, scale: float) -> Samples:
     """The data is created once. Each repetition starts new nodes on it, pinned to one core."""
     samples = Samples("edge")
@@ -247,15 +239,17 @@ def edge(repeats: int, scale: float) -> Samples:
         began = time.monotonic()
         with Node(None, PLAIN, large) as node:
             token, names = create_large(node, users)
+            wait_until_quiet(node)
         with Node(None, PLAIN, small) as node:
             tokens = create_small(node, workspaces)
+            wait_until_quiet(node)
         samples.add(users=users, workspaces=workspaces, setup_s=round(time.monotonic() - began, 1))
         for _ in range(repeats):
             with Node(0, PLAIN, large) as node:
                 samples.add(**rounded({**start_sizes(node, token), **autocomplete(node, token, names)}))
             with Node(0, DORMANCY, small) as node:
                 samples.add(**rounded(dormancy(node, tokens)))
-            samples.add(**idle_channels(int(IDLE_CHANNELS * scale)))
+            samples.add(**json.loads(programs.output("IDLE_CHANNELS_BENCH", int(IDLE_CHANNELS * scale))))
     return samples
 
 

@@ -5,12 +5,12 @@ import statistics
 
 import machine
 from compare import run_load
-from rows import Samples
-from subjects import UNINDEXED, Template, Waggle
+from rows import Samples, wait_until_quiet
+from subjects import Template, Waggle
 
 USERS, SENDERS, WINDOW = 1000, 100, 4
 # Channels of 100 members overload one core, and the node would refuse the posts that are to be measured.
-SETTINGS = {**UNINDEXED, "actors.overload_delay_ms": 0}
+SETTINGS = {"actors.overload_delay_ms": 0}
 # Each case has its channels, the members of each, and the messages that are stored beforehand.
 CASES = {
     "base": (1000, 10, 100_000),
@@ -29,8 +29,9 @@ def prepare(channels: int, size: int, stored: int) -> Waggle:
     members = [[(channel + USERS // size * step) % USERS for step in range(size)] for channel in range(channels)]
     with contextlib.closing(Template(USERS, members)) as template:
         subject = Waggle(machine.WAGGLE, SETTINGS, template)
-    with subject.start(None):
+    with subject.start(None) as node:
         subject.post(targets(subject), (32, 0, stored), None)
+        wait_until_quiet(node)
     return subject
 
 

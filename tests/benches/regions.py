@@ -8,7 +8,7 @@ ROUND_TRIP_MS = 100
 # The target is a p99 within the round trip plus this time.
 MARGIN_MS = 50
 CHANNELS, MEMBERS = 10, 20
-POSTS_PER_S, SECONDS = 200, 10
+POSTS_PER_S, SECONDS = 200, 5
 
 
 def remote_delivery(repeats: int, scale: float) -> Samples:

@@ -7,6 +7,7 @@ import tempfile
 import time
 
 import machine
+import programs
 from aliases import FORMER_NAMES
 from machine import Floor, Meter, Watch, post
 from node import PLAIN, Node, Town, write_lines
@@ -153,25 +154,32 @@ def idle(node, seconds):
     return stopped["server_cpu_s"] / stopped["wall_s"]
 
 
+def wait_until_quiet(server, cores=0.05):
+    """Waits until the log consumers have worked off a set-up, which only the server's CPU time shows for all of them."""
+    deadline = time.monotonic() + 2 * machine.STEP_S
+    while (used := idle(server, 2)) > cores:
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"the server still uses {used:.2f} cores after its set-up")
+
+
 def heartbeat(repeats, scale):
-    """idle-connections: CPU of 1,000 idle sockets with pings each 10 s, over 60 s; beside the same node without sockets."""
+    """idle-connections: CPU of 1,000 idle sockets with pings each 10 s, over 10 s; beside the same node without sockets."""
     samples, sockets, users = Samples("idle-connections"), int(1000 * scale), 100
     with Node(0, PLAIN) as node:
         town = Town(node, users, [list(range(users))])
         hellos = town.hellos()
+        wait_until_quiet(node)
         for _ in range(repeats):
+            samples.add(percent_without_sockets=round(100 * idle(node, 3), 3))
+        with Watch(node.port, sockets, hellos) as watch:
             time.sleep(10)
-            empty = idle(node, 20)
-            with Watch(node.port, sockets, hellos) as watch:
-                time.sleep(10)
+            for _ in range(repeats):
                 watch.reset()
                 meter = Meter(node, watch)
-                time.sleep(60)
-                stopped = meter.stop()
-                seen = watch.seen()
-            core = 100 * stopped["server_cpu_s"] / stopped["wall_s"]
-            samples.add(percent_of_a_core=round(core, 3), percent_without_sockets=round(100 * empty, 3),
-                        pings=seen["pings"], closed=seen["closed"], foreign_core=stopped["foreign_core"])
+                time.sleep(10)
+                stopped, seen = meter.stop(), watch.seen()
+                samples.add(percent_of_a_core=round(100 * stopped["server_cpu_s"] / stopped["wall_s"], 3),
+                            pings=seen["pings"], closed=seen["closed"], foreign_core=stopped["foreign_core"])
     return samples
 
 
@@ -215,7 +223,7 @@ def sync_times(count=300):
 
 def acks(repeats, scale):
     """durable-posts: durable acks with 32 senders and with one; 10 listening members a channel; both cores free for all."""
-    samples, posts, sockets = Samples("durable-posts"), int(40_000 * scale), 1000
+    samples, posts, sockets = Samples("durable-posts"), int(20_000 * scale), 1000
     with Node(None, PLAIN) as node:
         town, channels = many_channels(node)
         hellos, manual = town.hellos(), town.hellos(manual=True)
@@ -225,6 +233,7 @@ def acks(repeats, scale):
                 samples.add(fdatasync_p50_ms=round(1e3 * synced[len(synced) // 2], 3),
                             fdatasync_p99_ms=round(1e3 * synced[len(synced) * 99 // 100], 3))
                 for prefix, senders, count in [("one", 1, posts // 20), ("many", 32, posts)]:
+                    wait_until_quiet(node)
                     run = lambda: post(node.port, senders, manual, channels, 1, 0, count, core=None)
                     seen, meter, sent = load_phase(node, watch, count * 10, run)
                     figures = {"acks_per_s": sent["acked"] / sent["span_s"], "p50_ms": sent["p50_ms"],
@@ -259,14 +268,19 @@ def ready_again(repeats, scale):
             sent = post(node.port, 100, manual, channels, 8, 0, posts, core=None)
             samples.add(kept=sent["acked"], refused=sent["refused"],
                         acks_per_s=round(sent["acked"] / sent["span_s"]), refusal=sent["refusal"])
-        size = os.path.getsize(os.path.join(data, "store.redb")) >> 20
-        for _ in range(max(repeats, 3)):
-            with Node(None, PLAIN, data) as node:
-                samples.add(ready_ms=round(node.ready_ms, 1), store_mib=size, load=round(os.getloadavg()[0], 2))
-                under_load(node, manual, channels)
+        restarts(samples, max(repeats, 3), data, manual, channels)
     finally:
         shutil.rmtree(data, ignore_errors=True)
     return samples
+
+
+def restarts(samples, repeats, data, hellos, channels):
+    """Times starts on the data of a killed node, and kills each of them under load."""
+    size = os.path.getsize(os.path.join(data, "store.redb")) >> 20
+    for _ in range(repeats):
+        with Node(None, PLAIN, data) as node:
+            samples.add(ready_ms=round(node.ready_ms, 1), store_mib=size, load=round(os.getloadavg()[0], 2))
+            under_load(node, hellos, channels)
 
 
 def under_load(node, hellos, channels):
@@ -282,8 +296,7 @@ def under_load(node, hellos, channels):
 def commit(repeats, _scale):
     """group-commit: group commit of 64 senders beside a bare fdatasync loop; a Rust bench of its own."""
     samples = Samples("group-commit")
-    command = ["cargo", "bench", "-q", "--profile", "dist", "-p", "cells", "--bench", "commit", "--", str(repeats)]
-    with machine.Process(command, None, "commit") as bench:
+    with machine.Process([programs.path("COMMIT_BENCH"), str(repeats)], None, "commit") as bench:
         for _ in range(repeats):
             said = json.loads(bench.line())
             samples.add(**said, p99_to_p99=round(said["ack_p99_ms"] / said["sync_p99_ms"], 2))

@@ -1,18 +1,16 @@
 """The rows that compare a store of many workspaces with one of a tenth of that size, on one node with its defaults."""
 
-import ctypes
 import http.client
 import json
-import os
 import statistics
-import subprocess
 import tempfile
 import time
 from collections.abc import Callable
 
 import machine
+import programs
 from node import PLAIN, Node, Operator, Town, write_lines
-from rows import Samples, rounded
+from rows import Samples, rounded, wait_until_quiet
 from search import wait_until_indexed
 from servers import Cassandra
 
@@ -23,11 +21,7 @@ FORM = {"workspace": "bench", "name": "user0", "password": "a long enough passwo
 
 
 def cpu_ms(pid: int) -> float:
-    """Returns a process's CPU time, more precisely than /proc does."""
-    clock = ctypes.c_int()
-    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
-        raise ProcessLookupError(pid)
-    return 1e3 * time.clock_gettime(clock.value)
+    return 1e3 * machine.cpu_s(pid)
 
 
 def cost_ms(node: Node, work: Callable[[], object], times: int = 1) -> float:
@@ -65,23 +59,17 @@ def settle(node: Node) -> float:
 
 
 class Installation:
-    """A seeded store that its consumers have read once. $WAGGLE_SEED names a build of the example `seed`."""
+    """A seeded store that its consumers have read once."""
 
     def __init__(self, data: str, url: str, workspaces: int) -> None:
         self.data, self.url, self.takeovers = data, url, 0
-        built = os.environ.get("WAGGLE_SEED")
-        seed = [built] if built else ["cargo", "run", "-q", "-p", "tests", "--example", "seed", "--"]
-        subprocess.run([*seed, url or f"{data}/store.redb", str(workspaces)], check=True, cwd=machine.ROOT)
+        programs.output("WAGGLE_SEED", url or f"{data}/store.redb", workspaces)
         with self.start() as node:
             self.town = Town(node, SENDERS, [[user] for user in range(SENDERS)])
             link = Operator(node.operator).ask("user.link", workspace="bench", user="user0")["url"]
             web(node, "password", FORM, web(node, "link/confirm", {"code": link.rsplit("/", 1)[1]}))
             settle(node)
-            # The other consumers have no status, so wait until the node uses less than 3 % of a core.
-            deadline = time.monotonic() + machine.STEP_S
-            while cost_ms(node, lambda: time.sleep(3)) > 90:
-                if time.monotonic() > deadline:
-                    raise RuntimeError("the node is still busy after its first start")
+            wait_until_quiet(node)
 
     def start(self) -> Node:
         return Node(None, {**PLAIN, "cassandra.url": self.url, "node.name": f"n{self.takeovers}"}, self.data)
@@ -123,7 +111,7 @@ def embedded(repeats: int, scale: float) -> Samples:
 
 def on_cassandra(repeats: int, scale: float) -> Samples:
     with Cassandra() as server:
-        return compare(Samples("scale-cassandra"), repeats, int(20_000 * scale), server.url)
+        return compare(Samples("scale-cassandra"), repeats, int(2000 * scale), server.url)
 
 
 ROWS = {"scale": embedded, "scale-cassandra": on_cassandra}

@@ -15,7 +15,7 @@ from pathlib import Path
 import machine
 from archive import BEGAN_S, admin
 from node import PLAIN, Node, Operator, Town, write_lines
-from rows import Samples, rounded
+from rows import Samples, restarts, rounded, under_load
 
 CHANNELS = 20
 USERS = 50
@@ -25,7 +25,7 @@ WEIGHTS = list(itertools.accumulate(1 / rank for rank in range(1, len(VOCABULARY
 WORDS_PER_MESSAGE = 12
 QUERIES = 500
 POSTS_PER_SECOND = 1000
-LOAD_SECONDS = 10
+LOAD_SECONDS = 5
 
 
 def words(rng: random.Random, count: int) -> list[str]:
@@ -88,7 +88,7 @@ def heap_mib(pid: int) -> float:
 
 
 def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
-    with tempfile.TemporaryDirectory(dir=machine.OUT) as folder, Node(None, PLAIN) as node:
+    with tempfile.TemporaryDirectory(dir=machine.OUT) as folder, Node(None, PLAIN, f"{folder}/data") as node:
         operator, path, first = Operator(node.operator), f"{folder}/in.zip", 0
         operator.ask("workspace.create", name="bench")
         for name, size in [("small", 100_000), ("large", 1_000_000)]:
@@ -101,6 +101,7 @@ def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
             operator.ask("search.resume")
             wait_until_indexed(operator)
             figures = {"index_s": time.monotonic() - began, "heap_growth_mib": heap_mib(node.pid) - before_mib}
+            figures["rss_mib"] = machine.rss_kib(node.pid) / 1024
             figures["messages"] = status(operator)["messages"]
             samples.add(**{f"{name}_{key}": value for key, value in rounded(figures).items()})
             token = operator.ask("token.create", workspace="bench", user="u0user0001")["token"]
@@ -110,6 +111,11 @@ def measure_queries(samples: Samples, repeats: int, scale: float) -> None:
                 common = latencies_ms(node.port, token, [{"query": VOCABULARY[0]}] * 9)
                 figures = {"p50_ms": took[QUERIES // 2], "p99_ms": took[QUERIES * 99 // 100], "commonest_ms": common[4]}
                 samples.add(**{f"{name}_{key}": value for key, value in rounded(figures).items()})
+        # This is the figure of `ready-million`, which would have to store a million messages again.
+        town = Town(node, 100, [[user] for user in range(100)], name="load")
+        load = town.hellos(manual=True), write_lines("channels.txt", town.channels)
+        under_load(node, *load)
+        restarts(samples, repeats, node.data, *load)
 
 
 def sample_lag(operator: Operator, lags: list[int], is_done: threading.Event) -> None:

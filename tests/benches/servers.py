@@ -1,17 +1,18 @@
-"""Cassandra and OpenSearch for one benchmark. Each runs on loopback and ends with its `with` block."""
+"""Cassandra, Valkey and OpenSearch for one benchmark. Each runs on loopback and ends with its `with` block."""
 
 import contextlib
 import json
 import os
+import socket
 import subprocess
 import tempfile
+import time
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import machine
-from subjects import connect
 
 SCRIPTS = Path(machine.ROOT) / "tests/servers"
 
@@ -40,9 +41,28 @@ class Cassandra:
         return f"cassandra://{self.run('contact')}/{keyspace}"
 
 
+def wait_until_listening(server: machine.Process, port: int) -> None:
+    deadline = time.monotonic() + machine.STEP_S
+    while server.child.poll() is None and time.monotonic() < deadline:
+        with contextlib.suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", port)):
+            return
+        time.sleep(0.2)
+    raise RuntimeError(f"the server does not listen on port {port}; see {server.log.name}")
+
+
 def fetch_json(url: str, method: str = "GET") -> Any:
     with urllib.request.urlopen(urllib.request.Request(url, method=method), timeout=machine.STEP_S) as reply:
         return json.load(reply)
+
+
+@contextlib.contextmanager
+def valkey() -> Iterator[tuple[machine.Process, int]]:
+    """Yields the server and its port."""
+    script, port = str(SCRIPTS / "valkey"), machine.free_port()
+    subprocess.run([script, "fetch"], check=True)
+    with machine.Process([script, "run", "--port", str(port)], None, "valkey") as server:
+        wait_until_listening(server, port)
+        yield server, port
 
 
 @contextlib.contextmanager
@@ -54,6 +74,6 @@ def opensearch() -> Iterator[tuple[machine.Process, str]]:
         tempfile.TemporaryDirectory(dir=machine.OUT) as data,
         machine.Process([script, data, str(port), str(machine.free_port())], None, "opensearch") as server,
     ):
-        connect(port).close()
+        wait_until_listening(server, port)
         fetch_json(f"http://127.0.0.1:{port}/_cluster/health?wait_for_status=yellow")
         yield server, f"http://127.0.0.1:{port}"

@@ -4,13 +4,14 @@ import os
 import subprocess
 
 import machine
+import programs
 from machine import rss_kib
 from node import PLAIN, Node, Town
-from rows import Samples, rounded
+from rows import Samples, rounded, wait_until_quiet
 
 # Calls under way, each on a connection of its own.
 CONNECTIONS = (1, 16, 256)
-SECONDS = 5
+SECONDS = 2
 
 
 def calls(port, connections, method, args, token, seconds=SECONDS):
@@ -27,7 +28,7 @@ def calls(port, connections, method, args, token, seconds=SECONDS):
 
 
 def figures(name, said):
-    per_s = said["answers"] / said["wall_s"]
+    per_s = (said["answers"] - said["refused"]) / said["wall_s"]
     return rounded({f"{name}_per_s": per_s, f"{name}_p50_ms": said["p50_ms"], f"{name}_p99_ms": said["p99_ms"],
                     f"{name}_refused": said["refused"]})
 
@@ -36,13 +37,8 @@ class Bare(machine.Process):
     """A handler that does nothing, on the server's core."""
 
     def __init__(self):
-        super().__init__(["cargo", "bench", "-q", "--profile", "dist", "-p", "cells", "--bench", "bare"], 0, "bare")
+        super().__init__([programs.path("BARE_BENCH")], 0, "bare")
         self.port = int(self.line())
-
-    def kill(self):
-        self.child.stdin.close()  # it ends by itself, and what has started it
-        self.child.wait(30)
-        super().kill()
 
 
 def posts(repeats, scale):
@@ -67,6 +63,7 @@ def reads(repeats, scale):
         town = Town(node, users, [[0]])
         channel, token = town.channels[0], town.tokens[0]
         calls(node.port, 16, "chat.postMessage", {"channel": channel, "text": "x" * 128}, token, 1)
+        wait_until_quiet(node)
         for _ in range(repeats):
             page = calls(node.port, 16, "conversations.history", {"channel": channel, "limit": 100}, token)
             start = calls(node.port, 1, "rtm.start", {}, token)

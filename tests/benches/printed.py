@@ -1,0 +1,48 @@
+"""Benchmarks that collect the figures that a Rust program or test prints."""
+
+import json
+import re
+import shutil
+import tempfile
+from pathlib import Path
+
+import machine
+import programs
+from rows import Samples
+
+KILLS, LISTENERS = 20, 5000
+SECONDS = {"s": 1, "ms": 1e-3, "µs": 1e-6, "ns": 1e-9}
+
+
+def links(repeats: int, _scale: float) -> Samples:
+    """A process measures latency and memory only once, so each repeat has its own."""
+    samples = Samples("links")
+    for _ in range(repeats):
+        for line in programs.output("LINKS_BENCH", 1).splitlines():
+            samples.add(**json.loads(line))
+    return samples
+
+
+def kills(_repeats: int, scale: float) -> Samples:
+    """The cluster's kill test, in which each kill is a sample. The suite starts the `waggle` in its own directory."""
+    samples = Samples("kills")
+    size = {"WAGGLE_KILLS": str(max(1, int(KILLS * scale))), "WAGGLE_SOCKETS": str(max(1, int(LISTENERS * scale)))}
+    with tempfile.TemporaryDirectory(dir=machine.OUT) as folder:
+        Path(folder, "waggle").symlink_to(Path(machine.WAGGLE).absolute())
+        suite = shutil.copy(programs.path("WAGGLE_SUITE"), folder)
+        output = programs.output_of([suite, "--nocapture", "kill::nodes::"], **size)
+    for waits in re.findall(r"Kill\(\d+\): (.*)", output):
+        seconds = [float(number) * SECONDS[unit] for number, unit in re.findall(r"([\d.]+)([mµn]?s)", waits)]
+        samples.add(**dict(zip(("any_s", "connected_s", "caught_up_s"), seconds, strict=True)))
+    return samples
+
+
+def allocations(_repeats: int, _scale: float) -> Samples:
+    """The counts of tests/costs, which are medians already. Each Web API call is a sample of `peak_bytes_per_byte`."""
+    samples, output = Samples("allocations"), programs.output("COSTS_TEST", "--nocapture", "--quiet")
+    for name, count in re.findall(r"^(.+?)(?: of .*)?: (-?[\d.]+)$", output, re.MULTILINE):
+        samples.add(**{re.sub(r"\W", "_", name): float(count)})
+    return samples
+
+
+ROWS = {"links": links, "kills": kills, "allocations": allocations}

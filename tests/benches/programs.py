@@ -1,0 +1,61 @@
+"""The Rust programs of the benchmarks. Cargo builds each one, unless its variable names a build of it."""
+
+import json
+import os
+import subprocess
+from collections.abc import Iterable
+from pathlib import Path
+
+import machine
+
+# Each build has its arguments, and the variable and Cargo target of each of its programs.
+BUILDS = {
+    "--profile dist -p cells": {
+        "WAGGLE": "--bin=waggle",
+        "BARE_BENCH": "--bench=bare",
+        "COMMIT_BENCH": "--bench=commit",
+        "LINKS_BENCH": "--bench=links",
+        "CASSANDRA_BENCH": "--example=cassandra",
+    },
+    # These simulate, count or drive a test. They share the build of `tests/run`. In the build above, the simulator
+    # would enable Tokio's test clock in the measured binary.
+    "--workspace --examples": {
+        "WAGGLE_SIM": "--bin=waggle-sim",
+        "WAGGLE_SEED": "--example=seed",
+        "WAGGLE_SUITE": "--test=suite",
+        "COSTS_TEST": "--test=costs",
+        "IDLE_CHANNELS_BENCH": "--example=idle_channels",
+    },
+}
+VARIABLES = [variable for targets in BUILDS.values() for variable in targets]
+
+
+def build(variables: Iterable[str]) -> None:
+    """Sets those of the variables that are unset, with one Cargo command for each profile."""
+    unset = [variable for variable in variables if not os.environ.get(variable)]
+    for arguments, targets in BUILDS.items():
+        wanted = {targets[variable]: variable for variable in unset if variable in targets}
+        if not wanted:
+            continue
+        command = ["cargo", "build", "--locked", "--message-format=json-render-diagnostics", *arguments.split()]
+        output = subprocess.check_output([*command, *wanted], cwd=machine.ROOT, text=True)
+        artifacts = [message for message in map(json.loads, output.splitlines()) if message.get("executable")]
+        built = {"--{kind[0]}={name}".format(**artifact["target"]): artifact["executable"] for artifact in artifacts}
+        os.environ.update({variable: built[target] for target, variable in wanted.items()})
+
+
+def path(variable: str) -> str:
+    build([variable])
+    return str(Path(os.environ[variable]).absolute())
+
+
+def output(variable: str, *arguments: object) -> str:
+    """Runs a program to its end. If it fails, the error includes what it printed."""
+    return output_of([path(variable), *map(str, arguments)])
+
+
+def output_of(command: list[str], **variables: str) -> str:
+    result = subprocess.run(command, env=os.environ | variables, stdout=subprocess.PIPE, text=True, check=False)
+    if result.returncode != 0:
+        raise RuntimeError(f"{command} exited with {result.returncode}:\n{result.stdout}")
+    return result.stdout
