@@ -43,6 +43,8 @@ const ROUND_PAGES: usize = 8;
 const READS_MAX: usize = 8;
 /// Minimum interval between deliveries while the consumer keeps up. It lets the sink work in batches.
 const ROUND_INTERVAL: Duration = Duration::from_millis(300);
+/// These replace [`ROUND_LOGS_MAX`] and [`ROUND_INTERVAL`] for a sink that prefers large deliveries.
+const LARGE_ROUND: (usize, Duration) = (2048, Duration::from_millis(600));
 /// The longest pause after a failed delivery.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 
@@ -106,6 +108,10 @@ pub trait Sink: Send + Sync + 'static {
     }
     /// Returns whether the sink also gets the events of the workspaces for which this region is the standby.
     fn reads_copies(&self) -> bool {
+        false
+    }
+    /// Returns whether each delivery has a high fixed cost, so that fewer and larger ones are worth their delay.
+    fn prefers_large_deliveries(&self) -> bool {
         false
     }
     /// Reports a change of the home record of another region's workspace. No delivery runs meanwhile.
@@ -339,8 +345,10 @@ impl Consumer {
             return Ok(ROUND_INTERVAL);
         }
         let has_broker = self.0.broker.get().is_some();
-        let logs = backlog.begin(ROUND_LOGS_MAX);
-        let (is_full, mut has_more) = (logs.len() == ROUND_LOGS_MAX, false);
+        let (logs_max, interval) =
+            if sink.prefers_large_deliveries() { LARGE_ROUND } else { (ROUND_LOGS_MAX, ROUND_INTERVAL) };
+        let logs = backlog.begin(logs_max);
+        let (is_full, mut has_more) = (logs.len() == logs_max, false);
         let mut ignored = sink.ignored(logs.iter().map(|log| log.workspace.clone()).collect()).await?;
         ignored.extend(self.left_out(&logs).await?);
         let is_needed = |log: &LogId| {
@@ -390,7 +398,7 @@ impl Consumer {
             return Ok(Duration::ZERO);
         }
         // After a full round, logs may be left that have waited for part of the interval.
-        Ok(ROUND_INTERVAL.saturating_sub(if is_full { backlog.size_and_lag().1 } else { Duration::ZERO }))
+        Ok(interval.saturating_sub(if is_full { backlog.size_and_lag().1 } else { Duration::ZERO }))
     }
 
     fn publish_gauges(&self) {

@@ -6,6 +6,7 @@
 //! Never does: block the async runtime, or keep a message's text in a form that can be read back whole.
 
 mod folder;
+mod recent_cursors;
 mod schema;
 
 use actors_channel::consumer::{ConsumerError, SinkFuture};

@@ -149,6 +149,40 @@ fn embedded_index_meets_the_contract() {
 }
 
 #[test]
+fn embedded_index_keeps_few_and_many_cursors_across_restarts() {
+    let folder = tempfile::tempdir().unwrap();
+    let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 2 }).unwrap();
+    let open = || EmbeddedIndex::new(machine.host(), folder.path().join("search"));
+    let logs: Vec<LogId> =
+        (0..2500).map(|number| LogId::of_conversation(&workspace(1), &channel(number))).collect();
+    let mut expected = vec![0; logs.len()];
+    machine.block_on(Box::pin(async {
+        for (round, moved) in (1..).zip([3, logs.len(), 5, logs.len(), 0]) {
+            let index = open();
+            assert_eq!(index.cursors(logs.clone()).await.unwrap(), expected);
+            let moves = logs.iter().zip(&expected).take(moved).map(|(log, from)| (log.clone(), *from, round));
+            index.apply(vec![change(round, 1, Some("tea"))], moves.collect()).await.unwrap();
+            index.remove(workspace(2), phrase("tea")).await.unwrap();
+            expected[..moved].fill(round);
+            assert_eq!(index.cursors(logs.clone()).await.unwrap(), expected);
+            assert_eq!(index.count().await.unwrap(), round);
+        }
+    }));
+}
+
+#[test]
+fn embedded_index_remembers_the_deletion_of_a_message_from_the_future() {
+    let folder = tempfile::tempdir().unwrap();
+    let machine = Machine::start(Threads { shards: 1, workers: 1, blocking_max: 2 }).unwrap();
+    let (index, us) =
+        (EmbeddedIndex::new(machine.host(), folder.path().join("search")), 2 * machine.host().now_us());
+    for change in [change(us, 2, None), change(us, 1, Some("tea"))] {
+        machine.block_on(index.apply(vec![change], Vec::new())).unwrap();
+    }
+    assert_eq!(machine.block_on(index.count()), Ok(0));
+}
+
+#[test]
 fn memory_index_meets_the_contract() {
     check(|_| Box::new(MemoryIndex::new(false)));
 }

@@ -140,6 +140,11 @@ impl Sink for StemmingIndexer {
         true
     }
 
+    /// An embedded index writes a segment for each delivery.
+    fn prefers_large_deliveries(&self) -> bool {
+        !self.index.is_shared()
+    }
+
     fn homed_elsewhere(&self, workspace: WorkspaceId) -> SinkFuture<'_, ()> {
         self.expire(&workspace);
         async move {

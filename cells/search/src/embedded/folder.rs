@@ -1,30 +1,38 @@
 //! An open index folder, and the blocking operations on it.
 
+use super::recent_cursors::{self, RECENT_CURSORS_MAX, RecentCursors};
 use super::schema::{CURSORS, Fields, TOMBSTONES, US, VERSION, message_key};
 use super::without_panic;
 use actors_search::condition::Condition;
 use actors_search::document::tag;
 use actors_search::index::{Change, FORMAT, Hits, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
+use cluster::FastMap;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
-use std::collections::BTreeMap;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, io};
 use tantivy::collector::{Count, TopDocs};
 use tantivy::directory::MmapDirectory;
 use tantivy::directory::error::OpenWriteError;
-use tantivy::indexer::IndexWriterOptions;
+use tantivy::indexer::{IndexWriterOptions, LogMergePolicy, UserOperation};
 use tantivy::schema::IndexRecordOption;
 use tantivy::{
-    DocSet, Index, IndexReader, IndexWriter, ReloadPolicy, Searcher, TERMINATED, TantivyError, Term,
+    DocSet, Index, IndexReader, IndexWriter, ReloadPolicy, Searcher, SegmentReader, TERMINATED, TantivyError,
+    Term,
 };
 
 /// Maximum memory for documents that are not yet written to disk.
 const WRITER_BYTES: usize = 32 * 1024 * 1024;
+/// Number of operations that go to the indexing thread together, so that it wakes once for all of them.
+const OPERATIONS_PER_BATCH: usize = 256;
+/// Segments with fewer entries are merged regardless of their sizes. With tantivy's 10,000, a quiet node would rewrite
+/// thousands of entries at every seventh commit.
+const SMALL_SEGMENT_ENTRIES: u32 = 500;
 /// Minimum interval between removals of expired tombstones, in microseconds.
 const PURGE_INTERVAL_US: Micros = 3600 * 1_000_000;
 /// The condition that every entry meets.
@@ -35,6 +43,7 @@ pub(super) struct OpenFolder {
     reader: IndexReader,
     /// `None` once the folder is closed.
     writer: Mutex<Option<IndexWriter>>,
+    recent: Mutex<Arc<RecentCursors>>,
     purged_us: AtomicU64,
 }
 
@@ -84,8 +93,15 @@ impl OpenFolder {
         let reader: IndexReader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let options =
             IndexWriterOptions::builder().memory_budget_per_thread(WRITER_BYTES).num_merge_threads(1);
-        let writer = Mutex::new(Some(index.writer_with_options(options.build())?));
-        Ok(Self { fields, reader, writer, purged_us: AtomicU64::new(0) })
+        let (writer, mut merges) = (index.writer_with_options(options.build())?, LogMergePolicy::default());
+        merges.set_min_layer_size(SMALL_SEGMENT_ENTRIES);
+        writer.set_merge_policy(Box::new(merges));
+        let recent = match index.load_metas()?.payload {
+            Some(payload) => recent_cursors::decode(&payload).ok_or_else(|| damaged("invalid cursors"))?,
+            None => RecentCursors::new(),
+        };
+        let (writer, recent) = (Mutex::new(Some(writer)), Mutex::new(Arc::new(recent)));
+        Ok(Self { fields, reader, writer, recent, purged_us: AtomicU64::new(0) })
     }
 
     /// Discards uncommitted changes and releases the folder's lock. Running searches continue.
@@ -94,19 +110,43 @@ impl OpenFolder {
     }
 
     pub(super) fn cursors(&self, logs: &[LogId]) -> tantivy::Result<Vec<u64>> {
+        // In this order, because a commit shows its entries before it forgets the recent cursors.
+        let recent = self.recent.lock().clone();
         let searcher = self.reader.searcher();
-        let read = |log: &LogId| stored_version(&searcher, &self.fields.key(&cursor_key(log)));
-        logs.iter().map(|log| read(log).map(Option::unwrap_or_default)).collect()
+        logs.iter().map(|log| self.cursor(&recent, &searcher, &cursor_key(log))).collect()
+    }
+
+    fn cursor(&self, recent: &RecentCursors, searcher: &Searcher, key: &str) -> tantivy::Result<u64> {
+        match recent.get(key) {
+            Some(seq) => Ok(*seq),
+            None => {
+                Ok(stored_version(searcher.segment_readers(), &self.fields.key(key))?.unwrap_or_default())
+            }
+        }
     }
 
     /// Makes changes, commits them and shows them to searches.
-    fn commit(&self, change: impl FnOnce(&IndexWriter) -> tantivy::Result<()>) -> tantivy::Result<()> {
+    fn commit(
+        &self,
+        change: impl FnOnce(&IndexWriter, &mut RecentCursors) -> tantivy::Result<()>,
+    ) -> tantivy::Result<()> {
         let mut writer = self.writer.lock();
         let writer =
             writer.as_mut().ok_or_else(|| TantivyError::SystemError("the index was closed".into()))?;
-        change(writer)?;
-        writer.commit()?;
-        self.reader.reload()
+        let mut recent = RecentCursors::clone(&self.recent.lock());
+        change(writer, &mut recent)?;
+        if recent.len() > RECENT_CURSORS_MAX {
+            for (key, seq) in std::mem::take(&mut recent) {
+                writer.delete_term(self.fields.key(&key));
+                writer.add_document(self.fields.cursor(&key, seq))?;
+            }
+        }
+        let mut commit = writer.prepare_commit()?;
+        commit.set_payload(&recent_cursors::encode(&recent));
+        commit.commit()?;
+        self.reader.reload()?;
+        *self.recent.lock() = Arc::new(recent);
+        Ok(())
     }
 
     pub(super) fn apply(
@@ -115,34 +155,54 @@ impl OpenFolder {
         cursors: Vec<(LogId, u64, u64)>,
         now_us: Micros,
     ) -> tantivy::Result<()> {
-        self.commit(|writer| {
-            let (searcher, fields, mut written) = (self.reader.searcher(), &self.fields, BTreeMap::new());
-            for Change { workspace, channel, us, version, document } in changes {
-                let key = message_key(workspace.as_str(), &tag::message(&channel, us));
-                let known = match written.get(&key) {
-                    Some(version) => Some(*version),
-                    None => stored_version(&searcher, &fields.key(&key))?,
-                };
-                if known.is_some_and(|known| known > version) {
-                    continue;
-                }
-                known.inspect(|_| _ = writer.delete_term(fields.key(&key)));
-                writer.add_document(match &document {
-                    Some(document) => fields.message(&key, &workspace, version, document),
-                    None => fields.tombstone(&key, version, now_us),
-                })?;
-                written.insert(key, version);
-            }
+        self.commit(|writer, recent| {
+            let searcher = self.reader.searcher();
+            self.write_changes(writer, &searcher, changes, now_us)?;
             self.purge_tombstones(writer, now_us)?;
             for (log, from, to) in cursors {
-                if self.cursors(std::slice::from_ref(&log))? == [from] {
-                    let key = cursor_key(&log);
-                    writer.delete_term(fields.key(&key));
-                    writer.add_document(fields.cursor(&key, to))?;
+                let key = cursor_key(&log);
+                if self.cursor(recent, &searcher, &key)? == from {
+                    recent.insert(key, to);
                 }
             }
             Ok(())
         })
+    }
+
+    fn write_changes(
+        &self,
+        writer: &IndexWriter,
+        searcher: &Searcher,
+        changes: Vec<Change>,
+        now_us: Micros,
+    ) -> tantivy::Result<()> {
+        let (fields, mut written, mut operations) = (&self.fields, FastMap::default(), Vec::new());
+        let mut segments = Vec::new();
+        for segment in searcher.segment_readers() {
+            segments.push((segment, segment.fast_fields().u64(US)?.max_value()));
+        }
+        for Change { workspace, channel, us, version, document } in changes {
+            let key = message_key(workspace.as_str(), &tag::message(&channel, us));
+            // No entry is older than its message, so a new message is looked up in few segments or none.
+            let candidates = segments.iter().filter(|(_, newest_us)| *newest_us >= us);
+            let known = match written.get(&key) {
+                Some(version) => Some(*version),
+                None => stored_version(candidates.map(|(segment, _)| *segment), &fields.key(&key))?,
+            };
+            if known.is_some_and(|known| known > version) {
+                continue;
+            }
+            operations.extend(known.map(|_| UserOperation::Delete(fields.key(&key))));
+            operations.push(UserOperation::Add(match &document {
+                Some(document) => fields.message(&key, &workspace, version, document),
+                None => fields.tombstone(&key, version, now_us.max(us)),
+            }));
+            written.insert(key, version);
+            if operations.len() >= OPERATIONS_PER_BATCH {
+                writer.run(operations.drain(..))?;
+            }
+        }
+        writer.run(operations).map(drop)
     }
 
     fn purge_tombstones(&self, writer: &IndexWriter, now_us: Micros) -> tantivy::Result<()> {
@@ -155,11 +215,18 @@ impl OpenFolder {
     }
 
     pub(super) fn remove(&self, workspace: &WorkspaceId, condition: &Condition) -> tantivy::Result<()> {
-        self.commit(|writer| writer.delete_query(self.fields.query(workspace.as_str(), condition)).map(drop))
+        self.commit(|writer, _| {
+            writer.delete_query(self.fields.query(workspace.as_str(), condition)).map(drop)
+        })
     }
 
     pub(super) fn clear(&self) -> tantivy::Result<()> {
-        self.commit(|writer| writer.delete_all_documents().map(drop))
+        self.commit(|writer, recent| {
+            recent.clear();
+            // A search must not see a cursor without its documents.
+            *self.recent.lock() = Arc::default();
+            writer.delete_all_documents().map(drop)
+        })
     }
 
     /// Rewrites each segment that has deleted entries, because their words stay in its files. Returns false if another
@@ -204,8 +271,11 @@ impl OpenFolder {
 }
 
 /// Returns the version of the message or tombstone with this key, or the seq of the cursor.
-fn stored_version(searcher: &Searcher, key: &Term) -> tantivy::Result<Option<u64>> {
-    for segment in searcher.segment_readers() {
+fn stored_version<'a>(
+    segments: impl IntoIterator<Item = &'a SegmentReader>,
+    key: &Term,
+) -> tantivy::Result<Option<u64>> {
+    for segment in segments {
         let Some(mut entries) =
             segment.inverted_index(key.field())?.read_postings(key, IndexRecordOption::Basic)?
         else {

@@ -14,7 +14,7 @@ use tantivy::schema::{
 };
 use tantivy::{TantivyDocument, Term};
 
-/// The name of the field that holds a message's timestamp, or the time at which a tombstone was written.
+/// The name of the field that holds a message's timestamp, or the time of its deletion if that is later.
 pub(super) const US: &str = "us";
 /// The name of the field that holds a change's version or a cursor's seq.
 pub(super) const VERSION: &str = "version";
