@@ -130,6 +130,11 @@ impl Pending {
         logs
     }
 
+    /// Returns the tails of the logs that have deferred appends.
+    pub fn tails(&self) -> FastMap<LogId, u64> {
+        self.logs.iter().map(|(log, pending)| (log.clone(), pending.head.tail)).collect()
+    }
+
     /// Returns the size of a log's deferred appends.
     pub fn bytes(&self, log: &LogId) -> usize {
         self.logs.get(log).map_or(0, |pending| pending.encoded.len())

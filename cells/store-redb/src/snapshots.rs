@@ -10,6 +10,7 @@ use crate::tables::{defs, get, read_table};
 use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
 };
+use cluster::FastMap;
 use proto::id::{ChannelId, ConversationId, UserId, WorkspaceId};
 use proto::v1::{JoinedRow, MemberRow, TokenRow};
 use redb::ReadTransaction;
@@ -57,28 +58,46 @@ fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRow
     })
 }
 
-/// Reads a token's user, and the tails of the logs that the user subscribes to.
-pub fn login_snapshot(snapshot: &ReadTransaction, hash: &str) -> Result<Option<LoginSnapshot>, EngineError> {
-    let Some(token) = get_row::<TokenRow>(snapshot, defs::token, &Key::default().text(hash))? else {
-        return Ok(None);
-    };
-    let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user)) else {
-        return Ok(Some(LoginSnapshot { token, ..LoginSnapshot::default() }));
-    };
-    let (at, heads) = (Key::workspace(&workspace).id(user.as_str()), read_table(snapshot, defs::head)?);
-    let key = |channel: ChannelId| Key::log(&LogId::new(workspace.clone(), channel));
-    let tail = |log: &Key| Ok::<_, EngineError>(newest_head(&heads, log)?.map_or(0, |(_, head)| head.tail));
-    let joined: ListPage<ConversationId, JoinedRow> =
-        list_rows(snapshot, defs::joined, &at, None, READ_ROWS_MAX, |parts| parts.conversation())?;
-    let members = read_table(snapshot, defs::member)?;
-    let mut stays = ListPage { rows: Vec::new(), more: joined.more };
-    for (channel, _) in joined.rows.into_iter().filter(|(_, row)| !row.left) {
-        let log = key(channel.clone().into());
-        let member: Option<MemberRow> = get(&members, "member", &log.clone().id(user.as_str()))?;
-        if let Some(MemberRow { seq: since, .. }) = member {
-            stays.rows.push((channel, MembershipSnapshot { since, tail: tail(&log)? }));
+/// Reads each token's user, and the tails of the logs that the user subscribes to. `tails` has those that are ahead of
+/// the snapshot.
+pub fn login_snapshots(
+    snapshot: &ReadTransaction,
+    hashes: &[String],
+    mut tails: FastMap<LogId, u64>,
+) -> Result<Vec<Option<LoginSnapshot>>, EngineError> {
+    let [tokens, users, heads, members] =
+        [defs::token, defs::user, defs::head, defs::member].map(|table| read_table(snapshot, table));
+    let (tokens, users, heads, members) = (tokens?, users?, heads?, members?);
+    let mut tail = |log: LogId| -> Result<u64, EngineError> {
+        if let Some(tail) = tails.get(&log) {
+            return Ok(*tail);
         }
-    }
-    let (row, own) = (get_row(snapshot, defs::user, &at)?, tail(&key(ChannelId::User(user)))?);
-    Ok(Some(LoginSnapshot { token, user: row, own, stays }))
+        let tail = newest_head(&heads, &Key::log(&log))?.map_or(0, |(_, head)| head.tail);
+        tails.insert(log, tail);
+        Ok(tail)
+    };
+    let read = |hash: &String| -> Result<_, EngineError> {
+        let Some(token) = get::<TokenRow>(&tokens, "token", &Key::default().text(hash))? else {
+            return Ok(None);
+        };
+        let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user))
+        else {
+            return Ok(Some(LoginSnapshot { token, ..LoginSnapshot::default() }));
+        };
+        let at = Key::workspace(&workspace).id(user.as_str());
+        let joined: ListPage<ConversationId, JoinedRow> =
+            list_rows(snapshot, defs::joined, &at, None, READ_ROWS_MAX, |parts| parts.conversation())?;
+        let mut stays = ListPage { rows: Vec::with_capacity(joined.rows.len()), more: joined.more };
+        for (channel, _) in joined.rows.into_iter().filter(|(_, row)| !row.left) {
+            let log = LogId::of_conversation(&workspace, &channel);
+            if let Some(MemberRow { seq: since, .. }) =
+                get(&members, "member", &Key::log(&log).id(user.as_str()))?
+            {
+                stays.rows.push((channel, MembershipSnapshot { since, tail: tail(log)? }));
+            }
+        }
+        let (row, own) = (get(&users, "user", &at)?, tail(LogId::of_user(&workspace, &user))?);
+        Ok(Some(LoginSnapshot { token, user: row, own, stays }))
+    };
+    hashes.iter().map(read).collect()
 }

@@ -299,8 +299,10 @@ impl Store for RedbStore {
         self.read("tokens", move |snapshot| reads::tokens(snapshot, after.as_deref(), limit))
     }
     fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
-        self.read_all("arrivals", move |snapshot| {
-            hashes.iter().map(|hash| snapshots::login_snapshot(snapshot, hash)).collect()
+        self.run_read("arrivals", move |engine| {
+            engine.read_with_pending(Pending::tails, |snapshot, tails| {
+                snapshots::login_snapshots(snapshot, &hashes, tails)
+            })
         })
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {

@@ -279,9 +279,11 @@ pub async fn token_lookup_returns_the_user_and_their_subscriptions_in_one_read(s
         log.post(&store, &["one", "two"]).await;
         let row = MemberRow { seq: 2, ..MemberRow::default() };
         log.view(&store, vec![ViewWrite::Member { user: user(member), row }]).await;
+        // The embedded engine defers this post.
+        log.post(&store, &["three"]).await;
     }
     let stays =
-        ListPage { rows: vec![(conversation("C1"), MembershipSnapshot { since: 2, tail: 3 })], more: false };
+        ListPage { rows: vec![(conversation("C1"), MembershipSnapshot { since: 2, tail: 4 })], more: false };
     let without_user = LoginSnapshot { token, user: None, own: 2, stays };
     let found =
         async |hash: &str| store.arrivals(vec![hash.into()]).await.map(|mut found| found.pop().flatten());
