@@ -26,7 +26,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use turns::HandshakeTurns;
 
 /// Maximum number of handshake steps that are queued ahead of a shard's other work.
-const TURNS_PER_SHARD: usize = 16;
+const TURNS_PER_SHARD: usize = 4;
 /// Maximum number of clients that subscribe at once while the CPU is busy. Their work on the channels' runtime is
 /// queued ahead of the posts of connected clients.
 const SUBSCRIBING_MAX: usize = 16;

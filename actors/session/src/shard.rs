@@ -28,6 +28,10 @@ use tokio::sync::{mpsc, oneshot};
 pub const SHARD_MAILBOX_MAX: usize = 8192;
 /// Sessions are ticked in this many groups, one group at a time, to spread out their pings.
 const TICK_GROUPS: u32 = 10;
+/// A group is ticked in slices of at least this many sessions, because a delivery waits behind their pings.
+const TICK_SLICE_MIN: usize = 32;
+/// The pause between two slices.
+const TICK_SLICE_PAUSE: Duration = Duration::from_millis(5);
 
 /// A session gets its goodbye `window / GOODBYE_AHEAD_ONE_IN` before its drain time, so that the client can connect
 /// elsewhere without a gap.
@@ -86,6 +90,7 @@ enum SubscriptionState {
 }
 
 struct LogSubscription {
+    /// In ascending order. A workspace's own log has all its sessions, which is too many to scan at each connect.
     subscribers: Vec<u32>,
     tail: u64,
     state: SubscriptionState,
@@ -158,7 +163,7 @@ impl Shard {
                     self.record_tick_delay(due);
                     turn = self.host.sleep(ping_interval / TICK_GROUPS);
                     due = self.host.monotonic() + ping_interval / TICK_GROUPS;
-                    self.tick_group();
+                    self.tick_group(ping_interval / TICK_GROUPS / 2);
                 }
                 () = self.coalescer.wake_when_due() => {}
                 message = mailbox.recv() => match message {
@@ -170,7 +175,8 @@ impl Shard {
         }
     }
 
-    fn tick_group(&mut self) {
+    /// Ticks the next group within this time.
+    fn tick_group(&mut self, within: Duration) {
         self.tick = (self.tick + 1) % TICK_GROUPS;
         // Frees the capacity that the logs of dormant workspaces leave behind.
         self.logs.shrink_to(4 * self.logs.len());
@@ -178,10 +184,19 @@ impl Shard {
         if self.tick == 0 && !cluster::planted!(EndNotTold) {
             self.reap_dead_sessions();
         }
-        for (number, session) in &self.sessions {
-            if number % TICK_GROUPS == self.tick {
-                session.send(ToSession::Tick);
-            }
+        let slices = within.div_duration_f64(TICK_SLICE_PAUSE) as usize + 1;
+        let slice = (self.sessions.len() / TICK_GROUPS as usize).div_ceil(slices).max(TICK_SLICE_MIN);
+        let mut group = self.sessions.iter().filter(|(number, _)| *number % TICK_GROUPS == self.tick);
+        group.by_ref().take(slice).for_each(|(_, session)| session.send(ToSession::Tick));
+        let (rest, host): (Vec<_>, _) =
+            (group.map(|(_, session)| session.clone()).collect(), self.host.clone());
+        if !rest.is_empty() {
+            self.host.spawn_on(self.number, "session ticks", async move {
+                for sessions in rest.chunks(slice) {
+                    host.sleep(TICK_SLICE_PAUSE).await;
+                    sessions.iter().for_each(|session| session.send(ToSession::Tick));
+                }
+            });
         }
     }
 
@@ -268,8 +283,8 @@ impl Shard {
                 self.subscribe_at_relay(log.clone());
             }
             let entry = self.logs.entry(log.clone()).or_insert_with(LogSubscription::subscribing);
-            if !entry.subscribers.contains(&session) {
-                entry.subscribers.push(session);
+            if let Err(at) = entry.subscribers.binary_search(&session) {
+                entry.subscribers.insert(at, session);
             }
             if entry.state == SubscriptionState::Ready {
                 tails.push((log, Some(entry.tail)));
@@ -332,7 +347,9 @@ impl Shard {
 
     fn unfollow(&mut self, session: u32, log: &LogId) {
         if let Some(entry) = self.logs.get_mut(log) {
-            entry.subscribers.retain(|listener| *listener != session);
+            if let Ok(at) = entry.subscribers.binary_search(&session) {
+                entry.subscribers.remove(at);
+            }
             if entry.subscribers.is_empty() && entry.state == SubscriptionState::Ready {
                 self.unsubscribe_at_relay(log);
             }

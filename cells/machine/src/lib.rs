@@ -25,6 +25,10 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+/// One in this many tasks that a shard runs is one that another thread has woken, if any is waiting. With Tokio's 31, a
+/// delivery behind a batch of logins would wait for 30 steps of other handshakes per login.
+const REMOTE_TASK_INTERVAL: u32 = 2;
+
 /// The number of threads of each kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Threads {
@@ -163,7 +167,11 @@ pub fn spawn_detached(name: &str, work: impl FnOnce() + Send + 'static) -> io::R
 
 /// Starts a shard: a thread that runs its runtime until shutdown and then drops the remaining tasks.
 fn shard(index: usize, stopping: CancellationToken) -> io::Result<(thread::JoinHandle<()>, Handle)> {
-    let runtime = Builder::new_current_thread().thread_name("waggle-writer").enable_all().build()?;
+    let runtime = Builder::new_current_thread()
+        .thread_name("waggle-writer")
+        .global_queue_interval(REMOTE_TASK_INTERVAL)
+        .enable_all()
+        .build()?;
     let handle = runtime.handle().clone();
     let thread = thread::Builder::new()
         .name(format!("waggle-shard-{index}"))

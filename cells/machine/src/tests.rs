@@ -113,3 +113,26 @@ fn critical_task_reports_a_panic_but_not_a_normal_exit() {
     });
     assert_eq!(machine.block_on(machine.failed()), "relay");
 }
+
+#[test]
+fn busy_shard_alternates_with_tasks_from_other_threads() {
+    const REMOTE_TASKS: usize = 100;
+    let machine = small();
+    let (host, (sender, steps)) = (machine.host(), oneshot::channel());
+    machine.host().spawn_on(0, "busy", async move {
+        let waiting = Arc::new(());
+        let spawn = |waiting| host.spawn_on(0, "remote", async move { drop(waiting) });
+        thread::scope(|scope| {
+            scope.spawn(|| (0..REMOTE_TASKS).for_each(|_| spawn(waiting.clone()))).join().unwrap()
+        });
+        let mut steps = 0;
+        while Arc::strong_count(&waiting) > 1 {
+            steps += 1;
+            std::future::poll_fn(|cx| std::task::Poll::Ready(cx.waker().clone())).await.wake();
+            futures::pending!();
+        }
+        sender.send(steps).unwrap();
+    });
+    let steps = machine.block_on(steps).unwrap();
+    assert!((REMOTE_TASKS / 2..2 * REMOTE_TASKS).contains(&steps), "{steps}");
+}

@@ -168,9 +168,27 @@ fn dead_session_is_unsubscribed() {
     fixture.follow(session);
     assert_eq!(fixture.settle(Some(5)), ["follow"]);
     drop(end);
-    (0..TICK_GROUPS).for_each(|_| fixture.shard.tick_group());
+    (0..TICK_GROUPS).for_each(|_| fixture.shard.tick_group(Duration::ZERO));
     assert_eq!(fixture.settle(None), ["unfollow"]);
     assert!(fixture.shard.sessions.is_empty() && fixture.shard.logs.is_empty());
+}
+
+#[test]
+fn large_groups_are_ticked_in_slices_and_each_session_once() {
+    let mut fixture = ShardFixture::new();
+    let mut sessions: Vec<_> = (0..1000).map(|_| (fixture.open_session(8).1, 0)).collect();
+    let mut ticked_once = || {
+        for (mailbox, ticks) in &mut sessions {
+            let mut mail = Mail::new();
+            mailbox.try_take(&mut mail);
+            *ticks += mail.len();
+        }
+        sessions.iter().filter(|(_, ticks)| *ticks == 1).count()
+    };
+    (0..TICK_GROUPS).for_each(|_| fixture.shard.tick_group(Duration::from_millis(500)));
+    assert_eq!(ticked_once(), TICK_GROUPS as usize * TICK_SLICE_MIN);
+    fixture.settle(None);
+    assert_eq!(ticked_once(), 1000);
 }
 
 #[test]
