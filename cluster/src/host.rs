@@ -106,6 +106,10 @@ impl Host {
     pub fn tick(&self, period: Duration) -> BoxFuture<'static, ()> {
         self.sleep(self.until_tick(period))
     }
+    /// Shortens a whole number of periods by at most a twentieth, so that a repeated delay comes to end at a tick.
+    pub(crate) fn toward_tick(&self, delay: Duration, period: Duration) -> Duration {
+        delay - period.saturating_sub(self.until_tick(period)).min(delay / 20)
+    }
     /// Runs `work` for at most `limit`.
     pub async fn timeout<F: Future>(&self, limit: Duration, work: F) -> Result<F::Output, TimedOut> {
         match select(pin!(work), self.sleep(limit)).await {

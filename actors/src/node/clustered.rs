@@ -251,7 +251,7 @@ async fn revalidate_after_pauses(gateway: Gateway) {
 async fn track_unreachable_owners(context: Context, me: NodeId, rpc: Rpc, relay: mpsc::Sender<RelayMessage>) {
     let mut silent = BTreeMap::<NodeId, u32>::new();
     loop {
-        context.host.sleep(OWNER_CHECK_INTERVAL).await;
+        context.host.tick(OWNER_CHECK_INTERVAL).await;
         let linked = rpc.peers();
         let mut owners = context.router.table().now().owners();
         owners.retain(|owner| *owner != me && !linked.contains_key(owner));

@@ -41,7 +41,7 @@ pub(super) async fn gray_cells(context: &Context, access: Option<&ClusterAccess>
 async fn record_work(context: Context, access: ClusterAccess) {
     let (trace_buffer, mut before) = (context.router.trace_buffer(), 0);
     loop {
-        context.host.sleep(INTERVAL).await;
+        context.host.tick(INTERVAL).await;
         let work = trace_buffer.sequenced_total()
             + trace_buffer.enqueued_total()
             + access.rpc.traffic().sent_total();

@@ -8,8 +8,7 @@ use super::inspect::{ClusterAccess, NODE_STATS_SERVICE, disk_full_issue};
 use actors_session::write_behind::WriteBehind;
 use cluster::node::NodeId;
 use cluster::ownership::claims::SLOTS_PER_PARTITION;
-use cluster::ownership::slots::Slot;
-use cluster::ownership::table::Owner;
+use cluster::ownership::slots::{SLOTS, Slot};
 use cluster::transport::link::roles::Role;
 use parking_lot::{Mutex, MutexGuard};
 use proto::v1::{FactsAnswer, FactsCall};
@@ -234,25 +233,23 @@ impl Node {
     fn slots_without_owner(&self) -> Option<Obstacle> {
         let (table, cell) =
             (self.context.router.table().now().clone(), self.cell_view().map(|view| view.now()));
-        let is_working = |Owner { node, .. }: &Owner| {
-            **node == *self.me
+        let is_working = |node: &cluster::node::Node| {
+            *node == *self.me
                 || cell.as_ref().is_some_and(|cell| {
                     cell.lives.get(&node.id) == Some(&node.boot) && !cell.storeless.contains_key(&node.id)
                 })
         };
-        let lost: Vec<Option<&Owner>> = Slot::all()
-            .map(|slot| table.owner(slot))
-            .filter(|owner| !owner.is_some_and(is_working))
-            .collect();
-        if lost.is_empty() {
+        let (working, others): (Vec<_>, Vec<_>) =
+            table.slot_counts().iter().partition(|(node, _)| is_working(node));
+        let lost = usize::from(SLOTS) - working.iter().map(|(_, slots)| slots).sum::<usize>();
+        if lost == 0 {
             return None;
         }
-        let owners: BTreeSet<&NodeId> = lost.iter().flatten().map(|owner| &owner.node.id).collect();
+        let owners: BTreeSet<&NodeId> = others.iter().map(|(node, _)| &node.id).collect();
         let named =
             if owners.is_empty() { String::new() } else { format!(" (assigned to {})", listed(owners)) };
         let cause = format!(
-            "{} slots have no owner that {} can use{named}: posts to their channels are refused",
-            lost.len(),
+            "{lost} slots have no owner that {} can use{named}: posts to their channels are refused",
             self.me.id
         );
         Some(Obstacle { kind: Kind::NoOwner, cause })

@@ -25,8 +25,8 @@ use tokio::{
 
 /// Maximum number of proxied connections, each with two open files. Further ones are closed.
 const CONNECTIONS_MAX: usize = 8192;
-/// Interval between readiness probes.
-const PROBE_INTERVAL: Duration = Duration::from_millis(250);
+/// Interval between readiness probes. It is a multiple of the nodes' tick, at which they are awake anyway.
+const PROBE_INTERVAL: Duration = Duration::from_millis(300);
 /// A node that does not respond within this time counts as not ready.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// After this many consecutive failed probes, a node counts as dead or paused, and its calls are retried on another

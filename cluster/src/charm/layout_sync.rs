@@ -50,7 +50,7 @@ impl LayoutSync {
             if let Err(error) = self.refresh(is_member.then_some(&*me)).await {
                 tracing::debug!(%error, "cannot read or write the layout");
             }
-            self.host.sleep(POLL_INTERVAL).await;
+            self.host.sleep(self.host.toward_tick(POLL_INTERVAL, super::TICK)).await;
         }
     }
 

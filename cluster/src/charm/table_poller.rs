@@ -20,9 +20,8 @@ use std::{
 /// The number of partitions in one read.
 const PARTITIONS_PER_READ: u16 = 4;
 const _: () = assert!(PARTITIONS.is_multiple_of(PARTITIONS_PER_READ));
-/// The delay between two reads. If reads took no time, the whole table would be read every ten seconds.
-pub(super) const POLL_INTERVAL: Duration =
-    Duration::from_millis(10_000 * PARTITIONS_PER_READ as u64 / PARTITIONS as u64);
+/// The delay between two reads. The whole table is thus read about every ten seconds.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(600);
 /// The number of recent reads from which latency is computed: ten seconds' worth.
 const SAMPLES: usize = 16;
 /// The number of slowest reads that are ignored, to allow for an occasional pause or lost packet.
@@ -102,7 +101,7 @@ impl TablePoller {
     pub(super) async fn run(self, evidence: Arc<EvidenceRecorder>) {
         let mut was_readable = true;
         for first in (0..PARTITIONS).step_by(PARTITIONS_PER_READ.into()).cycle() {
-            self.host.sleep(POLL_INTERVAL).await;
+            self.host.sleep(self.host.toward_tick(POLL_INTERVAL, super::TICK)).await;
             if crate::planted!(NewsOfSlotsKept) {
                 continue;
             }

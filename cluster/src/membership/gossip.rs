@@ -258,6 +258,7 @@ impl GossipTask {
                     self.datagrams.send(&to, sealed);
                 }
                 SwimEffect::Wake { after, timer } => {
+                    let after = self.host.toward_tick(after, crate::charm::TICK);
                     self.timers_set += 1;
                     self.timers.insert((self.host.monotonic() + after, self.timers_set), timer);
                 }

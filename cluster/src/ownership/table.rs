@@ -9,7 +9,10 @@ use crate::ownership::slots::changed::ChangedSlots;
 use crate::ownership::slots::{SLOTS, Slot};
 use arc_swap::{ArcSwap, Guard};
 use proto::v1::SlotRow;
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
 
 /// An owner and the epoch of its claim; epochs start at 1 and count every change of the slot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,16 +75,19 @@ impl Owner {
 
 /// A snapshot of the table.
 #[derive(Debug, Clone)]
-pub struct SlotTable(Box<[Option<Owner>]>);
+pub struct SlotTable {
+    slots: Box<[Option<Owner>]>,
+    counts: OnceLock<Vec<(Arc<Node>, usize)>>,
+}
 
 impl SlotTable {
     /// Returns a table in which no slot is owned.
     pub fn empty() -> Self {
-        Self(vec![None; usize::from(SLOTS)].into())
+        Self { slots: vec![None; usize::from(SLOTS)].into(), counts: OnceLock::new() }
     }
     /// Returns the slot's known owner.
     pub fn owner(&self, slot: Slot) -> Option<&Owner> {
-        self.0[usize::from(slot.number())].as_ref()
+        self.slots[usize::from(slot.number())].as_ref()
     }
     /// Returns the slots that this incarnation of the node owns, in order, each with its epoch.
     pub fn owned_by<'a>(&'a self, node: &'a Node) -> impl Iterator<Item = (Slot, u64)> + 'a {
@@ -92,26 +98,24 @@ impl SlotTable {
     }
     /// Returns the nodes that own slots.
     pub fn owners(&self) -> BTreeSet<NodeId> {
-        let (mut owners, mut previous) = (BTreeSet::new(), None);
-        for owner in Slot::all().filter_map(|slot| self.owner(slot)) {
-            // Neighbouring slots mostly share their owner.
-            if previous.replace(&owner.node.id) != Some(&owner.node.id) && !owners.contains(&owner.node.id) {
-                owners.insert(owner.node.id.clone());
-            }
-        }
-        owners
+        self.slot_counts().iter().map(|(node, _)| node.id.clone()).collect()
     }
-    /// Applies an update if its epoch is higher than the known one. Returns whether it was applied.
-    fn learn(&mut self, slot: Slot, update: &Owner) -> bool {
-        let known = &mut self.0[usize::from(slot.number())];
+    /// Returns each incarnation that owns slots, with their number. It is computed once for each snapshot.
+    pub fn slot_counts(&self) -> &[(Arc<Node>, usize)] {
+        self.counts.get_or_init(|| {
+            let mut counts = BTreeMap::new();
+            for Owner { node, .. } in self.slots.iter().flatten() {
+                counts.entry((node.boot, &node.id)).or_insert_with(|| (node.clone(), 0)).1 += 1;
+            }
+            counts.into_values().collect()
+        })
+    }
+    /// Returns whether an update's epoch is higher than the known one.
+    fn is_news(&self, slot: Slot, update: &Owner) -> bool {
         let accepts_older = crate::planted!(OlderNewsWins);
         let is_newer =
             |known: &Owner| known.epoch < update.epoch || (accepts_older && known.epoch > update.epoch);
-        let newer = known.as_ref().is_none_or(is_newer) && update.epoch > 0;
-        if newer {
-            *known = Some(update.clone());
-        }
-        newer
+        self.owner(slot).is_none_or(is_newer) && update.epoch > 0
     }
 }
 
@@ -140,11 +144,17 @@ impl Table {
     pub fn apply(&self, update: &[(Slot, Owner)]) -> Vec<Slot> {
         let mut changed = Vec::new();
         self.now.rcu(|known| {
-            let mut next = SlotTable::clone(known);
+            let mut next = Arc::clone(known);
             changed.clear();
-            changed
-                .extend(update.iter().filter(|(slot, owner)| next.learn(*slot, owner)).map(|(slot, _)| slot));
-            if changed.is_empty() { Arc::clone(known) } else { Arc::new(next) }
+            for (slot, owner) in update {
+                if next.is_news(*slot, owner) {
+                    let next = Arc::make_mut(&mut next);
+                    next.slots[usize::from(slot.number())] = Some(owner.clone());
+                    next.counts.take();
+                    changed.push(*slot);
+                }
+            }
+            next
         });
         changed.iter().for_each(|slot| self.changes.notify(*slot));
         changed
@@ -181,6 +191,23 @@ mod tests {
         assert_eq!(table.now().owner(slot(3)), Some(&owner("m", 5)));
         assert_eq!(table.apply(&[(slot(3), owner("n", 6)), (slot(4), owner("n", 1))]), [slot(3), slot(4)]);
         assert_eq!(table.now().owner(slot(3)).unwrap().node.id.as_str(), "n");
+    }
+
+    #[test]
+    fn slot_counts_follow_updates() {
+        let table = Table::new();
+        let counts = || {
+            table
+                .now()
+                .slot_counts()
+                .iter()
+                .map(|(node, slots)| format!("{}{slots}", node.id))
+                .collect::<Vec<_>>()
+        };
+        table.apply(&[(slot(1), owner("m", 1)), (slot(2), owner("n", 1)), (slot(3), owner("m", 1))]);
+        assert_eq!(counts(), ["m2", "n1"]);
+        table.apply(&[(slot(2), owner("m", 2))]);
+        assert_eq!(counts(), ["m3"]);
     }
 
     #[test]
