@@ -22,8 +22,8 @@ impl Bugs {
     pub fn run(&self) -> anyhow::Result<std::process::ExitCode> {
         let Self { only: _, seeds_max: _, shrink: _ } = self;
         anyhow::bail!(
-            "this build has no injected bugs; run RUSTFLAGS='--cfg planted' cargo build -p simulations \
-             --bins --target-dir target/planted, then target/planted/debug/waggle-sim bugs"
+            "this build has no injected bugs; run tests/nightly/build-simulator target/planted --cfg=planted, \
+             then target/planted/debug/waggle-sim bugs"
         )
     }
 }
