@@ -11,11 +11,13 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import edge
 import machine
 from machine import Process
-from node import PLAIN, Node, Town, field, metrics, varint, write_lines
+from node import OPERATORS, PLAIN, Node, Town, field, metrics, varint, write_lines
 
 NATS_VERSION = "2.15.2"
 CENTRIFUGO_VERSION = "6.9.1"
@@ -108,10 +110,18 @@ class Template:
 
     def __init__(self, users: int, members: Members) -> None:
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
-        with Node(None, {**PLAIN, **UNINDEXED}, self.data) as node:
-            self.town = Town(node, users, members)
+        with Node(None, {**PLAIN, **UNINDEXED, "actors.overload_delay_ms": 0}, self.data) as node:
+            self.town = Town(node, users, [own[:1] for own in members])
+            with ThreadPoolExecutor(OPERATORS) as pool:
+                list(pool.map(self.invite, self.town.channels, members))
             node.child.terminate()
             node.child.wait(START_SECONDS_MAX)
+
+    def invite(self, channel: str, members: list[int]) -> None:
+        """The first member invites the others. An operator's command for each would also write to the audit log."""
+        if users := ",".join(self.town.users[user] for user in members[1:]):
+            arguments, token = {"channel": channel, "users": users}, self.town.tokens[members[0]]
+            edge.post(self.town.node.port, "/api/conversations.invite", arguments, authorization=f"Bearer {token}")
 
     def close(self) -> None:
         shutil.rmtree(self.data, ignore_errors=True)
