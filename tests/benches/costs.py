@@ -26,6 +26,8 @@ SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
 SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
 RATES, RATE_SECONDS = (200, 800), 5
 MESSAGES, CASSANDRA_POSTS = 40_000, 6400
+# The threads that served the set-up's store reads end after 10 s, and resident memory then falls.
+SETTLE_SECONDS = 12
 Costs = dict[str, float]
 
 
@@ -53,7 +55,7 @@ def connections(sockets: int, has_tls: bool) -> Costs:
         town, rest = Town(node, USERS, [range(USERS)] * CONVERSATIONS), sockets - sockets // 3
         load = (town.hellos(manual=True), write_lines("channels.txt", town.channels[:1]), 1, 5, BROADCASTS)
         with Watch(port, sockets // 3, town.hellos()) as first:
-            time.sleep(1)
+            time.sleep(SETTLE_SECONDS)
             kib, ms = rss_kib(node.pid), cpu_ms(node.pid)
             with Watch(port, rest, town.hellos()) as second:
                 time.sleep(1)
