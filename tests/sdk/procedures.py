@@ -70,6 +70,8 @@ class Standalone(machines.Machines):
         shutil.copy(self.folder / "one/waggle-monday.zip", self.folder / "two")
         self.run_on("two", restore[0])
         self.start("two")
+        self.assert_downloads("two", file)
+        self.run_on("two", restore[1], {"waggle:": "$UID"})
         self.post("two")
         self.assert_downloads("two", file)
 
