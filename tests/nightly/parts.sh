@@ -213,6 +213,18 @@ nightly_fuzz() {
   fi
 }
 
+works_containers() { [ "$(id -u)" = 0 ] && command -v debootstrap && command -v systemd-nspawn; } >/dev/null
+
+nightly_systemd() {
+  have_python systemd || return 0
+  if have containers debootstrap systemd-container; then
+    build_packages "$logs/packages"
+    check systemd tests/deploy/systemd "$logs/packages"
+  else
+    skip systemd 'needs root, debootstrap and systemd-nspawn (Debian: debootstrap systemd-container)'
+  fi
+}
+
 nightly_install() {
   have_python install || return 0
   CARGO_INCREMENTAL=0 CARGO_TARGET_DIR=$build/install WAGGLE_INSTALL_PROFILE=quick counted install python_counts \
