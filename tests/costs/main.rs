@@ -1,7 +1,7 @@
 //! Bounds on the work of a node that do not depend on the machine: allocations, memory and wake-ups.
 //!
 //! The node runs in this process, under an allocator that counts. The counts cover all threads, so there is one test,
-//! and its clients allocate nothing while they are measured. Each count is a median, because periodic work, closing
+//! and its clients allocate nothing while they are measured. Counts are quantiles, because periodic work, closing
 //! sessions and growing tables add to a few samples, and timing decides which.
 //! `cargo test --workspace --test costs -- --nocapture` prints the values.
 
@@ -36,7 +36,10 @@ const FIRST_ROUNDS: usize = 3;
 /// With the logs of its user and its workspace, a session has 20 subscriptions.
 const CHANNELS: usize = 18;
 const POSTS: usize = 200;
-const KEPT_POSTS: usize = 16;
+/// Periodic work changes the heap by a few KiB between two samples, so a sample of the kept memory has many posts.
+/// All of them fit into the channel's cache.
+const KEPT_POSTS: usize = 32;
+const KEPT_SAMPLES: usize = 18;
 const CONSUMED: &str = "waggle_consumer_events_total";
 const LISTENERS: usize = 50;
 const IDLE_SAMPLES: usize = 3;
@@ -52,9 +55,13 @@ fn heap_bytes(node: &CountedNode) -> f64 {
     HeapStats::get().curr_bytes as f64
 }
 
-fn median(mut samples: Vec<f64>) -> f64 {
+fn quartile(mut samples: Vec<f64>, nth: usize) -> f64 {
     samples.sort_by(f64::total_cmp);
-    samples[samples.len() / 2]
+    samples[samples.len() * nth / 4]
+}
+
+fn median(samples: Vec<f64>) -> f64 {
+    quartile(samples, 2)
 }
 
 /// Posts one message at a time, each after all listeners have the previous one.
@@ -73,13 +80,14 @@ fn post_allocations(sender: &mut Client, listeners: &mut [Client], channel: &str
 /// Returns the memory that a post still takes once the consumer, which holds it for a round, has processed it.
 /// `consumed` counts the events up to the previous post.
 fn bytes_kept(node: &CountedNode, sender: &mut Client, channel: &str, consumed: f64) -> Result<f64> {
-    let mut heaps = Vec::with_capacity(KEPT_POSTS);
-    for posts in 1..=KEPT_POSTS {
-        sender.request(&client::post(channel))?;
-        node.until_metric(CONSUMED, "notifications", consumed + posts as f64)?;
+    let mut heaps = Vec::with_capacity(KEPT_SAMPLES);
+    for sample in 1..=KEPT_SAMPLES {
+        (0..KEPT_POSTS).try_for_each(|_| sender.request(&client::post(channel)))?;
+        node.until_metric(CONSUMED, "notifications", consumed + (sample * KEPT_POSTS) as f64)?;
         heaps.push(HeapStats::get().curr_bytes as f64);
     }
-    Ok(median(heaps.windows(2).map(|pair| pair[1] - pair[0]).collect()))
+    // What each post keeps is in every sample. Other growth adds to about half of them, which would move the median.
+    Ok(quartile(heaps.windows(2).map(|pair| pair[1] - pair[0]).collect(), 1) / KEPT_POSTS as f64)
 }
 
 #[test]
