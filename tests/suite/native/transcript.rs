@@ -135,13 +135,19 @@ fn sorted(frames: Vec<Value>) -> Vec<Value> {
     answers
 }
 
-/// Receives as many frames as the transcript expects, ignoring beacons, and compares them.
+/// Returns whether the transcript leaves the frame out: a beacon, or events of the user's own log.
+fn is_left_out(frame: &Value) -> bool {
+    let log = frame["deliver"]["channel"].as_str();
+    !frame["beacon"].is_null() || log.is_some_and(|log| log.starts_with("user:"))
+}
+
+/// Receives as many frames as the transcript expects, and compares them.
 async fn compare(raw: &mut RawSocket, expected: &mut Vec<Value>, names: &mut ValueMap) -> Result<()> {
     let text = sorted(std::mem::take(expected));
     let mut received = Vec::new();
     while received.len() < text.len() {
         match raw.receive().await? {
-            Received::Frame(frame) if frame["beacon"].is_null() => received.extend(sorted(vec![frame])),
+            Received::Frame(frame) if !is_left_out(&frame) => received.extend(sorted(vec![frame])),
             Received::Frame(_) => {}
             other => bail!("{other:?}"),
         }
