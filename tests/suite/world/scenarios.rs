@@ -234,6 +234,13 @@ fn bridges_survive_faults_and_gray_cells_are_drained() {
     assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 6, "{lines:?}");
 }
 
+/// In this seed, a regular beacon falls between a bridge's death and the moment when the owner notices it.
+#[test]
+fn events_lost_by_a_bridge_do_not_wait_for_the_next_beacon() {
+    let lines = printed(start(&simulator_path(), "cell-traffic", "", "189083290124454", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 1, "{lines:?}");
+}
+
 /// This seed has round trips of 30 and 200 ms, and cuts a region off. The nightly run tries other distances and faults.
 #[test]
 fn three_regions_deliver_on_time_through_floods_drains_and_the_loss_of_one() {

@@ -55,13 +55,11 @@ impl GatewaySink {
         Some(Listener { sink: self, peer, state })
     }
 
-    /// Moves the tails of bridged events into the next beacon. Returns whether there were any.
-    fn release_held_tails(&self) -> bool {
-        let Some(state) = &self.gateway.bridge else { return false };
+    /// Moves the tails of bridged events into the next beacon.
+    fn release_held_tails(&self) {
+        let Some(state) = &self.gateway.bridge else { return };
         let held = std::mem::take(&mut *state.held_tails());
-        let has_any = !held.is_empty();
         held.into_iter().for_each(|(log, tail)| self.record_tail(log, tail));
-        has_any
     }
 
     /// Advances the bridging state. It is called after each regular beacon.
@@ -72,9 +70,11 @@ impl GatewaySink {
         state.direct_beacons.store(state.direct_beacons.load(Relaxed).saturating_sub(1), Relaxed);
     }
 
-    /// Announces the tails of bridged events at once, because a bridge may have lost them.
+    /// Announces the tails of bridged events at once, because a bridge may have lost them. That includes the tails
+    /// that are no longer held, and wait for the next regular beacon.
     pub(crate) fn announce_bridged_tails(&self) {
-        if self.release_held_tails() {
+        if self.gateway.bridge.is_some() {
+            self.release_held_tails();
             self.beacon();
         }
     }
