@@ -70,8 +70,9 @@ impl Peer {
     fn issue(&self) -> Option<String> {
         let Self { region, standby_for, sync, copies_here, .. } = self;
         if !self.reachable {
+            let noun = if *standby_for == 1 { "workspace" } else { "workspaces" };
             return Some(format!(
-                "the storing region {region} is unreachable: it is the standby of {standby_for} workspaces ({sync} in \
+                "the storing region {region} is unreachable: it is the standby of {standby_for} {noun} ({sync} in \
                  sync), and the home of {copies_here} with a copy here"
             ));
         }
