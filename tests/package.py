@@ -122,6 +122,9 @@ class Packages(InstallTest):
             # An unknown key only produces a warning.
             self.assertNotIn("waggle.service", result.stderr)
 
+        sections = run("readelf", "--sections", "--wide", unpacked / "bin/waggle")
+        self.assertIn(".symtab", sections)
+        self.assertNotIn(".debug_info", sections)
         self.assert_accepts_a_post(unpacked / "bin/waggle", "--config", config)
 
     def test_archive(self) -> None:
