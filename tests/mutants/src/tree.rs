@@ -16,8 +16,8 @@ const ROUNDS_MAX: u32 = 12;
 /// The environment variable that selects a mutant at run time.
 pub const CHOOSES: &str = "WAGGLE_MUTANT";
 
-/// The packages whose test programs and binaries are built. `tests` enables the same features as the workspace.
-const PACKAGES: [&str; 11] = [
+/// The packages whose tests, binaries and examples are built. `tests` enables the same features as the workspace.
+const PACKAGES: [&str; 12] = [
     "cluster",
     "actors-store",
     "actors-model",
@@ -27,6 +27,7 @@ const PACKAGES: [&str; 11] = [
     "actors-api",
     "actors",
     "cells",
+    "cells-client",
     "simulations",
     "tests",
 ];
@@ -140,7 +141,7 @@ impl Tree {
     fn cargo(&self) -> anyhow::Result<(bool, Vec<Value>)> {
         let target = self.originals.join("target/mutants/build");
         let output = Command::new("cargo")
-            .args(["build", "--tests", "--bins"])
+            .args(["build", "--tests", "--bins", "--examples"])
             .args(PACKAGES.map(|package| format!("--package={package}")))
             .args(["--locked", "--message-format=json", "--keep-going", "--target-dir"])
             .arg(&target)
