@@ -23,9 +23,10 @@ class Cluster(Node):
         self.kills, self.failed = 0, None
         self.door = Door()
         self.base = f"http://127.0.0.1:{self.door.server_address[1]}/"
-        self.words = ["up", "--nodes", str(NODES), "--set", f"actors.public_url={self.base}"]
+        self.sets = ["--set", f"actors.public_url={self.base}"]
         # Sockets stay at the door's node, too: RTM replays nothing, and a home that is killed leaves a gap.
-        self.words += ["--set", "actors.gateway_url="]
+        self.sets += ["--set", "actors.gateway_url="]
+        self.words = ["up", "--nodes", str(NODES), *self.sets]
         super().__init__()
 
     def start(self, *args):
@@ -68,7 +69,7 @@ class Cluster(Node):
             begun.set()
             self.calm.wait(DOWN_S)
             config = str(self.root / "data" / name / "waggle.toml")
-            self.again[name], _ = self.spawn("serve", "--config", config)
+            self.again[name], _ = self.spawn("serve", "--config", config, *self.sets)
             self.calm.wait(REST_S)
 
     def kill(self):

@@ -6,6 +6,7 @@ import queue
 import subprocess
 import sys
 import threading
+import time
 import unittest
 import urllib.request
 import uuid
@@ -36,9 +37,10 @@ class Listener:
             raise AssertionError("RTM said no hello")
 
     def until(self, fits, what):
+        deadline = time.monotonic() + STEP_MAX_S
         while True:
             try:
-                event = self.heard.get(timeout=STEP_MAX_S)
+                event = self.heard.get(timeout=max(0, deadline - time.monotonic()))
             except queue.Empty:
                 raise AssertionError(f"hung for {STEP_MAX_S} s: {what}") from None
             if fits(event):

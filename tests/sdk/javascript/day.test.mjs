@@ -43,7 +43,8 @@ test('paginate() turns all pages of 1,100 channels, also when the server was kil
 
 test('paginate() turns all pages of 1,100 users, also when the server was killed between them', async () => {
   const people = Array.from({ length: CROWD }, (_, n) => `guest-${n}`);
-  await step('people coming', node.crowd(people));
+  // On Cassandra, creating them all can take longer than one step may.
+  for (let n = 0; n < CROWD; n += 100) await step('people coming', node.crowd(people.slice(n, n + 100)));
   const expected = [...people, 'admin', 'ann'].sort();
   for (const Client of [WebClient, WebClient7]) {
     assert.deepEqual(await listed(Client, 'users.list', 'members'), expected);
