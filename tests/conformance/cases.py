@@ -5,6 +5,7 @@ Usage: cases.py URL [EXCLUDED_CASES...]
 
 import asyncio
 import json
+import os
 import sys
 
 from kosoku import FailureError, run_fuzzingclient
@@ -30,3 +31,6 @@ async def main(url: str, excluded: list[str]) -> None:
 
 if __name__ == "__main__":
     asyncio.run(main(sys.argv[1], sys.argv[2:]))
+    # kosoku 0.1.0 sometimes aborts the process while the interpreter shuts down, so the shutdown is skipped.
+    sys.stdout.flush()
+    os._exit(0)
