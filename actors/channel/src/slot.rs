@@ -433,13 +433,16 @@ impl SlotState {
     /// Handles a reported tail. This is how the slot learns of a previous owner's batch that committed late.
     fn tail_seen(&mut self, log: &LogId, tail: u64) {
         self.generation += 1;
-        self.idle_tails.take(log);
+        // The report may be older than a cached tail.
+        if let Some(known) = self.idle_tails.take(log).filter(|known| *known >= tail) {
+            self.idle_tails.insert(log.clone(), known);
+        }
         let Some(entry) = self.channels.get_mut(log) else { return };
         entry.generation = self.generation;
         match &mut entry.hot {
             Some(hot) => hot.send(ChannelMessage::TailSeen(tail)),
             None => {
-                entry.tail = None;
+                entry.tail.take_if(|known| *known < tail);
                 entry.subscribers.announce_tail(log, tail);
             }
         }

@@ -62,6 +62,10 @@ async fn recover_channels(context: Context, slots: BTreeSet<Slot>, exclusive: bo
     // Consumers check after that read, and learn of later appends below.
     context.router.changes().record_takeover_of(&slots);
     let mut tails: BTreeMap<LogId, u64> = active.iter().map(|(log, head)| (log.clone(), head.tail)).collect();
+    if !exclusive {
+        // A subscriber may have read a tail before that read, and before a late append.
+        tails.iter().for_each(|(log, tail)| context.router.tail_seen_local(log, *tail));
+    }
     context.router.activate_all(seed_tails_and_select_pending(&context, active)).await;
     // Reading a head may complete an unfinished append, whose schedule was not visible before.
     if !exclusive {

@@ -6,16 +6,18 @@ use super::rig::{Rig, post_op, user_id};
 use super::{follow, unfollow};
 use actors_channel::router::Router;
 use actors_model::command::{Command, Operation};
-use actors_store::{Append, Appended, BatchId, ViewWrite};
+use actors_store::memory::MemoryStore;
+use actors_store::{Append, Appended, BatchId, StoreError, ViewWrite};
 use cluster::ownership::claims::{Claim, ClaimOutcome, partition};
+use futures::future::{BoxFuture, FutureExt, ready};
 use proto::id::ConversationId;
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::server_frame::Frame as Say;
 use proto::v1::{ConversationJoined, Cursor, Event, JoinedRow, SlotRow};
-use simulations::world::hooked_store::StoreHook;
+use simulations::world::hooked_store::{HookedStore, StoreHook};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use tests::harness::step;
 
 #[test]
@@ -172,22 +174,69 @@ fn caught_up_replay_needs_no_store_read_once_the_owner_has_written() {
     });
 }
 
+/// Gives the channel's slot to another node. Returns the new epoch.
+async fn claim_as_other_owner(rig: &Rig, channel: &str) -> u64 {
+    let slot = Router::slot(&rig.log(channel));
+    let rows = rig.claims.read(partition(slot)).await.unwrap();
+    let (_, row) = rows.into_iter().find(|(of, _)| *of == slot).unwrap();
+    let to = SlotRow { epoch: row.epoch + 1, node: "n2".into(), boot: 2, cell: row.cell };
+    let taken = rig.claims.claim(vec![Claim { slot, from_epoch: row.epoch, to }]).await;
+    assert_eq!(taken, Ok(vec![ClaimOutcome::Applied]));
+    row.epoch + 1
+}
+
+/// A shared store that cannot list the recently active logs until the flag is set.
+#[derive(Clone, Default)]
+struct DelayedRecovery(Arc<AtomicBool>);
+
+impl StoreHook for DelayedRecovery {
+    fn delay(&self, name: &'static str) -> Option<BoxFuture<'static, Result<(), StoreError>>> {
+        (name == "last_active" && !self.0.load(Relaxed)).then(|| ready(Err(StoreError::Busy)).boxed())
+    }
+    fn is_shared(&self) -> bool {
+        true
+    }
+}
+
+#[test]
+fn late_append_before_the_takeovers_first_read_is_delivered() {
+    let (store, recovery, mut channel) = (MemoryStore::new(), DelayedRecovery::default(), String::new());
+    Rig::run_on(
+        Rig::config(),
+        |_| store.clone(),
+        async |rig| {
+            channel = rig.channel("team", &["ann"]).await;
+            let ann = user_id("ann");
+            let has_joined =
+                async || !rig.store.joined(&rig.workspace, &ann, None, 1).await.unwrap().rows.is_empty();
+            rig.until("ann's own log knows of it", has_joined).await;
+            claim_as_other_owner(rig, &channel).await;
+        },
+    );
+    Rig::run_on(
+        Rig::config(),
+        |_| HookedStore::new(store, recovery.clone()),
+        async |rig| {
+            let mut ann = rig.connect("ann", &[]).await;
+            let late = append_as_other_owner(rig, &channel, 0).await;
+            assert_eq!(ann.start_position(&channel), Some(late - 1));
+            recovery.0.store(true, Relaxed);
+            assert_eq!(seqs(&ann.events(&channel, late).await), [late]);
+        },
+    );
+}
+
 #[test]
 fn owner_stops_writing_after_its_slot_is_taken_over() {
     Rig::run(async |rig| {
         let channel = rig.channel("team", &["ann"]).await;
         let before = rig.post_as("ann", &channel, "here").await.seq;
-        let slot = Router::slot(&rig.log(&channel));
-        let rows = rig.claims.read(partition(slot)).await.unwrap();
-        let (_, row) = rows.into_iter().find(|(of, _)| *of == slot).unwrap();
-        let to = SlotRow { epoch: row.epoch + 1, node: "n2".into(), boot: 2, cell: row.cell };
-        let taken = rig.claims.claim(vec![Claim { slot, from_epoch: row.epoch, to }]).await;
-        assert_eq!(taken, Ok(vec![ClaimOutcome::Applied]));
+        let epoch = claim_as_other_owner(rig, &channel).await;
         assert_eq!(append_as_other_owner(rig, &channel, 1).await, before + 1);
         let refused = rig.execute_as("ann", &channel, post_op("nobody's")).await;
         assert!(matches!(refused, Err(Refusal::Unavailable(_) | Refusal::Unknown)), "{refused:?}");
         let (_, head) = rig.store.head(&rig.log(&channel)).await.unwrap().unwrap();
-        assert_eq!((head.tail, head.epoch), (before + 1, row.epoch + 1));
+        assert_eq!((head.tail, head.epoch), (before + 1, epoch));
     });
 }
 

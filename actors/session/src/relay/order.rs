@@ -53,11 +53,11 @@ impl ReorderBuffer {
         self.request_repair(&mut arrived);
         arrived
     }
-    /// Handles a tail announcement.
+    /// Handles a tail announcement. It may overtake the subscription's response, and is not repeated.
     pub(super) fn tail(&mut self, tail: u64) -> OrderOutcome {
         let mut arrived = OrderOutcome::default();
+        self.tail = self.tail.max(tail);
         if self.started {
-            self.tail = self.tail.max(tail);
             self.request_repair(&mut arrived);
         }
         arrived

@@ -58,6 +58,14 @@ fn early_live_events_set_the_start_position() {
 }
 
 #[test]
+fn an_early_announcement_reveals_a_stale_start_position() {
+    let mut order = ReorderBuffer::default();
+    assert_eq!(order.tail(10).missing_after, None);
+    order.start(9);
+    assert_eq!(order.tail(9).missing_after, Some(9));
+}
+
+#[test]
 fn skips_events_removed_by_retention() {
     let mut order = started(5);
     assert_eq!(order.tail(9000).missing_after, Some(5));
