@@ -53,17 +53,17 @@ class Comparison:
             return False
         return is_selected("COMPARE_SUBJECTS", name)
 
-    def template(self, users: int, members: Members) -> Template:
-        key = (users, *map(tuple, members))
+    def template(self, binary: str, users: int, members: Members) -> Template:
+        key = (binary, users, *map(tuple, members))
         if key not in self.templates:
-            self.templates[key] = self.stack.enter_context(contextlib.closing(Template(users, members)))
+            self.templates[key] = self.stack.enter_context(contextlib.closing(Template(binary, users, members)))
         return self.templates[key]
 
     def subjects(self, users: int, members: Members, settings: dict, *extra: str) -> dict[str, Subject]:
         """Prepares the servers that all workloads measure, and the extra ones, with the same users and channels."""
 
         def waggle(binary: str, own_settings: dict) -> Waggle:
-            return Waggle(binary, settings | own_settings, self.template(users, members), self.tls)
+            return Waggle(binary, settings | own_settings, self.template(binary, users, members), self.tls)
 
         makers = {
             "waggle": lambda: waggle(machine.WAGGLE, {}),

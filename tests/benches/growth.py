@@ -27,7 +27,7 @@ def targets(subject: Waggle) -> list[list[int]]:
 
 def prepare(channels: int, size: int, stored: int) -> Waggle:
     members = [[(channel + USERS // size * step) % USERS for step in range(size)] for channel in range(channels)]
-    with contextlib.closing(Template(USERS, members)) as template:
+    with contextlib.closing(Template(machine.WAGGLE, USERS, members)) as template:
         subject = Waggle(machine.WAGGLE, SETTINGS, template)
     with subject.start(None) as node:
         subject.post(targets(subject), (32, 0, stored), None)

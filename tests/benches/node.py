@@ -64,9 +64,9 @@ class Operator:
 
 
 def settings_of(settings):
-    """Settings as arguments."""
+    """Settings as arguments. A value of None leaves its setting out."""
     chosen = {"log.filter": "warn", **RATES, **(settings or {})}
-    return [word for name, value in chosen.items() for word in ("--set", f"{name}={value}")]
+    return [word for name, value in chosen.items() if value is not None for word in ("--set", f"{name}={value}")]
 
 
 def metrics(port):

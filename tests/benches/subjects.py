@@ -10,6 +10,7 @@ import socket
 import subprocess
 import tempfile
 import time
+import tomllib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -17,7 +18,7 @@ from pathlib import Path
 import edge
 import machine
 from machine import Process
-from node import OPERATORS, PLAIN, Node, Town, field, metrics, varint, write_lines
+from node import OPERATORS, PLAIN, RATES, Node, Town, field, metrics, varint, write_lines
 
 NATS_VERSION = "2.15.2"
 CENTRIFUGO_VERSION = "6.9.1"
@@ -105,12 +106,25 @@ class Subject:
         return machine.post(self.port, len(targets), hellos, lines, *load, core, self.load_environment())
 
 
-class Template:
-    """A data directory with users and channels, of which each Waggle subject gets a copy."""
+def start_node(binary: str, core: int | None, settings: dict, data: str) -> Node:
+    """Starts a node of this binary. An earlier release starts without the settings that it does not know."""
+    if binary != machine.WAGGLE:
+        sections = tomllib.loads(subprocess.check_output([binary, "config", "--explain"], text=True))
+        known = {f"{section}.{key}" for section, keys in sections.items() for key in keys}
+        settings = settings | dict.fromkeys((RATES | settings).keys() - known)
+    default, machine.WAGGLE = machine.WAGGLE, binary
+    try:
+        return Node(core, settings, data)
+    finally:
+        machine.WAGGLE = default
 
-    def __init__(self, users: int, members: Members) -> None:
+
+class Template:
+    """A data directory with users and channels, of which each subject with this binary gets a copy."""
+
+    def __init__(self, binary: str, users: int, members: Members) -> None:
         self.data = tempfile.mkdtemp(prefix="data-", dir=machine.OUT)
-        with Node(None, {**PLAIN, **UNINDEXED, "actors.overload_delay_ms": 0}, self.data) as node:
+        with start_node(binary, None, {**PLAIN, **UNINDEXED, "actors.overload_delay_ms": 0}, self.data) as node:
             self.town = Town(node, users, [own[:1] for own in members])
             with ThreadPoolExecutor(OPERATORS) as pool:
                 list(pool.map(self.invite, self.town.channels, members))
@@ -150,11 +164,7 @@ class Waggle(Subject):
         plain_port = machine.free_port()
         if self.tls:
             self.settings["gateway.metrics_listen"] = f"127.0.0.1:{plain_port}"
-        default, machine.WAGGLE = machine.WAGGLE, self.binary
-        try:
-            node = Node(core, self.settings, self.data)
-        finally:
-            machine.WAGGLE = default
+        node = start_node(self.binary, core, self.settings, self.data)
         self.node, self.port, self.metrics_port = node, node.port, plain_port if self.tls else node.port
         # The start commits too.
         self.checkpoint_at = time.monotonic() + CHECKPOINT_SECONDS
