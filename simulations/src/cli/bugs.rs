@@ -60,7 +60,7 @@ mod planted {
             for bug in Bug::ALL.iter().filter(|bug| only.is_empty() || only.contains(bug)) {
                 let nodes = bug.is_of_cells().then_some(NODES);
                 let scenario = match bug {
-                    Bug::BeaconBeforeAppend | Bug::RefusalHidesFirstTry => "in-flight",
+                    Bug::BeaconBeforeAppend | Bug::RefusalHidesFirstTry | Bug::NoEagerRestart => "in-flight",
                     _ if bug.breaks() == "homes" => "storing-regions",
                     _ if bug.needs_cassandra() => "cassandra",
                     _ if bug.needs_several_cells() => "cells",

@@ -170,7 +170,7 @@ fn wide_channel_survives_a_bus_that_loses_fails_or_lags() {
 #[test]
 fn posts_in_flight_are_neither_announced_nor_refused_as_not_applied() {
     let lines = printed(start(&simulator_path(), "in-flight", "", "1..1", &[]));
-    assert!(lines[0].contains("\"ok\":true") && lines[0].contains("\"messages\":31"), "{lines:?}");
+    assert!(lines[0].contains("\"ok\":true") && lines[0].contains("\"messages\":32"), "{lines:?}");
 }
 
 fn field<'a>(line: &'a serde_json::Value, name: &str) -> &'a serde_json::Value {

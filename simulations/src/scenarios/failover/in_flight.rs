@@ -1,5 +1,5 @@
 //! Holds posts in flight, which random faults rarely do for long enough: first between the owner and the store, and
-//! then between the owner and the gateway.
+//! then between the owner and the gateway. One post also loses its actor before the fan-out.
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
 use super::{CLIENT_TIMEOUT, SharedHistory, post, subscriber, text_of};
@@ -8,7 +8,7 @@ use crate::scenarios::Settings;
 use crate::world::{World, machine::Hardware, report::Violation};
 use actors_model::command::{Command, Operation};
 use actors_store::LogId;
-use cluster::host::Entropy;
+use cluster::host::{Entropy, FaultPoint};
 use futures::future::join;
 use proto::refusal::Refusal;
 use proto::v1::Content;
@@ -41,6 +41,7 @@ pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     });
     world.sleep(SETTLED_WITHIN).await;
     check_slow_appends(&fixture, &history, &log, &rng).await?;
+    check_lost_fan_out(&fixture, &history, &log, &rng).await?;
     check_lost_response(&fixture, &log, &rng).await
 }
 
@@ -67,6 +68,25 @@ async fn check_slow_appends(
     convergence::INVARIANT.check(last == tail, || format!("the subscriber is at seq {last} of {tail}"))?;
     fan_out::INVARIANT
         .check(repairs == 0, || format!("{repairs} repairs asked for events, although none was lost"))
+}
+
+/// Makes the actor panic after it has acknowledged a post. The post must be delivered although nothing follows it.
+async fn check_lost_fan_out(
+    fixture: &FailoverCluster,
+    history: &SharedHistory,
+    log: &LogId,
+    rng: &Entropy,
+) -> Result<(), Violation> {
+    let world = &fixture.world;
+    let owners = || (0..NODES_MIN).map(|owner| fixture.machine(owner));
+    owners().for_each(|owner| world.panic_at(owner, FaultPoint::BetweenAckAndFanOut, 1));
+    let tail = post(fixture, log, 0, "last", rng).await.seq;
+    world.count("messages", 1);
+    owners().for_each(|owner| world.disarm(owner));
+    world.sleep(SETTLED_WITHIN).await;
+    let last = history.lock().last_delivered(0, log);
+    convergence::INVARIANT
+        .check(last == tail, || format!("after a panic, the subscriber is at seq {last} of {tail}"))
 }
 
 /// Cuts the gateway off after the owner has stored a post and before its response arrives. The gateway must report an
