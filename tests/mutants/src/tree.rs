@@ -34,7 +34,9 @@ const PACKAGES: [&str; 12] = [
 /// The filter for the store contract tests. Of the mutated parts, they exercise only the fence.
 pub const STORE_CONTRACT: &str = "store_contract::";
 /// The groups of the integration suite to run: those that need no process, and those in which a client uses one server.
-const SUITE: [&str; 4] = ["core::", STORE_CONTRACT, "native::", "slack::"];
+/// Only the last two give a session a home region or a journal.
+const SUITE: [&str; 6] =
+    ["core::", STORE_CONTRACT, "native::", "slack::", "homes::serving::", "up::write_behind::"];
 /// Leaves out the tests that need a database server.
 const NO_DATABASE: &str = "--skip=cassandra::";
 /// The test program that bounds allocations. It is slow, and does not check behaviour.
@@ -245,8 +247,8 @@ fn binaries(messages: &[Value]) -> Binaries {
         }
     }
     if let Some(simulator) = simulator {
-        for seeds in ["1..6", "7..20"] {
-            let arguments = ["run", "--messages-min", "1", "--seeds", seeds];
+        for (scenario, seeds) in [("chaos", "1..6"), ("chaos", "7..20"), ("write-behind", "1..1")] {
+            let arguments = ["run", "--scenario", scenario, "--messages-min", "1", "--seeds", seeds];
             found.push((simulator.clone(), arguments.map(str::to_owned).to_vec()));
         }
     }
