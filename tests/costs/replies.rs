@@ -1,6 +1,6 @@
 //! The peak memory of a Web API call, compared with the size of its reply.
 
-use super::check;
+use super::{check, median};
 use anyhow::{Context, Result, ensure};
 use dhat::{HeapStats, Profiler};
 use serde_json::{Value, json};
@@ -8,6 +8,8 @@ use std::io::{Read, Write};
 use std::net::TcpStream;
 
 const PEAK_PER_REPLY_BYTE_MAX: f64 = 4.0;
+/// Background work, such as a round of a consumer, adds to the peak of a call that it overlaps.
+const PEAK_SAMPLES: usize = 5;
 /// Enough to fill a page of history, and a page of a thread.
 const DENSE_MESSAGES: usize = 10;
 /// The objects in a dense message. As a tree, each takes about ninety times its eight bytes.
@@ -46,9 +48,12 @@ impl Api<'_> {
     fn peak_per_byte(&self, method: &str, args: &Value) -> Result<f64> {
         // The first call lets the store apply its recent appends.
         self.call(method, args)?;
-        let _profiler = Profiler::builder().testing().trim_backtraces(Some(0)).build();
-        let size = std::io::copy(&mut self.send(method, args)?, &mut std::io::sink())?;
-        Ok(HeapStats::get().max_bytes as f64 / size as f64)
+        let sample = |_| {
+            let _profiler = Profiler::builder().testing().trim_backtraces(Some(0)).build();
+            let size = std::io::copy(&mut self.send(method, args)?, &mut std::io::sink())?;
+            Ok(HeapStats::get().max_bytes as f64 / size as f64)
+        };
+        (0..PEAK_SAMPLES).map(sample).collect::<Result<_>>().map(median)
     }
 }
 
