@@ -33,8 +33,8 @@ const PACKAGES: [&str; 12] = [
 ];
 /// The filter for the store contract tests. Of the mutated parts, they exercise only the fence.
 pub const STORE_CONTRACT: &str = "store_contract::";
-/// The groups of the integration suite to run: those that need no process, and those in which a client uses one server.
-/// Only the last two give a session a home region or a journal.
+/// The groups of the integration suite to run: those that need at most one server, and the two that give a session a
+/// home region or a journal.
 const SUITE: [&str; 6] =
     ["core::", STORE_CONTRACT, "native::", "slack::", "homes::serving::", "up::write_behind::"];
 /// Leaves out the tests that need a database server.
