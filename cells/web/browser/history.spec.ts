@@ -5,11 +5,13 @@ import { button, expect, list, message, say, test } from "./fixtures";
 const MESSAGES = 2000;
 const ROWS_MAX = 300;
 const STEP_PX = 400;
+/** Farther than the rows that the list has measured above its viewport. */
+const LONG_STEP_PX = 900;
 
 const numbered = (page: Page, number: number) => message(page, new RegExp(`message ${number}(?!\\d)`));
 
 /** Scrolls in steps. Returns how far a visible message ever moved other than by a step, and the most rows seen. */
-function scroll(page: Page, direction: number, steps: number) {
+function scroll(page: Page, stepPx: number, steps: number) {
   return list(page).evaluate(
     async (scroller, [stepPx, steps]) => {
       const frame = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
@@ -28,9 +30,20 @@ function scroll(page: Page, direction: number, steps: number) {
       }
       return result;
     },
-    [direction * STEP_PX, steps] as const,
+    [stepPx, steps] as const,
   );
 }
+
+/** Returns the text and position of each message in the viewport. The rows around it are rendered with a delay. */
+const inViewport = (page: Page) =>
+  list(page).evaluate((scroller) => {
+    const view = scroller.getBoundingClientRect();
+    return [...scroller.querySelectorAll("article")].flatMap((row) => {
+      const { top, bottom } = row.getBoundingClientRect();
+      const text = row.textContent.match(/message \d+/)?.[0];
+      return bottom > view.top && top < view.bottom ? [{ text, top }] : [];
+    });
+  });
 
 test("history loads in both directions from a permalink, without jumps", async ({ server, visit }) => {
   const channel = await importHistory(server, "chronicle", MESSAGES);
@@ -44,7 +57,7 @@ test("history loads in both directions from a permalink, without jumps", async (
     [-1, 35, 880],
     [1, 70, 1120],
   ] as const) {
-    const { jumpPx, rows } = await scroll(page, direction, steps);
+    const { jumpPx, rows } = await scroll(page, direction * STEP_PX, steps);
     expect(jumpPx).toBeLessThanOrEqual(2);
     expect(rows).toBeLessThanOrEqual(ROWS_MAX);
     const numbers = await shown();
@@ -55,12 +68,13 @@ test("history loads in both directions from a permalink, without jumps", async (
   await expect(numbered(page, MESSAGES)).toBeInViewport();
   await expect(list(page).getByText("Today")).toBeVisible();
 
-  await scroll(page, -1, 3);
-  const before = await shown();
+  await scroll(page, -STEP_PX, 3);
+  const before = await inViewport(page);
+  expect(before.length).toBeGreaterThan(3);
   await server.post(reader, channel, "Arrives while reading");
   await expect.poll(() => server.texts(reader, channel)).toContain("Arrives while reading");
   await page.evaluate(() => new Promise(requestAnimationFrame));
-  expect(await shown()).toEqual(before);
+  expect(await inViewport(page)).toEqual(before);
   await say(page, "Sending returns to the end");
   await expect(message(page, "Sending returns to the end")).toBeInViewport();
 
@@ -75,6 +89,11 @@ test("history loads in both directions from a permalink, without jumps", async (
   await expect(numbered(page, 472)).toBeInViewport();
   await page.keyboard.press("End");
   await expect(message(page, "Sending returns to the end")).toBeFocused();
+
+  await page.setViewportSize({ width: 1280, height: 1400 });
+  await page.goto(linkTo(channel, 1500));
+  await expect(numbered(page, 1500)).toBeInViewport();
+  expect((await scroll(page, -LONG_STEP_PX, 10)).jumpPx).toBeLessThanOrEqual(2);
 
   await page.goto(linkTo(channel, 1));
   await expect(page.getByRole("heading", { name: "Welcome to #chronicle" })).toBeInViewport();

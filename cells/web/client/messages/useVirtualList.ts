@@ -22,6 +22,18 @@ const CONTEXT_PX = 48;
 /** The sizes of each timeline's list when it was last shown. With those estimates, one layout is enough. */
 const lastSizes = new WeakMap<object, { height?: number; rows: Map<string, number> }>();
 
+/**
+ * Makes a row that changes its height above what the user reads grow upward. By default the virtualiser does that only
+ * above the viewport, but a fast scroll brings rows into the viewport before they are measured.
+ */
+function keepReadingPosition(virtualizer: Virtualizer<HTMLElement, HTMLElement, string>): void {
+  const items = virtualizer.getVirtualItems();
+  const { itemSizeCache: sizes, range } = virtualizer;
+  const visible = items.filter(({ index }) => range && index >= range.startIndex && index <= range.endIndex);
+  const anchor = visible.find(({ key }) => sizes.has(key));
+  virtualizer.shouldAdjustScrollPositionOnItemSizeChange = anchor && (({ index }) => index < anchor.index);
+}
+
 /** Returns a virtualiser that keeps the visible rows in place when rows are added or removed at either end. */
 export function useVirtualList(
   timeline: object,
@@ -72,6 +84,7 @@ export function useVirtualList(
   firstKey.current = rows[0]?.key;
   lastSizes.set(timeline, { height: virtualizer.scrollRect?.height, rows: virtualizer.itemSizeCache });
   virtualizer.setOptions(options);
+  keepReadingPosition(virtualizer);
   useLayoutEffect(() => virtualizer._didMount(), [virtualizer]);
   useLayoutEffect(() => virtualizer._willUpdate());
   // The virtualiser would keep the height of every row that it has ever shown.
