@@ -75,13 +75,14 @@ class Standalone(machines.Machines):
         self.post("two")
         self.assert_downloads("two", file)
 
-    @runs("upgrading", "Upgrade a standalone node", "The sign-in link", "Roll back")
-    def test_an_upgrade_is_rolled_back(self, upgrade: list[str], link: list[str], back: list[str]) -> None:
+    @runs("upgrading", "Upgrade a standalone node", "Roll back")
+    def test_an_upgrade_is_rolled_back(self, upgrade: list[str], back: list[str]) -> None:
         self.start_and_post()
         self.run_on("one", upgrade[0])
         self.assertEqual(self.build("one"), "new")
         self.post("one")
-        self.assertTrue(self.run_on("one", link[0]).startswith(self.ready("one")["base_url"]))
+        link = self.operate("one", "admin user link admin --workspace demo")
+        self.assertTrue(link.startswith(self.ready("one")["base_url"]))
         self.run_on("one", back[0])
         self.assertEqual(self.build("one"), "old")
         self.posted.pop()
