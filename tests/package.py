@@ -151,6 +151,8 @@ class CargoInstall(InstallTest):
         profile = f"--profile={os.environ.get('WAGGLE_INSTALL_PROFILE', 'release')}"
         run("cargo", "install", "--locked", profile, "--git", ROOT.as_uri(), "--root", self.directory, "cells")
         self.assert_accepts_a_post(self.directory / "bin/waggle")
+        commit = run("git", "-C", ROOT, "rev-parse", "HEAD")[:8]
+        self.assertIn(f"({commit})", run(self.directory / "bin/waggle", "--version"))
 
 
 if __name__ == "__main__":

@@ -50,7 +50,8 @@ declare -A GROUP=(
 # Prints the packages that have unit tests. `cargo test --lib` would compile the others again too.
 tested_packages() {
   local package folder
-  cargo tree --locked --workspace --depth 0 --prefix none --format '{p}' | sed -n 's/ v[^ ]* (\(.*\))$/ \1/p' |
+  cargo tree --locked --workspace --depth 0 --prefix none --format '{p}' |
+    sed -n 's/ (proc-macro)//;s/ v[^ ]* (\(.*\))$/ \1/p' |
     while read -r package folder; do
       sed -n '/^\[lib\]/,/^$/p' "$folder/Cargo.toml" | grep -qx 'test = false' || echo "$package"
     done

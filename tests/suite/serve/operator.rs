@@ -100,6 +100,20 @@ async fn outcome_is_unknown_if_the_node_dies_before_responding() -> Result<()> {
 }
 
 #[tokio::test]
+async fn the_version_is_the_second_word_and_a_checkout_adds_its_commit() -> Result<()> {
+    let version = concat!("waggle ", env!("CARGO_PKG_VERSION"));
+    assert_eq!(text(&waggle(&["-V"], &[]).await?.stdout).trim(), version);
+    let output = waggle(&["--version"], &[]).await?;
+    let line = text(&output.stdout);
+    let rest = line.trim().strip_prefix(version).context("the version comes first")?;
+    if crate::released::repository_path(".git").exists() {
+        let commit = rest.strip_prefix(" (").and_then(|rest| rest.strip_suffix(')')).context("a commit")?;
+        assert!(commit.len() == 8 && commit.bytes().all(|digit| digit.is_ascii_hexdigit()), "{line}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn completions_of_every_shell_know_the_verbs_and_flags() -> Result<()> {
     for shell in ["bash", "zsh", "fish", "elvish", "powershell"] {
         let script = waggle(&["completions", shell], &[]).await?;
