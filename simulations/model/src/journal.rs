@@ -1,170 +1,208 @@
-//! A model of one conditional write for a batch of channels. The Cassandra engine does not use this protocol;
-//! `docs/internals/design/cassandra.md` says why.
+//! A model of the Cassandra engine's journals, which `docs/internals/design/cassandra.md` explains.
 //!
-//! Each process has a *journal*: a register with the redo record of its last batch. To take a slot, a process revokes
-//! the slot in its owner's journal, replays that journal's record, claims the slot, and reads the tail. There is no
-//! time: any process may take a slot at any step, and a swap may commit at any step after it was sent. A process that
-//! has crashed is one that takes no further step. Each slot has one channel.
+//! Each writer has one journal. To take a log, it closes the log's journal, completes and clears that journal's batch,
+//! reads the head's row, and attaches the log. One more process only reads a tail. Each event erases the text of the
+//! one before it. There is no time: any writer may take a log at any step, and a swap may commit at any step after it
+//! was sent. A writer that has crashed or given up its journal is one that takes no further step.
 
 use crate::search::{self, Report};
 use stateright::{Model, Property};
 use std::collections::BTreeSet;
 use std::fmt;
 
-const PROCESSES: usize = 3;
-const SLOTS: usize = 2;
+const WRITERS: usize = 3;
+const READER: usize = WRITERS;
+const LOGS: usize = 2;
 const BATCHES_MAX: u8 = 3;
 const TAKEOVERS_MAX: u8 = 2;
 
 const UNIQUE: &str = "a seq has one event";
-const READABLE: &str = "an acknowledged event has its row";
+const READABLE: &str = "a reported tail has its rows";
+const FRESH: &str = "a reader sees every earlier commit";
+const ERASED: &str = "no journal keeps erased text";
 
 /// The correct rules, or one injected bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Rules {
     Correct,
-    /// A revocation leaves the journal's version, so a swap in flight still commits.
-    RevokeKeepsVersion,
-    /// An owner goes on appending to a slot that was revoked in its journal.
-    RevocationIgnored,
-    /// The new owner does not replay the record.
+    /// A log is taken from a journal that stays open.
+    CloseSkipped,
+    /// The new owner clears the batch without completing it.
     ReplaySkipped,
-    /// The claim comes first, so that a third process looks in the wrong journal.
-    ClaimBeforeRevoke,
-    /// The claim does not compare the slot's epoch.
-    BlindClaim,
+    /// The new owner leaves the batch in the closed journal.
+    ClearSkipped,
+    /// An attachment does not compare the register.
+    BlindAttachment,
     /// An owner sends its next batch before the rows of the last are written.
-    RecordReplaced,
+    BatchReplaced,
     /// An owner acknowledges before the rows are written.
     AckBeforeRows,
+    /// A reader ignores the journal's batch.
+    ReaderSkipsBatch,
+    /// A reader trusts a head's row from a later batch than the one that it has read.
+    ReaderTrustsRow,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// An append, which is also the head that it leaves. Seq 0 is an empty log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Event {
-    slot: usize,
     seq: u8,
+    journal: u8,
     batch: u8,
 }
 
-type Redo = [Option<Event>; SLOTS];
+type Batch = [Option<Event>; LOGS];
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Journal {
-    version: u8,
-    /// For each slot, the highest epoch that may no longer append here.
-    revoked: [u8; SLOTS],
-    redo: Redo,
+    is_closed: bool,
+    number: u8,
+    batch: Batch,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Claim {
-    slot: usize,
-    owner: usize,
-    epoch: u8,
-}
-
-/// What a process does next. The steps of a takeover hold the claim that it replaces.
+/// What a process does next. The steps of a takeover hold the log, and the journal that its register named.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 enum Next {
     #[default]
     Nothing,
-    Swap(Redo),
-    /// Reads the journal, because the swap's response may be lost.
-    LearnOutcome(Redo),
-    WriteRows(Redo),
-    Revoke(Claim),
-    Replay(Claim, Option<Event>),
-    Claim(Claim),
-    ReadTail(Claim),
-}
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-struct Process {
-    /// Its own journal, as it last read it.
-    known: Journal,
-    epochs: [u8; SLOTS],
-    tails: [u8; SLOTS],
-    next: Next,
+    Swap(Batch),
+    /// Heads may be visible before the other rows, which is the harmful order.
+    WriteHeads(Batch),
+    WriteRows(Batch),
+    Close(usize, u8),
+    Replay(usize, u8, Batch),
+    Attach(usize, u8, u8),
+    ReadJournal(u8),
+    ReadRow(u8, u8),
+    Complete(Event),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct State {
-    claims: Vec<Claim>,
-    journals: [Journal; PROCESSES],
-    processes: [Process; PROCESSES],
-    committed: BTreeSet<Event>,
-    rows: BTreeSet<Event>,
-    acknowledged: BTreeSet<Event>,
+    /// The journal to which each log is attached.
+    registers: [u8; LOGS],
+    journals: [Journal; WRITERS],
+    heads: [Event; LOGS],
+    /// The seqs that have a row, as bits.
+    rows: [u8; LOGS],
+    /// Each writer's cached tails of the logs that it has attached.
+    tails: [[Option<u8>; LOGS]; WRITERS],
+    next: [Next; WRITERS + 1],
+    committed: [u8; LOGS],
+    /// The highest tail that was acknowledged or read.
+    reported: [u8; LOGS],
+    /// The committed tail of log 0 at the start of the present read.
+    read_floor: u8,
+    is_doubled: bool,
+    is_stale: bool,
     batches: u8,
     takeovers: u8,
 }
 
+fn events(batch: Batch) -> impl Iterator<Item = (usize, Event)> {
+    (0..LOGS).filter_map(move |log| Some((log, batch[log]?)))
+}
+
 impl State {
-    /// Runs a process's next step, and returns the one after it.
-    fn advance(&mut self, at: usize, rules: Rules) -> Next {
-        let (process, claims_first) = (&mut self.processes[at], rules == Rules::ClaimBeforeRevoke);
-        match process.next {
-            Next::Nothing => Next::Nothing,
-            Next::Swap(redo) => {
-                if self.journals[at].version == process.known.version {
-                    self.journals[at] = Journal { version: process.known.version + 1, redo, ..process.known };
-                    self.committed.extend(redo.into_iter().flatten());
+    fn apply(&mut self, log: usize, event: Event) {
+        self.heads[log] = self.heads[log].max(event);
+        self.rows[log] |= 1 << event.seq;
+    }
+
+    fn report(&mut self, log: usize, event: Event) {
+        self.reported[log] = self.reported[log].max(event.seq);
+    }
+
+    /// Runs a writer's next step, and returns the one after it.
+    fn write(&mut self, at: usize, rules: Rules) -> Next {
+        match self.next[at] {
+            Next::Swap(batch) if !self.journals[at].is_closed => {
+                self.journals[at] = Journal { is_closed: false, number: self.journals[at].number + 1, batch };
+                for (log, event) in events(batch) {
+                    self.is_doubled |= event.seq <= self.committed[log];
+                    (self.committed[log], self.tails[at][log]) = (event.seq, Some(event.seq));
+                    if rules == Rules::AckBeforeRows {
+                        self.report(log, event);
+                    }
                 }
-                Next::LearnOutcome(redo)
+                Next::WriteHeads(batch)
             }
-            Next::LearnOutcome(redo) => {
-                process.known = self.journals[at];
-                if process.known.redo != redo {
-                    return Next::Nothing;
+            Next::WriteHeads(batch) => {
+                events(batch).for_each(|(log, event)| self.heads[log] = self.heads[log].max(event));
+                Next::WriteRows(batch)
+            }
+            Next::WriteRows(mut batch) => {
+                let Some((log, event)) = events(batch).next() else { return Next::Nothing };
+                self.apply(log, event);
+                self.report(log, event);
+                batch[log] = None;
+                if batch == Batch::default() { Next::Nothing } else { Next::WriteRows(batch) }
+            }
+            Next::Close(log, old) => {
+                let journal = &mut self.journals[usize::from(old)];
+                journal.is_closed |= rules != Rules::CloseSkipped;
+                Next::Replay(
+                    log,
+                    old,
+                    if journal.batch[log].is_some() { journal.batch } else { Batch::default() },
+                )
+            }
+            Next::Replay(log, old, batch) => {
+                if rules != Rules::ReplaySkipped {
+                    events(batch).for_each(|(log, event)| self.apply(log, event));
                 }
-                redo.iter().flatten().for_each(|event| process.tails[event.slot] = event.seq);
-                self.acknowledged
-                    .extend(redo.into_iter().flatten().filter(|_| rules == Rules::AckBeforeRows));
-                Next::WriteRows(redo)
+                if batch[log].is_some() && rules != Rules::ClearSkipped {
+                    self.journals[usize::from(old)].batch = Batch::default();
+                }
+                Next::Attach(log, old, self.heads[log].seq)
             }
-            Next::WriteRows(mut redo) => {
-                let event = redo.iter_mut().find_map(Option::take);
-                self.rows.extend(event);
-                self.acknowledged.extend(event);
-                if redo == Redo::default() { Next::Nothing } else { Next::WriteRows(redo) }
-            }
-            Next::Revoke(old) => {
-                let journal = &mut self.journals[old.owner];
-                journal.version += u8::from(rules != Rules::RevokeKeepsVersion);
-                journal.revoked[old.slot] = journal.revoked[old.slot].max(old.epoch);
-                Next::Replay(old, journal.redo[old.slot])
-            }
-            Next::Replay(old, event) => {
-                self.rows.extend(event.filter(|_| rules != Rules::ReplaySkipped));
-                if claims_first { Next::ReadTail(old) } else { Next::Claim(old) }
-            }
-            Next::Claim(old) if self.claims[old.slot] != old && rules != Rules::BlindClaim => Next::Nothing,
-            Next::Claim(old) => {
-                self.claims[old.slot] = Claim { owner: at, epoch: old.epoch + 1, ..old };
-                if claims_first { Next::Revoke(old) } else { Next::ReadTail(old) }
-            }
-            Next::ReadTail(old) => {
-                let last = self.rows.iter().rfind(|row| row.slot == old.slot);
-                process.tails[old.slot] = last.map_or(0, |row| row.seq);
-                process.epochs[old.slot] = old.epoch + 1;
+            Next::Attach(log, old, tail) if self.registers[log] == old || rules == Rules::BlindAttachment => {
+                (self.registers[log], self.tails[at][log]) = (at as u8, Some(tail));
                 Next::Nothing
             }
+            _ => Next::Nothing,
         }
     }
 
-    /// Returns the batches and the takeovers that a process can begin.
-    fn beginnings(&self, at: usize, rules: Rules) -> Vec<Next> {
-        let Process { known, epochs, tails, .. } = self.processes[at];
-        let event = |slot: usize| {
-            let revoked = if rules == Rules::RevocationIgnored { 0 } else { known.revoked[slot] };
-            (epochs[slot] > revoked).then_some(Event { slot, seq: tails[slot] + 1, batch: self.batches })
+    /// Like [`Self::write`], for the reader of log 0.
+    fn read(&mut self, rules: Rules) -> Next {
+        let head = match self.next[READER] {
+            Next::ReadJournal(id) => {
+                let Journal { number, batch, .. } = self.journals[usize::from(id)];
+                let held = batch[0].filter(|_| rules != Rules::ReaderSkipsBatch);
+                return held.map_or(Next::ReadRow(id, number), Next::Complete);
+            }
+            Next::ReadRow(id, number) => match self.heads[0] {
+                head if head.journal != id => return Next::ReadJournal(head.journal),
+                head if head.batch > number && rules != Rules::ReaderTrustsRow => {
+                    return Next::Complete(head);
+                }
+                head => head,
+            },
+            Next::Complete(head) => {
+                if self.journals[usize::from(head.journal)].batch[0] == Some(head) {
+                    self.apply(0, head);
+                }
+                head
+            }
+            _ => return Next::Nothing,
         };
-        let batches = BTreeSet::from([[event(0), None], [None, event(1)], [event(0), event(1)]]);
-        let batches =
-            batches.into_iter().filter(|redo| self.batches < BATCHES_MAX && *redo != Redo::default());
-        let claims = self.claims.iter().filter(|claim| self.takeovers < TAKEOVERS_MAX && claim.owner != at);
-        let first = if rules == Rules::ClaimBeforeRevoke { Next::Claim } else { Next::Revoke };
-        batches.map(Next::Swap).chain(claims.copied().map(first)).collect()
+        self.is_stale |= head.seq < std::mem::take(&mut self.read_floor);
+        self.report(0, head);
+        Next::Nothing
+    }
+
+    /// Returns the reads, batches and takeovers that a process can begin.
+    fn beginnings(&self, at: usize) -> Vec<Next> {
+        if at == READER {
+            return vec![Next::ReadJournal(self.registers[0])];
+        }
+        let (tails, journal, batch) = (self.tails[at], at as u8, self.journals[at].number + 1);
+        let [one, other] = tails.map(|tail| Some(Event { seq: tail? + 1, journal, batch }));
+        let batches = BTreeSet::from([[one, None], [None, other], [one, other]]).into_iter();
+        let batches = batches.filter(|batch| self.batches < BATCHES_MAX && *batch != Batch::default());
+        let logs = (0..LOGS).filter(|log| self.takeovers < TAKEOVERS_MAX && tails[*log].is_none());
+        batches.map(Next::Swap).chain(logs.map(|log| Next::Close(log, self.registers[log]))).collect()
     }
 }
 
@@ -188,17 +226,16 @@ impl Model for Rules {
     type Action = Step;
 
     fn init_states(&self) -> Vec<State> {
-        let claims = (0..SLOTS).map(|slot| Claim { slot, owner: 0, epoch: 1 }).collect();
-        let mut state = State { claims, ..State::default() };
-        state.processes[0].epochs = [1; SLOTS];
+        let mut state = State::default();
+        state.tails[0] = [Some(0); LOGS];
         vec![state]
     }
 
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
-        for (at, Process { next, .. }) in state.processes.into_iter().enumerate() {
+        for (at, next) in state.next.into_iter().enumerate() {
             steps.extend((next != Next::Nothing).then_some(Step::Run(at, next)));
-            if matches!((next, self), (Next::Nothing, _) | (Next::WriteRows(_), Self::RecordReplaced)) {
-                steps.extend(state.beginnings(at, *self).into_iter().map(|next| Step::Plan(at, next)));
+            if matches!((next, self), (Next::Nothing, _) | (Next::WriteRows(_), Self::BatchReplaced)) {
+                steps.extend(state.beginnings(at).into_iter().map(|next| Step::Plan(at, next)));
             }
         }
     }
@@ -206,12 +243,14 @@ impl Model for Rules {
     fn next_state(&self, state: &State, step: Step) -> Option<State> {
         let mut state = state.clone();
         match step {
-            Step::Run(at, _) => state.processes[at].next = state.advance(at, *self),
+            Step::Run(READER, _) => state.next[READER] = state.read(*self),
+            Step::Run(at, _) => state.next[at] = state.write(at, *self),
             Step::Plan(at, next) => {
-                state.processes[at].next = next;
+                state.next[at] = next;
                 match next {
                     Next::Swap(_) => state.batches += 1,
-                    _ => state.takeovers += 1,
+                    Next::Close(..) => state.takeovers += 1,
+                    _ => state.read_floor = state.committed[0],
                 }
             }
         }
@@ -220,18 +259,21 @@ impl Model for Rules {
 
     fn properties(&self) -> Vec<Property<Self>> {
         vec![
-            Property::<Self>::always(UNIQUE, |_, state| {
-                state.committed.iter().is_sorted_by(|one, next| (one.slot, one.seq) < (next.slot, next.seq))
+            Property::<Self>::always(UNIQUE, |_, state| !state.is_doubled),
+            Property::<Self>::always(FRESH, |_, state| !state.is_stale),
+            Property::<Self>::always(READABLE, |_, state| {
+                (0..LOGS).all(|log| (1..=state.reported[log]).all(|seq| state.rows[log] & (1 << seq) != 0))
             }),
-            Property::<Self>::always(READABLE, |_, state| state.acknowledged.is_subset(&state.rows)),
-            Property::<Self>::sometimes("a new owner commits a batch of two channels", |_, state| {
-                state.journals[1].redo.iter().all(Option::is_some)
+            Property::<Self>::always(ERASED, |_, state| {
+                let mut held = state.journals.iter().flat_map(|journal| events(journal.batch));
+                held.all(|(log, event)| event.seq >= state.reported[log])
+            }),
+            Property::<Self>::sometimes("a new owner commits a batch of two logs", |_, state| {
+                state.journals[1].batch.iter().all(Option::is_some)
             }),
             Property::<Self>::sometimes("a new owner continues after a replayed event", |_, state| {
-                state.acknowledged.first().is_some_and(|event| event.seq > 1)
-            }),
-            Property::<Self>::sometimes("a slot returns to its first owner", |_, state| {
-                state.processes[0].epochs[0] > 1
+                matches!(state.next[0], Next::WriteHeads([Some(Event { seq: 1, .. }), _]))
+                    && state.reported[0] > 1
             }),
         ]
     }
@@ -241,13 +283,14 @@ impl Model for Rules {
 pub fn check_all() -> impl Iterator<Item = Report> {
     let cases = [
         (Rules::Correct, None),
-        (Rules::RevokeKeepsVersion, Some(UNIQUE)),
-        (Rules::RevocationIgnored, Some(UNIQUE)),
-        (Rules::ReplaySkipped, Some(UNIQUE)),
-        (Rules::ClaimBeforeRevoke, Some(UNIQUE)),
-        (Rules::BlindClaim, Some(UNIQUE)),
-        (Rules::RecordReplaced, Some(UNIQUE)),
+        (Rules::CloseSkipped, Some(UNIQUE)),
+        (Rules::ReplaySkipped, Some(FRESH)),
+        (Rules::ClearSkipped, Some(ERASED)),
+        (Rules::BlindAttachment, Some(UNIQUE)),
+        (Rules::BatchReplaced, Some(READABLE)),
         (Rules::AckBeforeRows, Some(READABLE)),
+        (Rules::ReaderSkipsBatch, Some(FRESH)),
+        (Rules::ReaderTrustsRow, Some(READABLE)),
     ];
     cases.into_iter().map(|(rules, expected)| search::check("journal", format!("{rules:?}"), rules, expected))
 }
