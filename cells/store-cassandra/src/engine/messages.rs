@@ -114,15 +114,29 @@ impl CassandraStore {
         log: &LogId,
         us: Micros,
     ) -> Result<Option<MessageRow>, StoreError> {
-        let bucket = self.bucket_at(log, us).await?;
-        let shown = self.record(keys::of_log(Table::Message, log, bucket), keys::number(us));
-        let reply_of = self.record(keys::of_log(Table::ReplyOf, log, bucket), keys::number(us));
-        match try_join(shown, reply_of).await? {
-            (None, Some(ReplyOfRow { parent_us })) => {
-                self.record(keys::of_log(Table::Thread, log, parent_us), keys::number(us)).await
-            }
-            (shown, _) => Ok(shown),
+        // Most reads are of recent messages, whose bucket the cached head names without a query of the directory.
+        let guess = self.0.heads.lock().get(log).filter(|head| head.first_us <= us).map(|head| head.bucket);
+        if let Some(bucket) = guess
+            && let Some(row) = self.message_in(log, bucket, us).await?
+        {
+            return Ok(Some(row));
         }
+        let bucket = self.bucket_at(log, us).await?;
+        if guess == Some(bucket) { Ok(None) } else { self.message_in(log, bucket, us).await }
+    }
+
+    async fn message_in(
+        &self,
+        log: &LogId,
+        bucket: u32,
+        us: Micros,
+    ) -> Result<Option<MessageRow>, StoreError> {
+        if let Some(shown) = self.record(keys::of_log(Table::Message, log, bucket), keys::number(us)).await? {
+            return Ok(Some(shown));
+        }
+        let reply_of = self.record(keys::of_log(Table::ReplyOf, log, bucket), keys::number(us)).await?;
+        let Some(ReplyOfRow { parent_us }) = reply_of else { return Ok(None) };
+        self.record(keys::of_log(Table::Thread, log, parent_us), keys::number(us)).await
     }
 
     pub(super) async fn read_reactions(

@@ -193,6 +193,8 @@ fn appends_and_history_pages_cost_the_same_in_a_long_log() {
         assert_eq!(connection.count("select"), 2);
         assert_eq!(store.message_page(&log.id, 0, newest(100)).await.expect("rows").len(), 100);
         assert_eq!(connection.count("select"), 2 + 3, "a bounded page first learns the size of its rows");
+        assert!(store.message(&log.id, log.last_us).await.expect("a read").is_some());
+        assert_eq!(connection.count("select"), 5 + 1, "a recent message needs no directory");
         assert_eq!(store.logs(None, 9).await, Ok(vec![log.id.clone()]));
         assert_eq!(store.logs(Some(&log.id), 9).await, Ok(Vec::new()));
     });
