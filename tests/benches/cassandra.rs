@@ -8,7 +8,7 @@ use actors_store::{Append, Appended, BatchId, LogId, MessageRange, Store, ViewWr
 use anyhow::{Context, Result, ensure};
 use cells_machine::{Machine, Threads};
 use cells_store_cassandra::statement::{
-    Batch, Change, Get, Register, Row, Select, StatementFuture, Statements, Swap, Table, Versioned, Write,
+    Batch, Get, Register, Row, Select, StatementFuture, Statements, Swap, Table, Versioned,
 };
 use cells_store_cassandra::{CassandraStore, Config, Database};
 use cluster::host::Host;
@@ -30,9 +30,8 @@ const BATCH_ROWS: u64 = 128;
 const PAGE_ROWS: usize = 100;
 /// The number of pages that are read from each channel in one measurement.
 const PAGES: usize = 300;
-/// The number of logs, and of appends to each, in one measurement of a commit protocol.
-const PROTOCOL_LOGS: u64 = 64;
-const PROTOCOL_APPENDS: f64 = 64.0;
+/// The numbers of concurrent logs, and of appends to each, in one measurement of the commit protocols.
+const PROTOCOL_LOADS: [(u64, f64); 2] = [(1, 400.0), (128, 48.0)];
 const START_US: u64 = 1_800_000_000_000_000;
 
 fn log_id(channel: &str) -> Result<LogId> {
@@ -194,44 +193,26 @@ impl Bench {
         Ok(())
     }
 
-    /// Commits one append of each log at a time, by one swap on a shared row. Each head is then a plain write.
-    async fn replay_in_journal(&self, logs: &[Vec<Recorded>]) -> Result<()> {
-        for round in 0..logs[0].len() {
-            let mut shared = logs[0][round].0.clone();
-            for Swap { to, .. } in logs[1..].iter().map(|log| &log[round].0) {
-                shared.to.redo.extend(to.record.iter().chain(&to.redo));
-            }
-            ensure!(self.driver.swap(shared).await?);
-            try_join_all(logs.iter().map(|log| self.write_rows_and_head(log[round].clone()))).await?;
-        }
-        Ok(())
-    }
-
-    async fn write_rows_and_head(&self, (swap, writes): Recorded) -> Result<()> {
-        try_join_all(writes.into_iter().map(|batch| self.driver.write(batch))).await?;
-        let change = Change::Put(Row { key: b"head".to_vec(), value: swap.to.record });
-        let writes = vec![Write { table: Table::Progress, stamp: swap.to.version, change }];
-        Ok(self.driver.write(Batch { scope: swap.key, part: 0, writes }).await?)
-    }
-
-    /// Returns the appends per CPU second of the database for each protocol. A journal of one log has the statements of
-    /// an engine that writes a marker for each append.
+    /// Returns the appends per CPU second of the database and the time of one, with and without a journal.
     async fn protocols(&self, repeat: usize, scale: f64, pid: &str) -> Result<Map<String, Value>> {
-        let (appends, mut out) = ((PROTOCOL_APPENDS * scale).ceil() as u64, Map::new());
-        for (name, shared_by) in [("marker", 1), ("head", 0), ("journal_4", 4), ("journal_32", 32)] {
-            let mut logs = Vec::new();
-            for number in 0..PROTOCOL_LOGS {
-                logs.push(
-                    self.record(&log_id(&format!("CP{repeat}X{shared_by}X{number}"))?, appends).await?.0,
-                );
+        let mut out = Map::new();
+        for (count, appends) in PROTOCOL_LOADS {
+            let appends = (appends * scale).ceil() as u64;
+            for (name, letter) in [("head", 'H'), ("journal", 'J')] {
+                let logs = (0..count).map(|number| log_id(&format!("C{letter}{repeat}X{count}X{number}")));
+                let logs = logs.collect::<Result<Vec<_>>>()?;
+                if name == "journal" {
+                    try_join_all(logs.iter().map(|log| self.store.waking(log))).await?;
+                }
+                // The first append opens a log, and the second attaches it.
+                try_join_all(logs.iter().map(|log| fill(&self.store, log, 0..2, 1))).await?;
+                let before = cpu_seconds(pid)?;
+                let work = try_join_all(logs.iter().map(|log| fill(&self.store, log, 2..appends + 2, 1)));
+                let ms = self.seconds(work).await? * 1000.0 / appends as f64;
+                let rate = (count * appends) as f64 / (cpu_seconds(pid)? - before);
+                out.insert(format!("{name}_{count}_per_cpu_s"), rate.into());
+                out.insert(format!("{name}_{count}_ms"), ms.into());
             }
-            let before = cpu_seconds(pid)?;
-            match shared_by {
-                0 => try_join_all(logs.into_iter().map(|log| self.replay(log))).await?,
-                _ => try_join_all(logs.chunks(shared_by).map(|logs| self.replay_in_journal(logs))).await?,
-            };
-            let rate = (PROTOCOL_LOGS * (appends + 1)) as f64 / (cpu_seconds(pid)? - before);
-            out.insert(format!("cql_{name}_per_cpu_s"), rate.into());
         }
         Ok(out)
     }

@@ -59,11 +59,11 @@ async fn concurrent_migrations_create_a_keyspace_that_outlives_a_nodes_disk() ->
     for (ok, _, warning) in <[_; 2]>::from(tokio::try_join!(migrate(), migrate())?) {
         assert!(ok && warning.contains("only 1 of the recommended 3 replicas"), "{warning}");
     }
-    assert_eq!(migrate().await?.1, "the schema is up to date (version 2)\n");
+    assert_eq!(migrate().await?.1, "the schema is up to date (version 3)\n");
     let report: Value = serde_json::from_str(&store(&["check", "--json"], &url).await?.1)?;
     let found =
         json!([report["ok"], report["replicas"], report["schema_version"], report["nodes"][0]["commit_log"]]);
-    assert_eq!(found, json!([true, 1, 2, "batch"]));
+    assert_eq!(found, json!([true, 1, 3, "batch"]));
 
     let first = NodeFixture::open(on_database(&url, &[PATIENT])).await?;
     assert!(first.node.admin(&["audit", "--all", "--json"]).await?.contains("store.migrate"));

@@ -26,6 +26,7 @@ pub fn layout(table: Table) -> Layout {
         // One row per bucket, written when the bucket opens. It maps a time to a bucket.
         Table::Directory => ("directory", ["log", "part"], "first_us", "DESC"),
         // Positions that only rise: the last append that is fully written, and how far retention has come.
+        // The row `head` of a bucket is the last head that a journal has committed there.
         // The scope `outbox/LOG` has the appends that another region has not confirmed, by bucket.
         Table::Progress => ("progress", ["log", "part"], "name", "ASC"),
 
@@ -66,11 +67,11 @@ pub fn layout(table: Table) -> Layout {
 /// Returns the name of a register's table, and its key column.
 pub fn register(register: Register) -> (&'static str, &'static str) {
     match register {
-        // The fence of a log. Its version is the position, and `redo` holds the plain writes of the last append.
+        // The fence of a log. It names a journal, or holds the position and the plain writes of the last append.
         Register::Head => ("head", "log"),
         // The claims of 64 slots.
         Register::Slots => ("slots", "slot_partition"),
-        // The members of the cluster.
+        // The members of the cluster, and the journal of each process.
         Register::Cell => ("cell", "name"),
     }
 }
@@ -130,6 +131,7 @@ pub struct RegisterCql {
     pub get_with_redo: String,
     pub insert: String,
     pub update: String,
+    pub set_version: String,
     pub list_first: String,
     pub list_next: String,
 }
@@ -150,6 +152,7 @@ pub fn register_cql(keyspace: &str, (name, key): (&str, &str)) -> RegisterCql {
         update: format!(
             "UPDATE {table} SET version = ?, record = ?, redo = ? WHERE {key} = ? IF version = ?"
         ),
+        set_version: format!("UPDATE {table} SET version = ? WHERE {key} = ? IF EXISTS"),
         list_first: format!("SELECT {key} FROM {table} LIMIT ?"),
         list_next: format!("SELECT {key} FROM {table} WHERE token({key}) > token(?) LIMIT ?"),
     }
@@ -228,6 +231,7 @@ pub const MIGRATIONS: &[Migration] = &[
             vec![format!("ALTER TABLE \"{keyspace}\".head RENAME log TO {FENCED_HEAD_KEY}")]
         },
     },
+    Migration { summary: "let the logs of a node share conditional writes", statements: |_| Vec::new() },
 ];
 
 // ---- The database's own tables ----

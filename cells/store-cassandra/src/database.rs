@@ -41,7 +41,7 @@ impl Database {
         let address = config.check()?;
         let timeout = config.limits().timeout;
         let mut profile = ExecutionProfile::builder().build().into_handle();
-        let client_id = format!("{:016x}{}", host.entropy().next_u64(), users::INDEXING_MARK);
+        let client_id = format!("{:016x}{}", host.entropy().next_u64(), users::SCHEMA_MARK);
         let mut builder = SessionBuilder::new()
             .known_nodes(&address.hosts)
             .custom_identity(users::identity(&address.keyspace, &client_id))

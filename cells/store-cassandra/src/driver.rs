@@ -35,6 +35,7 @@ struct RegisterStatements {
     get_with_redo: PreparedStatement,
     insert: PreparedStatement,
     update: PreparedStatement,
+    set_version: PreparedStatement,
     list_first: PreparedStatement,
     list_next: PreparedStatement,
 }
@@ -124,6 +125,7 @@ async fn prepare_keyed(
         get_with_redo: idempotent(session, cql.get_with_redo).await?,
         insert: Box::pin(session.prepare(cql.insert)).await?,
         update: Box::pin(session.prepare(cql.update)).await?,
+        set_version: Box::pin(session.prepare(cql.set_version)).await?,
         list_first: idempotent(session, cql.list_first).await?,
         list_next: idempotent(session, cql.list_next).await?,
     })
@@ -251,6 +253,17 @@ impl Statements for Driver {
             let result = prepared.on_register(register, |register| {
                 let statement = if expected.is_some() { &register.update } else { &register.insert };
                 prepared.session.execute_unpaged(statement, &values).map_err(classify).boxed()
+            });
+            was_applied(result.await?)
+        })
+    }
+
+    fn set_version(&self, register: Register, key: String, version: u64) -> StatementFuture<bool> {
+        let prepared = self.0.clone();
+        Box::pin(async move {
+            let values = vec![number(version), CqlValue::Text(key)];
+            let result = prepared.on_register(register, |register| {
+                prepared.session.execute_unpaged(&register.set_version, &values).map_err(classify).boxed()
             });
             was_applied(result.await?)
         })

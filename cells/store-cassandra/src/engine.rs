@@ -1,7 +1,7 @@
 //! The engine: the store contract on a database that has no transactions across partitions.
 //!
-//! A log's head is its only conditional row. An append swaps in the new head together with a redo record, and then
-//! applies that record by idempotent plain writes. Any process that reads a head completes those writes if necessary.
+//! An append swaps in a log's new head together with a redo record, and then applies that record by idempotent plain
+//! writes. Any process that reads a head completes those writes if necessary. The logs of one owner share their swaps.
 
 mod active;
 mod append;
@@ -13,6 +13,7 @@ mod export;
 mod gate;
 mod heads;
 mod indexes;
+mod journal;
 mod keys;
 mod listings;
 mod locks;
@@ -75,6 +76,7 @@ struct Shared {
     selects: Coalescer<Select, Arc<Vec<Row>>>,
     gets: Coalescer<Get, Option<Versioned>>,
     locks: locks::Locks,
+    journals: journal::Journals,
     watermarks: watermarks::Watermarks,
     heads: Mutex<heads::SettledHeads>,
     slots: Mutex<BTreeMap<Slot, active::SlotActivity>>,
@@ -101,6 +103,7 @@ impl CassandraStore {
             is_migrated: AtomicBool::new(false),
             is_replicating: AtomicBool::new(false),
             locks: locks::Locks::default(),
+            journals: journal::Journals::default(),
             watermarks: watermarks::Watermarks::default(),
             heads: Mutex::default(),
             slots: Mutex::default(),
@@ -118,9 +121,12 @@ macro_rules! on_log {
 
 impl Store for CassandraStore {
     fn append(&self, append: Append) -> StoreFuture<Appended> {
+        self.append_shared(Arc::new(append))
+    }
+    fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
         actors_store::fence::assert_valid_append(&append);
         let store = self.clone();
-        Box::pin(async move { store.run_append(append).await })
+        Box::pin(async move { store.run_append(&append).await })
     }
     fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
         Box::pin(self.settle(log, ReadMode::Quorum).map_ok(|head| head.map(|head| (head.bucket, head.head))))

@@ -107,7 +107,7 @@ impl Report {
         }
         if (VERSION_MIN..self.needed_version).contains(&self.schema_version) {
             warnings.push(format!(
-                "keyspace {} has schema version {}, on which some lookups read all workspaces, tokens or schedules; \
+                "keyspace {} has schema version {}, which costs the database more work than the newest; \
                  run `waggle admin store migrate` once all nodes are upgraded",
                 self.keyspace, self.schema_version
             ));

@@ -42,7 +42,7 @@ pub enum Register {
     Head,
     /// The claims of each partition of the slot table.
     Slots,
-    /// The `cell` row, which holds the cluster's members and layout.
+    /// The `cell` row, which holds the cluster's members and layout, and the journals.
     Cell,
 }
 
@@ -150,11 +150,11 @@ pub struct Get {
 /// The content of a register.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Versioned {
-    /// The number that a swap compares. In a head, it is the log's tail, plus an offset if the log was reset.
+    /// The number that a swap compares. In a head without a journal, it is the log's tail, plus an offset after a reset.
     pub version: u64,
     /// A sealed record.
     pub record: Vec<u8>,
-    /// In a head, the sealed writes of the last append. Otherwise empty.
+    /// In a head or a journal, the sealed writes of the last swap. Otherwise empty.
     pub redo: Vec<u8>,
 }
 
@@ -195,6 +195,11 @@ pub trait Statements: Send + Sync + 'static {
     fn get(&self, get: Get) -> StatementFuture<Option<Versioned>>;
     /// Runs a compare-and-set, and returns whether it was applied.
     fn swap(&self, swap: Swap) -> StatementFuture<bool>;
+    /// Sets only the version of an existing register, in order with its swaps, and returns whether it did. Without
+    /// this statement, the engine swaps the whole row, which can lose against a busy writer.
+    fn set_version(&self, _register: Register, _key: String, _version: u64) -> StatementFuture<bool> {
+        Box::pin(async { Ok(false) })
+    }
     /// Returns up to `limit` keys of a register that follow `after`, in an arbitrary but stable order.
     fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>>;
 }

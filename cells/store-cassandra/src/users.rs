@@ -5,8 +5,8 @@ use crate::{Database, cql};
 use scylla::client::SelfIdentity;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The end of the client id of every build that writes the indexes of schema 2.
-pub(crate) const INDEXING_MARK: &str = "-indexing";
+/// The end of the client id of every build that knows schema 3. Builds of schema 2 look for its last word.
+pub(crate) const SCHEMA_MARK: &str = "-journals-indexing";
 
 fn application_name(keyspace: &str) -> String {
     format!("waggle/{keyspace}")
@@ -35,10 +35,10 @@ impl Database {
         (others.len(), silent)
     }
 
-    /// Like [`Self::listed_users`], for the processes that know only schema 1.
+    /// Like [`Self::listed_users`], for the processes that do not know schema 3.
     pub(crate) async fn older_users(&self) -> (usize, Vec<String>) {
         let (others, silent) = self.client_ids().await;
-        (others.iter().filter(|id| !id.ends_with(INDEXING_MARK)).count(), silent)
+        (others.iter().filter(|id| !id.ends_with(SCHEMA_MARK)).count(), silent)
     }
 
     async fn client_ids(&self) -> (BTreeSet<String>, Vec<String>) {

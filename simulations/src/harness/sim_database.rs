@@ -97,6 +97,18 @@ impl SimDatabase {
         Self { world: world.clone(), rng: world.entropy(label), state: Arc::default() }
     }
 
+    /// Stores the row that lets engines use journals, as the migration to schema 3 does.
+    pub(crate) fn with_journals(self) -> Self {
+        let swap = Swap {
+            register: Register::Cell,
+            key: "journals".into(),
+            expected: None,
+            to: Versioned::default(),
+        };
+        self.state.lock().registers.swap(swap, true, &self.rng);
+        self
+    }
+
     /// Starts an engine with an empty cache on a running machine.
     pub fn engine(&self, host: &Host, machine: MachineId) -> CassandraStore {
         self.connect(host, machine, false)
@@ -279,8 +291,18 @@ impl Statements for Connection {
     }
 
     fn swap(&self, swap: Swap) -> StatementFuture<bool> {
+        if swap.key.starts_with("journal/") {
+            self.database.world.count("cassandra.journal.swaps", 1);
+        }
         self.send_to(("swap", swap.register), move |state, outcome, rng| {
             state.registers.swap(swap, outcome != Outcome::AppliedInPart, rng)
+        })
+    }
+
+    fn set_version(&self, register: Register, key: String, version: u64) -> StatementFuture<bool> {
+        self.database.world.count("cassandra.journal.closes", 1);
+        self.send_to(("swap", register), move |state, outcome, rng| {
+            state.registers.set_version((register, key), version, outcome != Outcome::AppliedInPart, rng)
         })
     }
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
-"""Records keyspace.json.gz with the release 427d8617: cassandra.sh run record_keyspace.py WAGGLE.
+"""Records a keyspace: cassandra.sh run record_keyspace.py WAGGLE FILE.
 
-It holds the same data as data.zip, as the CQL that recreates the keyspace. Needs the package cassandra-driver.
+The release 427d8617 wrote keyspace.json.gz, and 5e51ed64 wrote keyspace-2.json.gz.
+Each holds the same data as data.zip, as the CQL that recreates the keyspace. Needs the package cassandra-driver.
 """
 
 import gzip
@@ -44,9 +45,9 @@ def record(data: Path) -> None:
         finally:
             process.terminate()
     # A table's id must be unique on its server.
-    schema = [statement.split(" WITH ID")[0] for statement in json.loads(plan)["steps"][0]["statements"]]
+    schema = [cql.split(" WITH ID")[0] for step in json.loads(plan)["steps"] for cql in step["statements"]]
     text = json.dumps({**recorded, "statements": [*schema, *inserts()]}).replace(KEYSPACE, "KEYSPACE_NAME")
-    Path(__file__).with_name("keyspace.json.gz").write_bytes(gzip.compress(text.encode(), mtime=0))
+    Path(sys.argv[2]).write_bytes(gzip.compress(text.encode(), mtime=0))
 
 
 if __name__ == "__main__":

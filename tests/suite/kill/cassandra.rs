@@ -114,14 +114,37 @@ impl Run {
     }
 }
 
-/// Returns whether a log's head names an event whose row is missing.
+/// The fields of a journal's stored batch that name its appends.
+#[derive(Clone, PartialEq, prost::Message)]
+struct Entries(#[prost(message, repeated, tag = "1")] Vec<Entry>);
+#[derive(Clone, PartialEq, prost::Message)]
+struct Entry(#[prost(string, tag = "1")] String, #[prost(message, required, tag = "2")] LogHead);
+#[derive(Clone, PartialEq, prost::Message)]
+struct LogHead(#[prost(message, required, tag = "1")] proto::v1::Head);
+
+impl proto::record::Record for Entries {
+    const KIND: u8 = 113;
+}
+
+/// Returns whether an open journal has committed an event of this log whose row is missing.
 async fn lacks_last_event(statements: &dyn Statements, log: &str) -> Result<bool> {
-    let head = statements.get(Get { register: Register::Head, key: log.to_owned(), mode: ReadMode::Quorum });
-    let tail = head.await?.context("a head")?.version;
-    let part = actors_store::row_keys::bucket_of(tail).into();
-    let partition = Partition { table: Table::Log, scope: log.to_owned(), part };
-    let [from, before] = [tail, tail + 1].map(|seq| seq.to_be_bytes().to_vec());
-    Ok(statements.select(Select { partition, from, before, descending: false, limit: 1 }).await?.is_empty())
+    for key in statements.list(Register::Cell, None, 1000).await? {
+        let get = Get { register: Register::Cell, key: key.clone(), mode: ReadMode::WithRedo };
+        let stored = statements.get(get).await?.context("a listed row")?;
+        let location = [&stored.version.to_be_bytes(), key.as_bytes(), &[0]].concat();
+        let Ok(Entries(entries)) = proto::record::open_at(&location, &stored.redo) else { continue };
+        let Some(Entry(_, LogHead(head))) = entries.into_iter().find(|entry| entry.0 == log) else {
+            continue;
+        };
+        let part = actors_store::row_keys::bucket_of(head.tail).into();
+        let partition = Partition { table: Table::Log, scope: log.to_owned(), part };
+        let [from, before] = [head.tail, head.tail + 1].map(|seq| seq.to_be_bytes().to_vec());
+        return Ok(statements
+            .select(Select { partition, from, before, descending: false, limit: 1 })
+            .await?
+            .is_empty());
+    }
+    Ok(false)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

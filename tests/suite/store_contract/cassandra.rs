@@ -1,6 +1,7 @@
 //! Runs the Cassandra engine on a real server. The tests share one keyspace, and each sees only its own rows.
 
 mod engine;
+mod journal;
 mod resets;
 mod writes;
 
@@ -49,6 +50,8 @@ enum Fault {
     SwapResponseLost,
     /// Until a serial read, a quorum has the head's new version without its redo record.
     RedoNotReplicated,
+    /// The statements are those of a program that was written before journals.
+    NoSetVersion,
 }
 
 #[derive(Default)]
@@ -165,6 +168,12 @@ impl Statements for Connection {
         swap.key.insert_str(0, &self.prefix);
         self.send("swap", SERVER.statements.swap(swap))
     }
+    fn set_version(&self, register: Register, key: String, version: u64) -> StatementFuture<bool> {
+        if self.observed().fault == Fault::NoSetVersion {
+            return Box::pin(async { Ok(false) });
+        }
+        self.send("close", SERVER.statements.set_version(register, format!("{}{key}", self.prefix), version))
+    }
     fn list(&self, register: Register, after: Option<String>, limit: usize) -> StatementFuture<Vec<String>> {
         let prefix = self.prefix.clone();
         let keys = SERVER.statements.list(register, after.map(|key| format!("{prefix}{key}")), usize::MAX);
@@ -184,8 +193,16 @@ fn on_connection(test: impl AsyncFnOnce(Connection)) {
     SERVER.machine.block_on(Box::pin(test(Connection::new())));
 }
 
+/// Runs a test on an engine that owns the most used logs, and so commits them through its journal.
 pub fn on_engine(test: impl AsyncFnOnce(CassandraStore)) {
-    SERVER.machine.block_on(Box::pin(test(Connection::new().engine())));
+    on_connection(async |connection| {
+        let store = connection.engine();
+        store.enable_journals().await.unwrap();
+        for name in ["C1", "user:U1", "ws:T1"] {
+            actors_store::Store::waking(&store, &super::builders::LogBuilder::new(name).id).await.unwrap();
+        }
+        Box::pin(test(store)).await;
+    });
 }
 
 #[test]

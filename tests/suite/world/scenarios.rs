@@ -170,6 +170,7 @@ fn the_engine_on_a_simulated_database_replays_to_the_byte() {
         "statements per post: {runs:?}"
     );
     assert!(2 * count("marking.swap") < count("counted_marks"), "appends per read mark: {runs:?}");
+    assert!(count("journal.swaps") > count("journal.closes") && count("journal.closes") > 0, "{runs:?}");
     assert!(count("feed_checked") > 0, "{runs:?}");
     assert!(total("messages") >= 50 && total("world.crash") > 0 && total("world.pause") > 0, "{runs:?}");
 }

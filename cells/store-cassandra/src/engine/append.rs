@@ -1,51 +1,65 @@
-//! Appends to a log: one compare-and-set on its head, and then the plain writes.
+//! Appends to a log: one compare-and-set on its owner's journal or on its head, and then the plain writes.
 
 use super::gate::Failure;
-use super::records::LogHead;
+use super::locks::Turn;
+use super::records::{JournalEntry, LogHead, Redo};
 use super::rows::Writes;
 use super::watermarks::Numbered;
 use super::{CassandraStore, keys, outbox, redo};
 use crate::statement::{Register, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
 use actors_store::replica::has_outbox;
-use actors_store::{Append, Appended, StoreError, ViewWrite};
+use actors_store::{Append, Appended, LogId, StoreError, ViewWrite};
 use cluster::host::FaultPoint;
 use cluster::planted;
+use futures::FutureExt;
 use proto::record::seal_at;
 use proto::v1::Head;
 use std::convert::Infallible;
+use std::sync::Arc;
 
 /// Maximum size of a redo record in bytes. The database rejects a write of half a commit log segment, which is 16 MiB
 /// by default. Channels keep their appends well below this.
 const REDO_BYTES_MAX: usize = 7 * 1024 * 1024;
-/// An append takes a second swap if another process has reset the log since this one cached its head.
-const SWAPS_MAX: usize = 2;
+/// An append takes further attempts if another process has reset or attached the log, or closed the journal.
+const ATTEMPTS_MAX: usize = 4;
+
+/// The result of one attempt at an append.
+enum Attempt {
+    Applied,
+    /// The journal takes no more appends.
+    Closed,
+    /// The log has another head. The append has a number if it tried to swap the head.
+    Outdated(Option<Numbered>),
+}
 
 impl CassandraStore {
-    pub(super) async fn run_append(&self, append: Append) -> Result<Appended, StoreError> {
+    pub(super) async fn run_append(&self, append: &Append) -> Result<Appended, StoreError> {
         let (log, name) = (&append.log, keys::log_name(&append.log));
         self.0.gate.check_closed()?;
-        let _turn = self.0.locks.turn(Register::Head, &name).await;
+        let turn = Arc::new(self.0.locks.turn(Register::Head, &name).await);
         let mut previous = self.0.heads.lock().get(log).cloned();
-        // A position identifies its head, so the condition is checked here, and the swap compares only the position.
-        if !fits(&append, previous.as_ref()) {
+        // A version identifies its head, so the condition is checked here, and the swap compares only the version.
+        if !fits(append, previous.as_ref()) {
             previous = self.settle_in_turn(log).await?;
-            if let Some(outcome) = self.refusal(&append, previous.as_ref()).await? {
+            if let Some(outcome) = self.refusal(append, previous.as_ref()).await? {
                 return Ok(outcome);
             }
         }
-        for _ in 0..SWAPS_MAX {
-            let Some(refused) = self.commit(&append, &name, previous.as_ref()).await? else {
-                return Ok(Appended::Applied);
+        for _ in 0..ATTEMPTS_MAX {
+            let refused = match self.attempt(append, &name, &mut previous, &turn).await? {
+                Attempt::Applied => return Ok(Appended::Applied),
+                Attempt::Closed => continue,
+                Attempt::Outdated(refused) => refused,
             };
             // The append that came first may have been an earlier try of this one.
-            let base = previous.as_ref().map_or(0, |previous| previous.base);
+            let version = previous.as_ref().map(LogHead::version);
             previous = self.settle_in_turn(log).await.map_err(unknown)?;
-            let outcome = self.refusal(&append, previous.as_ref()).await.map_err(unknown)?;
-            if outcome.is_none() && previous.as_ref().is_none_or(|now| now.base == base) {
+            let outcome = self.refusal(append, previous.as_ref()).await.map_err(unknown)?;
+            if outcome.is_none() && previous.as_ref().map(LogHead::version) == version {
                 break;
             }
-            self.complete(&refused);
+            refused.iter().for_each(|refused| self.complete(refused));
             if let Some(outcome) = outcome {
                 return Ok(outcome);
             }
@@ -53,15 +67,42 @@ impl CassandraStore {
         Err(StoreError::Unknown("the database refused an append that fits its head".into()))
     }
 
-    /// Swaps in an append and applies it. Returns its number if the swap was refused.
-    async fn commit(
+    /// Commits an append after `previous`, and applies it. Attaches the log first if this process owns it.
+    async fn attempt(
+        &self,
+        append: &Append,
+        name: &str,
+        previous: &mut Option<LogHead>,
+        turn: &Arc<Turn>,
+    ) -> Result<Attempt, StoreError> {
+        let (log, (mut entry, redo)) = (&append.log, self.prepare(append, name, previous.as_ref()).await?);
+        let Some(head) = previous else { return self.swap_head(log, None, entry, redo).boxed().await };
+        if self.0.journals.writer(head.journal).is_none() {
+            // The journal may hold an earlier try of this append.
+            if !self.release(log, head).boxed().await.map_err(unknown)? {
+                return Ok(Attempt::Outdated(None));
+            }
+            if !self.should_attach(name, head).await {
+                return self.swap_head(log, Some(head.version()), entry, redo).boxed().await;
+            }
+            match self.attach(log, head).boxed().await.map_err(unknown)? {
+                Some(attached) => *head = attached,
+                None => return Ok(Attempt::Outdated(None)),
+            }
+        }
+        let Some(writer) = self.0.journals.writer(head.journal) else { return Ok(Attempt::Closed) };
+        (entry.head.journal, entry.head.attachment) = (head.journal, head.attachment);
+        Ok(if writer.append(log, entry, turn.clone()).await? { Attempt::Applied } else { Attempt::Closed })
+    }
+
+    /// Compiles an append, and lists its log as active.
+    async fn prepare(
         &self,
         append: &Append,
         name: &str,
         previous: Option<&LogHead>,
-    ) -> Result<Option<Numbered>, StoreError> {
-        let (log, expected) = (&append.log, previous.map(LogHead::position));
-        let mut head = next_head(append, previous);
+    ) -> Result<(JournalEntry, Redo), StoreError> {
+        let (log, head) = (&append.log, next_head(append, previous));
         let previous = previous.filter(|previous| !previous.is_vacant());
         let mut redo = redo::compile(append, previous);
         if head.base > 0 || head.outbox_from > 0 || self.is_replicating() {
@@ -80,12 +121,28 @@ impl CassandraStore {
                 sealed.len()
             )));
         }
+        // Likewise for a damaged row that it erases, which would also block the other logs of its batch.
+        let erased = redo.redacted.iter().chain(redo.revised.iter().flat_map(|revision| &revision.seqs));
+        let reads = self.read_events(log, erased.copied());
+        reads.await?;
         Box::pin(self.list_as_active(append.slot, log, append.epoch, fence::minutes(append))).await?;
         let opens_bucket = previous.is_none_or(|previous| previous.bucket != head.bucket);
+        Ok((JournalEntry { log: name.to_owned(), head, redo: sealed, opens_bucket }, redo))
+    }
+
+    /// Commits an append in its log's own register, and applies it.
+    async fn swap_head(
+        &self,
+        log: &LogId,
+        expected: Option<u64>,
+        entry: JournalEntry,
+        redo: Redo,
+    ) -> Result<Attempt, StoreError> {
+        let JournalEntry { log: name, mut head, redo: sealed, opens_bucket } = entry;
         let numbered = self.number_head(&mut head);
         let record = seal_at(name.as_bytes(), &head);
         let to = Versioned { version: head.position(), record, redo: sealed };
-        let swap = Swap { register: Register::Head, key: name.to_owned(), expected, to };
+        let swap = Swap { register: Register::Head, key: name, expected, to };
         self.0.host.fault(FaultPoint::StoreCommit);
         let is_applied = match self.0.gate.run("swap", |statements| statements.swap(swap)).await {
             Ok(is_applied) => is_applied,
@@ -97,7 +154,7 @@ impl CassandraStore {
             Err(Failure::Sent(error)) => return Err(StoreError::Unknown(error.to_string())),
         };
         if !is_applied {
-            return Ok(Some(numbered));
+            return Ok(Attempt::Outdated(Some(numbered)));
         }
         self.0.host.fault(FaultPoint::StoreCommitted);
         planted!(MarkerBeforeWrites).then(|| self.complete(&numbered));
@@ -108,7 +165,7 @@ impl CassandraStore {
         if opens_bucket {
             self.mark_settled(log, &head);
         }
-        Ok(None)
+        Ok(Attempt::Applied)
     }
 
     /// Returns the outcome of an append that does not fit this head, or `None` if it fits.
@@ -157,7 +214,7 @@ fn next_head(append: &Append, previous: Option<&LogHead>) -> LogHead {
 }
 
 /// Converts an error that occurred after the swap was sent.
-fn unknown(error: StoreError) -> StoreError {
+pub fn unknown(error: StoreError) -> StoreError {
     if matches!(error, StoreError::Damaged(_)) {
         tracing::error!(%error, "failed to complete an append");
     }

@@ -34,9 +34,13 @@ impl SettledHeads {
     }
 
     pub fn insert(&mut self, log: &LogId, head: &LogHead) {
-        if self.covers(log, head) {
-            return;
+        if !self.covers(log, head) {
+            self.replace(log, head);
         }
+    }
+
+    /// Caches a head that may have the position of the cached one. The caller has the log's turn.
+    pub fn replace(&mut self, log: &LogId, head: &LogHead) {
         if self.recent.len() >= CACHED_HEADS_MAX {
             self.older = std::mem::take(&mut self.recent);
         }
@@ -68,7 +72,12 @@ impl CassandraStore {
         mode: ReadMode,
     ) -> Result<Option<LogHead>, StoreError> {
         let Some(head) = Box::pin(self.read_head(log, mode)).await? else { return Ok(None) };
-        if !self.0.heads.lock().covers(log, &head) && !planted!(RepairSkipped) {
+        if head.is_attached() {
+            // An append to this process's journal trusts the cache, so only the holder of the log's turn may fill it.
+            if !self.0.journals.is_own(head.journal) {
+                self.0.heads.lock().insert(log, &head);
+            }
+        } else if !self.0.heads.lock().covers(log, &head) && !planted!(RepairSkipped) {
             // If this process is appending or repairing, its result makes the repair unnecessary.
             let _turn = self.0.locks.turn(Register::Head, &keys::log_name(log)).await;
             self.repair(log, &head).await?;
@@ -85,7 +94,10 @@ impl CassandraStore {
     /// Like [`Self::settle_any`] with a serial read, for a caller that has the log's turn.
     pub(super) async fn settle_in_turn(&self, log: &LogId) -> Result<Option<LogHead>, StoreError> {
         let Some(head) = Box::pin(self.read_head(log, ReadMode::Serial)).await? else { return Ok(None) };
-        self.repair(log, &head).await?;
+        match head.is_attached() {
+            true => self.0.heads.lock().replace(log, &head),
+            false => self.repair(log, &head).await?,
+        }
         Ok(Some(head))
     }
 
@@ -93,10 +105,10 @@ impl CassandraStore {
     async fn read_head(&self, log: &LogId, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
         let name = keys::log_name(log);
         let cached = self.0.heads.lock().get(log).map_or(0, LogHead::position);
-        let head = self.stored_head(&name, mode).await?;
+        let head = self.current_head(log, mode).await?;
         let (tail, position) = head.as_ref().map_or((0, 0), |head| (head.head.tail, head.position()));
         let applied = match &head {
-            Some(head) if cached == position || head.is_vacant() => position,
+            Some(head) if cached == position || head.is_vacant() || head.is_attached() => position,
             Some(head) if self.is_below_watermark(head).await? => position,
             _ => self.progress(log, APPLIED).await?.position,
         };
@@ -108,25 +120,40 @@ impl CassandraStore {
             reached = reached.max(position + u64::from(next.await?.is_some()));
         }
         if reached <= position {
-            if let Some(head) = head.as_ref().filter(|_| applied == position) {
+            if let Some(head) = head.as_ref().filter(|head| applied == position && !head.is_attached()) {
                 self.0.heads.lock().insert(log, head);
             }
             return Ok(head);
         }
         // The marker or the row may belong to an append that followed the read of the head.
-        let newer = self.stored_head(&name, mode).await?.filter(|head| head.position() >= reached);
+        let newer = self.current_head(log, mode).await?.filter(|head| head.position() >= reached);
         let why = format!("it is missing or outdated, because the log has reached position {reached}");
         let newer = newer.ok_or_else(|| Register::Head.damaged(&name, why))?;
-        if newer.position() == applied {
+        if newer.position() == applied && !newer.is_attached() {
             self.0.heads.lock().insert(log, &newer);
         }
         Ok(Some(newer))
     }
 
+    /// Returns a log's newest head, which is settled if it is attached.
+    pub(super) async fn current_head(
+        &self,
+        log: &LogId,
+        mode: ReadMode,
+    ) -> Result<Option<LogHead>, StoreError> {
+        if let Some(head) = Box::pin(self.follow_cached(log)).await? {
+            return Ok(Some(head));
+        }
+        match self.stored_head(&keys::log_name(log), mode).await? {
+            Some(head) if head.is_attached() => Box::pin(self.follow(log, head)).await.map(Some),
+            head => Ok(head),
+        }
+    }
+
     async fn stored_head(&self, name: &str, mode: ReadMode) -> Result<Option<LogHead>, StoreError> {
         let Some(stored) = self.get(Register::Head, name, mode).await? else { return Ok(None) };
         let head: LogHead = Register::Head.open(name, &stored.record)?;
-        if head.position() != stored.version {
+        if head.version() != stored.version {
             return Err(Register::Head.damaged(name, "its version is not its position"));
         }
         Ok(Some(head))

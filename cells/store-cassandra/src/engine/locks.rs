@@ -10,18 +10,18 @@ type Key = (Register, String);
 type Lock = Arc<tokio::sync::Mutex<()>>;
 
 /// The locks that are held or waited for, each with the number of its holders and waiters.
-#[derive(Default)]
-pub struct Locks(Mutex<BTreeMap<Key, (Lock, usize)>>);
+#[derive(Clone, Default)]
+pub struct Locks(Arc<Mutex<BTreeMap<Key, (Lock, usize)>>>);
 
-pub struct Turn<'a> {
-    locks: &'a Locks,
+pub struct Turn {
+    locks: Locks,
     key: Key,
     guard: Option<OwnedMutexGuard<()>>,
 }
 
 impl Locks {
     /// Waits until all earlier callers have dropped their turn.
-    pub async fn turn(&self, register: Register, key: &str) -> Turn<'_> {
+    pub async fn turn(&self, register: Register, key: &str) -> Turn {
         let key = (register, key.to_owned());
         let lock = {
             let mut locks = self.0.lock();
@@ -30,13 +30,13 @@ impl Locks {
             lock.clone()
         };
         // The turn exists before the wait, so that a cancelled wait is counted off too.
-        let mut turn = Turn { locks: self, key, guard: None };
+        let mut turn = Turn { locks: self.clone(), key, guard: None };
         turn.guard = Some(lock.lock_owned().await);
         turn
     }
 }
 
-impl Drop for Turn<'_> {
+impl Drop for Turn {
     fn drop(&mut self) {
         let mut locks = self.locks.0.lock();
         let Some((_, users)) = locks.get_mut(&self.key) else { return };

@@ -34,10 +34,28 @@ pub struct LogHead {
     /// Whether the redo record may hold text that its own append erases.
     #[prost(bool, tag = "9")]
     pub holds_erased: bool,
+    /// The journal to which the log is attached, or 0.
+    #[prost(fixed64, tag = "10")]
+    pub journal: u64,
+    /// The random version that the log's register has while it is attached.
+    #[prost(fixed64, tag = "11")]
+    pub attachment: u64,
+    /// The number of the journal's batch that committed this head, or 0.
+    #[prost(uint64, tag = "12")]
+    pub batch: u64,
 }
 
 impl LogHead {
-    /// Returns the head's version, from which write timestamps derive. Unlike the tail, it never falls.
+    pub fn is_attached(&self) -> bool {
+        self.journal != 0
+    }
+
+    /// Returns the version of the log's register.
+    pub fn version(&self) -> u64 {
+        if self.is_attached() { self.attachment } else { self.position() }
+    }
+
+    /// Returns the number from which write timestamps derive. Unlike the tail, it never falls.
     pub fn position(&self) -> u64 {
         self.base + self.head.tail
     }
@@ -46,6 +64,37 @@ impl LogHead {
     pub fn is_vacant(&self) -> bool {
         self.head.tail == 0
     }
+}
+
+/// The record of a journal. Every reader of a head reads it, so it is small.
+#[derive(Clone, PartialEq, Message)]
+pub struct JournalBatch {
+    #[prost(uint64, tag = "1")]
+    pub number: u64,
+    /// The hashes of the names of the batch's logs.
+    #[prost(fixed64, repeated, tag = "2")]
+    pub logs: Vec<u64>,
+}
+
+/// The appends of a journal's batch: at most one for each log.
+#[derive(Clone, PartialEq, Message)]
+pub struct JournalEntries {
+    #[prost(message, repeated, tag = "1")]
+    pub entries: Vec<JournalEntry>,
+}
+
+/// An append that is ready to be committed.
+#[derive(Clone, PartialEq, Message)]
+pub struct JournalEntry {
+    #[prost(string, tag = "1")]
+    pub log: String,
+    #[prost(message, required, tag = "2")]
+    pub head: LogHead,
+    /// A sealed [`Redo`].
+    #[prost(bytes = "vec", tag = "3")]
+    pub redo: Vec<u8>,
+    #[prost(bool, tag = "4")]
+    pub opens_bucket: bool,
 }
 
 /// A row of `progress`: the appends of a series up to `last` are complete, except for those listed.
@@ -181,4 +230,4 @@ macro_rules! kinds {
     };
 }
 kinds!(LogHead = 100, DirectoryEntry = 101, KeyRow = 102, Progress = 103, Redo = 104, SlotRows = 105);
-kinds!(OutboxRow = 111);
+kinds!(OutboxRow = 111, JournalBatch = 112, JournalEntries = 113);

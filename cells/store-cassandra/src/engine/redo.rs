@@ -10,7 +10,7 @@ use crate::statement::{Change, Partition, Register, Row, Table};
 use actors_store::erasure::{self, Erasures};
 use actors_store::replica::is_mark;
 use actors_store::row_keys::{bucket_of, kind_of};
-use actors_store::{Append, LogId, StoreError, ViewWrite, body_hash, key_hash};
+use actors_store::{Append, LogId, StoreError, StoreFuture, ViewWrite, body_hash, key_hash};
 use cluster::planted;
 use proto::id::ChannelId;
 use proto::record::Record;
@@ -253,6 +253,16 @@ impl CassandraStore {
         self.erase(log, erasures, stamp(position, Phase::Rows), writes).await
     }
 
+    /// Reads the rows of these events.
+    pub(super) fn read_events(
+        &self,
+        log: &LogId,
+        seqs: impl Iterator<Item = u64>,
+    ) -> StoreFuture<Vec<Option<LogRow>>> {
+        let read = |seq| self.record(keys::of_log(Table::Log, log, bucket_of(seq)), keys::number(seq));
+        Box::pin(all(seqs.map(read).collect()))
+    }
+
     /// Removes or replaces the content of a log's events, together with other writes.
     pub(super) async fn erase(
         &self,
@@ -261,14 +271,12 @@ impl CassandraStore {
         stamp: u64,
         mut writes: Writes,
     ) -> Result<(), StoreError> {
-        let partition = |seq: u64| keys::of_log(Table::Log, log, bucket_of(seq));
-        let reads: Vec<_> =
-            erasures.keys().map(|seq| self.record::<LogRow>(partition(*seq), keys::number(*seq))).collect();
-        let rows = all(reads).await?;
+        let reads = self.read_events(log, erasures.keys().copied());
+        let rows = reads.await?;
         for ((seq, current), row) in erasures.into_iter().zip(rows) {
             let Some(mut row) = row else { continue };
             row.event.iter_mut().for_each(|event| erasure::apply(event, current));
-            writes.put(partition(seq), keys::number(seq), stamp, &row);
+            writes.put(keys::of_log(Table::Log, log, bucket_of(seq)), keys::number(seq), stamp, &row);
         }
         self.write(writes).await
     }

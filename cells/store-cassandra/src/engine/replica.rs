@@ -94,9 +94,13 @@ impl CassandraStore {
         previous: Option<&LogHead>,
         next: &LogHead,
     ) -> Result<(), StoreError> {
-        let (name, versions) = (keys::log_name(log), (previous.map(LogHead::position), next.position()));
-        let swapped = self.swap_in(Register::Head, &name, versions, next).await;
-        if !swapped.map_err(|error| StoreError::Unknown(error.to_string()))? {
+        let (name, versions) = (keys::log_name(log), (previous.map(LogHead::version), next.position()));
+        let is_current = match previous {
+            Some(previous) => self.release(log, previous).boxed().await?,
+            None => true,
+        };
+        let swap = self.swap_in(Register::Head, &name, versions, next);
+        if !is_current || !swap.await.map_err(|error| StoreError::Unknown(error.to_string()))? {
             return Err(StoreError::Unavailable(format!(
                 "{log:?} changed during its reset or copy; reset it again"
             )));

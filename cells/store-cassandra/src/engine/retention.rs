@@ -83,7 +83,7 @@ impl CassandraStore {
         };
         // Without the marker, a reader could repeat the last append after the deletions have been purged.
         self.write_marker(log, &head).await?;
-        if head.head.last_us < before_us {
+        if head.head.last_us < before_us || head.is_attached() {
             self.clear_redo(log, &head).await?;
         }
         let (boundary, mut messages) = (entry.bucket.min(head.bucket), 0);
@@ -147,6 +147,9 @@ impl CassandraStore {
 
     /// Removes the redo record of a settled head, which holds a copy of the last messages.
     pub(super) async fn clear_redo(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+        if head.is_attached() {
+            return Box::pin(self.remove_from_journal(log, head)).await;
+        }
         let (key, position) = (keys::log_name(log), head.position());
         let _turn = self.0.locks.turn(Register::Head, &key).await;
         let stored = self.get(Register::Head, &key, ReadMode::WithRedo).await?;

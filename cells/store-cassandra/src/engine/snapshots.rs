@@ -1,9 +1,9 @@
 //! Builds consistent snapshots from several reads. The order of the reads takes the place of a transaction.
 
+use super::CassandraStore;
 use super::records::LogHead;
 use super::rows::{LOG_FIRST, all};
-use super::{CassandraStore, keys};
-use crate::statement::{ReadMode, Register};
+use crate::statement::ReadMode;
 use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
     Store, StoreError, StoreFuture,
@@ -25,9 +25,10 @@ impl CassandraStore {
                 try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST))
                     .await?;
             let used = head.as_ref().filter(|head| !head.is_vacant());
+            self.take_over(log, used).await?;
             let snapshot = Box::pin(self.rows_at(log, used, first.position)).await?;
-            let now = self.get(Register::Head, &keys::log_name(log), ReadMode::Quorum).await?;
-            if now.map(|now| now.version) == head.map(|head| head.position())
+            let now = self.current_head(log, ReadMode::Quorum).await?;
+            if now.map(|now| now.position()) == head.map(|head| head.position())
                 || planted!(SnapshotNotRechecked)
             {
                 return Ok(snapshot);

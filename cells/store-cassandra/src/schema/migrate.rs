@@ -21,6 +21,8 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const LOCK_FAILURES_MAX: u32 = 20;
 /// The version that locks out older releases and adds the indexes.
 const INDEXED_VERSION: usize = 2;
+/// The version that adds journals.
+const JOURNAL_VERSION: usize = 3;
 /// How long a database node may still work on a statement that it accepted before a schema change.
 const STATEMENT_DRAIN: Duration = Duration::from_secs(10);
 
@@ -55,7 +57,7 @@ impl Database {
             return Ok(pending);
         }
         Box::pin(self.check()).await?.require_conditional_writes()?;
-        let is_upgrade = pending[0].version == INDEXED_VERSION;
+        let is_upgrade = pending[0].version > 1;
         if is_upgrade && let (older @ 1.., _) = Box::pin(self.older_users()).await {
             return Err(OpenError::OlderUsers(self.keyspace.clone(), older));
         }
@@ -126,9 +128,13 @@ impl Database {
             if version == INDEXED_VERSION {
                 // This may outlast the lock, and another process may then complete the step.
                 Box::pin(self.build_indexes(is_upgrade)).await?;
-                if self.schema_version().await? >= version {
-                    continue;
-                }
+            }
+            if version == JOURNAL_VERSION {
+                let store = Box::pin(self.engine()).await?;
+                Box::pin(store.enable_journals()).await.map_err(during("enable the journals"))?;
+            }
+            if version >= INDEXED_VERSION && self.schema_version().await? >= version {
+                continue;
             }
             let (version, previous) =
                 (version as i32, Some(version as i32 - 1).filter(|previous| *previous > 0));
@@ -147,10 +153,14 @@ impl Database {
         if is_upgrade && Box::pin(self.older_users()).await != (0, Vec::new()) {
             self.host.sleep(STATEMENT_DRAIN).await;
         }
+        let store = Box::pin(self.engine()).await?;
+        store.build_indexes().await.map_err(|error| OpenError::Indexing(error.to_string()))
+    }
+
+    async fn engine(&self) -> Result<CassandraStore, OpenError> {
         let driver = Driver::prepare(self.session.clone(), &self.keyspace).await;
         let driver = Arc::new(driver.map_err(during("prepare the statements"))?);
-        let store = CassandraStore::new(self.host.clone(), driver, self.limits());
-        store.build_indexes().await.map_err(|error| OpenError::Indexing(error.to_string()))
+        Ok(CassandraStore::new(self.host.clone(), driver, self.limits()))
     }
 
     /// Takes the lock or renews it. Waits while another process holds it.

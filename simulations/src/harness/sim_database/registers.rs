@@ -59,6 +59,22 @@ impl Registers {
         true
     }
 
+    /// Like [`Self::swap`], for any version and without changing the records.
+    pub fn set_version(
+        &mut self,
+        (register, key): (Register, String),
+        version: u64,
+        commits: bool,
+        rng: &Entropy,
+    ) -> bool {
+        let entry = self.0.entry((register, key.clone())).or_default();
+        entry.finish_accepted(rng);
+        let Some(stored) = entry.committed.clone() else { return false };
+        let swap =
+            Swap { register, key, expected: Some(stored.version), to: Versioned { version, ..stored } };
+        self.swap(swap, commits, rng)
+    }
+
     pub fn list(&self, register: Register, after: Option<&str>, limit: usize) -> Vec<String> {
         let stored = self.0.iter().filter(|(_, entry)| entry.committed.is_some() || entry.is_seen);
         let keys = stored.filter(|((of, key), _)| *of == register && Some(key.as_str()) > after);

@@ -52,7 +52,7 @@ pub(super) struct Round {
 
 /// Runs the scenario for the configured time.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let database = SimDatabase::new(&world, "database");
+    let database = SimDatabase::new(&world, "database").with_journals();
     let fixture = Arc::new(FailoverCluster::on_database(&world, NODES_MIN, database));
     let clients = world.boot(world.machine("people", Hardware::default()));
     fixture.boot_at_once(0..fixture.node_count());

@@ -6,7 +6,7 @@
 //! - every acknowledged command is in its log once, at its acknowledged seq, and in its sender's order;
 //! - every tail that an engine reports has all its log rows, views and redactions;
 //! - the views finally equal the log, and no row holds deleted text;
-//! - a migration under load leaves complete indexes;
+//! - a migration under load leaves complete indexes, and moves the logs to journals;
 //! - engines that compete for one log keep the store's contract.
 
 use super::fixture::{FailoverCluster, NODES_MIN, user};
@@ -105,7 +105,14 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     clients.spawn("listens", async move { subscriber::run(&cluster, &received, 0).await });
     let operator = database.engine(&clients, machine);
     let faults = inject_faults(&fixture, &database, &logs[0], settings.span_or(HOURS));
-    Box::pin(futures::future::join(migration::migrate(&database, &operator), faults)).await.0?;
+    let upgrade = async {
+        // One seed in four stays on schema 2.
+        while !world.seed().is_multiple_of(4)
+            && reader::undamaged(operator.enable_journals().await)?.is_none()
+        {}
+        migration::migrate(&database, &operator).await
+    };
+    Box::pin(futures::future::join(upgrade, faults)).await.0?;
     database.set_condition(Condition::Healthy);
     history.lock().is_over = true;
     wait_until(&world, "every command is acknowledged", || history.lock().writers_done == USERS + 1).await?;

@@ -1,5 +1,6 @@
 //! Two engines append to one log at the same time, and readers share each engine. Channels hide many wrong results of
-//! the store by retrying, so this part calls the store directly.
+//! the store by retrying, so this part calls the store directly. It then repeats that with several logs, for which the
+//! engines close each other's journals.
 
 use super::cassandra::read_log;
 use super::cassandra_reader::undamaged;
@@ -12,13 +13,15 @@ use crate::world::report::Violation;
 use actors_channel::router::Router;
 use actors_store::{Append, Appended, BatchId, LogId, Store, StoreError};
 use cluster::host::Entropy;
-use futures::future::try_join4;
+use futures::future::{try_join_all, try_join4};
 use parking_lot::Mutex;
 use proto::id::ConversationId;
 use proto::v1::{Event, Posted, event::Body};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// Number of logs that share the engines' journals.
+const JOURNALED_LOGS: u32 = 2;
 /// Number of times that each engine tries to append.
 const ATTEMPTS: u64 = 40;
 /// Maximum delay between reading the head and appending, in which the other engine may append.
@@ -46,19 +49,38 @@ pub(super) async fn run(world: &World) -> Result<(), Violation> {
     let database = SimDatabase::new(world, "database of rivals");
     let machine = world.machine("rivals", Hardware::default());
     let host = world.boot(machine);
-    let log = LogId::new(workspace(), ConversationId::parse("C0000000001").expect("a valid ID"));
-    let rivals =
-        Rivals { world: world.clone(), rng: world.entropy("rivals"), log, outcomes: Mutex::default() };
     let (one, other) = (database.engine(&host, machine), database.engine(&host, machine));
-    database.set_condition(Condition::Faulty);
-    let appends = (rivals.append(&one, &other), rivals.append(&other, &one));
-    try_join4(appends.0, appends.1, rivals.read(&one), rivals.read(&other)).await?;
-    database.set_condition(Condition::Healthy);
-    world.sleep(LATE_MAX).await;
-    rivals.check_outcomes(&database.engine(&host, machine)).await
+    for numbers in [0..=0, 1..=JOURNALED_LOGS] {
+        let all: Vec<_> = numbers.map(|number| Rivals::new(world, number)).collect();
+        database.set_condition(Condition::Faulty);
+        try_join_all(all.iter().map(|rivals| rivals.compete(&one, &other)).collect::<Vec<_>>()).await?;
+        database.set_condition(Condition::Healthy);
+        world.sleep(LATE_MAX).await;
+        let store = database.engine(&host, machine);
+        for rivals in &all {
+            rivals.check_outcomes(&store).await?;
+        }
+        store
+            .enable_journals()
+            .await
+            .map_err(|error| availability::failed("cannot enable journals", error))?;
+    }
+    Ok(())
 }
 
 impl Rivals {
+    fn new(world: &World, number: u32) -> Self {
+        let log = LogId::new(workspace(), ConversationId::parse(&format!("C{number}")).expect("a valid ID"));
+        let rng = world.entropy(&format!("rivals/{number}"));
+        Self { world: world.clone(), rng, log, outcomes: Mutex::default() }
+    }
+
+    async fn compete(&self, one: &dyn Store, other: &dyn Store) -> Result<(), Violation> {
+        try_join4(self.append(one, other), self.append(other, one), self.read(one), self.read(other))
+            .await
+            .map(drop)
+    }
+
     async fn sleep(&self, ms_max: u64) {
         self.world.sleep(Duration::from_millis(self.rng.below(ms_max))).await;
     }

@@ -103,7 +103,7 @@ impl Region {
                 Backend::StoreNode(Box::new(network), engine)
             }
             Deployment::Cassandra => {
-                let database = SimDatabase::new(world, NAMES[region]);
+                let database = SimDatabase::new(world, NAMES[region]).with_journals();
                 Backend::Cassandra(Box::new(network.on_database(database.clone())), database)
             }
         };

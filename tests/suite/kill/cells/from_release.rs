@@ -23,6 +23,8 @@ use tests::harness::{LaunchMode, ServeOptions};
 const FIRST_RELEASE: &str = "ceaf4d3";
 /// This release adds cells and Cassandra.
 const SECOND_RELEASE: &str = "427d8617";
+/// This release has Cassandra schema 2.
+const THIRD_RELEASE: &str = "5e51ed64";
 const NODES: usize = 2;
 /// A stopping node drains its sessions within 1 s.
 const DRAIN_WINDOW: (&str, &str) = ("WAGGLE_NODE__DRAIN_WINDOW_MS", "1000");
@@ -76,7 +78,7 @@ async fn second_release_is_upgraded_node_by_node_and_gains_two_cells() -> Result
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_release_is_upgraded_cell_by_cell() -> Result<()> {
-    let mut cells = Box::pin(CellsFixture::open(released_cells()?)).await?;
+    let mut cells = Box::pin(CellsFixture::open(released_cells(SECOND_RELEASE)?)).await?;
     let traffic = Box::pin(Traffic::start(&cells.fixture, true)).await?;
     Box::pin(upgrade_store(&mut cells, &traffic)).await?;
     for cell in CELLS {
@@ -90,12 +92,21 @@ async fn second_release_is_upgraded_cell_by_cell() -> Result<()> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_release_on_cassandra_is_upgraded_cell_by_cell_and_migrated() -> Result<()> {
+    Box::pin(upgrade_and_migrate(SECOND_RELEASE)).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn third_release_on_cassandra_is_upgraded_cell_by_cell_and_migrated() -> Result<()> {
+    Box::pin(upgrade_and_migrate(THIRD_RELEASE)).await
+}
+
+async fn upgrade_and_migrate(commit: &str) -> Result<()> {
     let config = Config { url: new_url(&shared_contact()), timeout_ms: 60_000, ..Config::default() };
     let migrate = ["admin", "store", "migrate", "--store", config.url.as_str()];
-    let mut release = tokio::process::Command::new(released_binary(SECOND_RELEASE)?);
+    let mut release = tokio::process::Command::new(released_binary(commit)?);
     let created = release.args(migrate).envs([PATIENT]).output().await?;
     ensure!(created.status.success(), "{}", text(&created.stderr));
-    let mut serve = released_cells()?;
+    let mut serve = released_cells(commit)?;
     serve.args.extend(["--store".to_owned(), config.url.clone()]);
     serve.env.push((PATIENT.0.to_owned(), PATIENT.1.to_owned()));
     let mut cells = Box::pin(CellsFixture::open(serve)).await?;
@@ -121,9 +132,9 @@ async fn second_release_on_cassandra_is_upgraded_cell_by_cell_and_migrated() -> 
     Box::pin(traffic.verify_on(cells, Some(&store))).await
 }
 
-/// Returns the options for three cells of the second release, with one node each.
-fn released_cells() -> Result<ServeOptions> {
-    Ok(ServeOptions { program: Some(released_binary(SECOND_RELEASE)?), ..serve_options(CELLS.len(), 1) })
+/// Returns the options for three cells of a release, with one node each.
+fn released_cells(commit: &str) -> Result<ServeOptions> {
+    Ok(ServeOptions { program: Some(released_binary(commit)?), ..serve_options(CELLS.len(), 1) })
 }
 
 /// Restarts the store node with this build. Posts are refused meanwhile, and native clients retry them.

@@ -1,0 +1,179 @@
+//! The task that writes this process's journal. A batch takes the appends that arrived during the previous one.
+
+use super::super::gate::Failure;
+use super::super::locks::Turn;
+use super::super::records::{JournalBatch, JournalEntries, JournalEntry};
+use super::super::{CassandraStore, Shared, keys};
+use super::{hash_of, key_of};
+use crate::statement::{ReadMode, Register, Swap, Versioned};
+use actors_store::{LogId, StoreError};
+use cluster::host::{FaultPoint, Host};
+use cluster::planted;
+use futures::FutureExt;
+use futures::future::join_all;
+use proto::record::seal_at;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tokio::sync::mpsc::error::TrySendError;
+use tokio::sync::{mpsc, oneshot};
+
+/// Maximum number of appends that wait for a batch.
+const QUEUE_MAX: usize = 16 * 1024;
+/// A batch takes no further append beyond these limits.
+const BATCH_APPENDS_MAX: usize = 256;
+const BATCH_BYTES_MAX: usize = 256 * 1024;
+/// After this time without an append, an empty batch replaces the last one, so that readers need not repeat it.
+const IDLE_TIME: Duration = Duration::from_secs(1);
+/// The writer gives up its journal after this many attempts at one step. Each of its logs must then be attached again.
+const ATTEMPTS_MAX: usize = 3;
+
+/// Whether an append was committed. It was not if the journal is closed or was given up.
+type Outcome = Result<bool, StoreError>;
+
+struct Waiter {
+    log: LogId,
+    outcome: oneshot::Sender<Outcome>,
+    /// The journal checks no position, so the log's turn must outlast a caller that is cancelled.
+    _turn: Arc<Turn>,
+}
+
+/// An append, or `None` to ask for a batch that may be empty.
+type Request = Option<(JournalEntry, Waiter)>;
+
+/// The queue of a journal's task.
+#[derive(Clone)]
+pub struct Writer {
+    pub id: u64,
+    queue: mpsc::Sender<Request>,
+}
+
+impl Writer {
+    /// Starts a new journal. Its first batch creates its row.
+    pub(super) fn start(store: &CassandraStore) -> Self {
+        let (host, (queue, requests)) = (&store.0.host, mpsc::channel(QUEUE_MAX));
+        let id = host.entropy().next_u64().max(1);
+        metrics::counter!("waggle_cassandra_journals_opened_total").increment(1);
+        host.spawn("database journal", run(host.clone(), Arc::downgrade(&store.0), id, requests));
+        Self { id, queue }
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        !self.queue.is_closed()
+    }
+
+    /// Makes the task replace its last batch without waiting for an append. A full queue has the same effect.
+    pub(super) fn replace_batch(&self) {
+        drop(self.queue.try_send(None));
+    }
+
+    /// Commits an append and applies it.
+    pub async fn append(&self, log: &LogId, entry: JournalEntry, turn: Arc<Turn>) -> Outcome {
+        let (outcome, reply) = oneshot::channel();
+        match self.queue.try_send(Some((entry, Waiter { log: log.clone(), outcome, _turn: turn }))) {
+            Ok(()) => {}
+            Err(TrySendError::Closed(_)) => return Ok(false),
+            Err(TrySendError::Full(_)) => return Err(StoreError::Busy),
+        }
+        reply.await.unwrap_or_else(|_| Err(StoreError::Unknown("the journal's task was interrupted".into())))
+    }
+}
+
+async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Receiver<Request>) {
+    let (mut number, mut is_empty) = (0, true);
+    loop {
+        let first = match is_empty {
+            true => requests.recv().await,
+            false => host.timeout(IDLE_TIME, requests.recv()).await.unwrap_or(Some(None)),
+        };
+        let (Some(first), Some(store)) = (first, shared.upgrade().map(CassandraStore)) else { break };
+        let (batch, waiters) = take_batch(first, &mut requests, number + 1);
+        let outcome = store.swap_batch(id, number + 1, &batch).boxed().await;
+        if outcome == Ok(true) {
+            (number, is_empty) = (number + 1, waiters.is_empty());
+            let steps = batch.entries.iter().zip(waiters).map(|(entry, waiter)| store.finish(entry, waiter));
+            if join_all(steps.collect::<Vec<_>>()).await.contains(&false) {
+                break;
+            }
+            continue;
+        }
+        let was_sent = matches!(outcome, Ok(_) | Err(StoreError::Unknown(_)));
+        if was_sent {
+            requests.close();
+        }
+        waiters.into_iter().for_each(|waiter| drop(waiter.outcome.send(outcome.clone())));
+        if was_sent {
+            break;
+        }
+    }
+    requests.close();
+    while let Some(request) = requests.recv().await {
+        request.into_iter().for_each(|(_, waiter)| drop(waiter.outcome.send(Ok(false))));
+    }
+}
+
+fn take_batch(
+    first: Request,
+    requests: &mut mpsc::Receiver<Request>,
+    number: u64,
+) -> (JournalEntries, Vec<Waiter>) {
+    let (mut entries, mut waiters, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for (mut entry, waiter) in
+        first.into_iter().chain(std::iter::from_fn(|| requests.try_recv().ok()).flatten())
+    {
+        entry.head.batch = number;
+        bytes += entry.redo.len();
+        entries.push(entry);
+        waiters.push(waiter);
+        if entries.len() == BATCH_APPENDS_MAX || bytes >= BATCH_BYTES_MAX {
+            break;
+        }
+    }
+    (JournalEntries { entries }, waiters)
+}
+
+impl CassandraStore {
+    /// Swaps in a batch. Every error after the swap was sent is `Unknown`.
+    async fn swap_batch(&self, id: u64, number: u64, batch: &JournalEntries) -> Outcome {
+        let (key, logs) = (key_of(id), batch.entries.iter().map(|entry| hash_of(&entry.log)).collect());
+        let record = seal_at(key.as_bytes(), &JournalBatch { number, logs });
+        let to =
+            Versioned { version: number, record, redo: seal_at(&keys::redo_location(&key, number), batch) };
+        let swap = Swap { register: Register::Cell, key, expected: (number > 1).then(|| number - 1), to };
+        self.0.host.fault(FaultPoint::StoreCommit);
+        let mut unknown = None;
+        for _ in 0..ATTEMPTS_MAX {
+            match self.0.gate.run("swap", |statements| statements.swap(swap.clone())).await {
+                Ok(true) => {}
+                Ok(false) if unknown.is_none() || planted!(SwapTimeoutIsRefused) => return Ok(false),
+                // No other process writes this version, so it proves that an earlier attempt was applied.
+                Ok(false) => match self.get(Register::Cell, &swap.key, ReadMode::Serial).await {
+                    Ok(Some(stored)) if stored.version == number => {}
+                    _ => break,
+                },
+                Err(Failure::NotSent(error)) if unknown.is_none() => return Err(error),
+                Err(failure) => {
+                    unknown = Some(StoreError::from(failure).to_string());
+                    continue;
+                }
+            }
+            self.0.host.fault(FaultPoint::StoreCommitted);
+            return Ok(true);
+        }
+        Err(StoreError::Unknown(unknown.unwrap_or_default()))
+    }
+
+    /// Applies a committed append and reports its outcome. Returns whether its writes are done.
+    async fn finish(&self, entry: &JournalEntry, waiter: Waiter) -> bool {
+        let mut result = Ok(());
+        for _ in 0..ATTEMPTS_MAX {
+            result = self.apply_entry(entry).boxed().await;
+            if result.is_ok() {
+                self.0.heads.lock().insert(&waiter.log, &entry.head);
+                break;
+            }
+        }
+        let is_done = result.is_ok();
+        drop(waiter.outcome.send(result.map(|()| true).map_err(super::super::append::unknown)));
+        is_done
+    }
+}
