@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154 # tests/run sets the variables.
 
 # The commits of the releases, oldest first.
-RELEASES=(ceaf4d3 427d8617)
+RELEASES=(ceaf4d3 427d8617 5e51ed64)
 # How long each scenario runs, and each variant with another cluster size, unless its episodes take longer.
 SCENARIO_SECONDS=30
 VARIANT_SECONDS=90
