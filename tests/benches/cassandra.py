@@ -8,7 +8,6 @@ import subprocess
 import time
 import urllib.request
 from collections import Counter
-from pathlib import Path
 from unittest import mock
 
 import machine
@@ -17,7 +16,6 @@ from node import PLAIN, Node, Town, write_lines
 from rows import Samples, rounded
 from servers import Cassandra
 
-SCRIPT = Path(machine.ROOT) / "tests/servers/cassandra/cassandra.sh"
 CHANNELS = 100
 POSTS = 2400
 POSTS_PER_SECOND = 300
@@ -25,10 +23,10 @@ POSTS_PER_SECOND = 300
 
 def engine(repeats: int, scale: float) -> Samples:
     """Runs the Rust benchmark on a server of its own."""
-    with_url = ["sh", "-c", f'"$@" "cassandra://$CASSANDRA_CONTACT/bench" {repeats} {scale}', "sh"]
-    env = {"CASSANDRA_HEAP": "1G", **os.environ, "CASSANDRA_PORT": "auto", "CASSANDRA_CLUSTER": f"bench-{os.getpid()}"}
-    command = [SCRIPT, "run", *with_url, programs.path("CASSANDRA_BENCH")]
-    output = subprocess.run(command, check=True, cwd=machine.ROOT, env=env, stdout=subprocess.PIPE, text=True).stdout
+    programs.build(["CASSANDRA_BENCH"])
+    with Cassandra() as server:
+        server.warm_up(scale)
+        output = programs.output("CASSANDRA_BENCH", server.url("bench"), repeats, scale)
     samples = Samples("cassandra")
     for line in output.splitlines():
         samples.add(**json.loads(line))
@@ -52,9 +50,9 @@ def post_cost(server: Cassandra, town: Town, posts: int) -> dict[str, float]:
         time.sleep(1)
 
     post(len(town.channels))
-    before, cpu_s = statements(town.node), machine.cpu_s(server.pid)
+    before, cpu_s = statements(town.node), server.cpu_s()
     post(posts)
-    sent, cpu_s = statements(town.node) - before, machine.cpu_s(server.pid) - cpu_s
+    sent, cpu_s = statements(town.node) - before, server.cpu_s() - cpu_s
     each = {f"{kind}s_per_post": count / posts for kind, count in sent.items()}
     return rounded({"posts_per_cpu_s": posts / cpu_s, "statements_per_post": sum(each.values()), **each})
 
@@ -64,6 +62,7 @@ def writes(repeats: int, scale: float) -> Samples:
     samples, bench, posts = Samples("cassandra-writes"), programs.path("CASSANDRA_BENCH"), int(POSTS * scale)
     builds = {"before": os.environ.get("WAGGLE_BEFORE"), "now": machine.WAGGLE}
     with Cassandra() as server:
+        server.warm_up(scale)
         with contextlib.ExitStack() as nodes:
             towns = {}
             for name in filter(builds.get, builds):
@@ -71,7 +70,7 @@ def writes(repeats: int, scale: float) -> Samples:
                 with mock.patch.object(machine, "WAGGLE", builds[name]):
                     node = nodes.enter_context(Node(None, settings))
                 towns[name] = Town(node, 1, [[0]] * max(2, int(CHANNELS * scale)))
-                post_cost(server, towns[name], posts)  # warms up the JVM
+                post_cost(server, towns[name], posts)  # warms up this build's statements
             for _ in range(repeats):
                 for name, town in towns.items():
                     samples.add(**{f"{name}_{key}": value for key, value in post_cost(server, town, posts).items()})

@@ -111,6 +111,7 @@ def embedded(repeats: int, scale: float) -> Samples:
 
 def on_cassandra(repeats: int, scale: float) -> Samples:
     with Cassandra() as server:
+        server.warm_up(scale)
         return compare(Samples("scale-cassandra"), repeats, int(2000 * scale), server.url)
 
 

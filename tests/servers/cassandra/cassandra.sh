@@ -28,6 +28,7 @@ usage: cassandra.sh VERB
   status          one line a node: number, state, address, pid, resident memory
   contact         ADDRESS:PORT of every node, comma separated
   run CMD...      start, wait, CMD with CASSANDRA_CONTACT set, stop and wipe whatever happens
+  nodetool ARG... for a node whose _JVM_FLAGS have -Dcassandra.jmx.local.port=PORT; pass -p PORT
   wipe            stop and delete this cluster's data
 environment: CASSANDRA_NODES 1..3, _CLUSTER waggle, _NET 127.0.0, _PORT 9042|auto, _HEAP 512M, _COMMITLOG_SYNC batch|group|periodic,
              _GROUP_MS 5, _WAIT_S 120, _DATA folder, _STATE folder, _JAVA java, _JVM_FLAGS, _LOG INFO,
@@ -232,6 +233,11 @@ status() {
 }
 
 contact() { ports; for i in $(all); do echo "$(address "$i"):$port"; done | paste -sd,; }
+nodetool() {
+  # shellcheck disable=SC2046
+  "${CASSANDRA_JAVA:-java}" $(java_flags) -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Duser.home="$data/node1" \
+    -cp "$classes/*" org.apache.cassandra.tools.NodeTool -h 127.0.0.1 "$@"
+}
 run() {
   trap wipe EXIT; trap 'exit 130' INT TERM
   parent_death_signal=KILL
@@ -243,7 +249,7 @@ run() {
 [[ $nodes == [123] ]] || die "CASSANDRA_NODES: 1, 2 or 3, not '$nodes'"
 verb=${1:-}; shift || true
 case $verb in
-  fetch | start | stop | status | contact | run | wipe) "$verb" "$@" ;;
+  fetch | start | stop | status | contact | nodetool | run | wipe) "$verb" "$@" ;;
   wait) wait_up ;;
   kill) signal KILL "${1:?node}" ;;
   pause) signal STOP "${1:?node}" ;;
