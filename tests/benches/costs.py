@@ -1,7 +1,8 @@
-"""Measures all unit costs of the capacity planner in one run. With WAGGLE_COSTS=write, it writes them to the source."""
+"""Measures unit costs of the capacity planner, and derives the others from `compare` and the working day."""
 
 import contextlib
 import os
+import re
 import statistics
 import subprocess
 import tempfile
@@ -17,7 +18,7 @@ from node import PLAIN, Cluster, Node, Operator, Town, write_lines
 from rows import Samples, rounded
 from scale import cost_ms, cpu_ms, post_all
 from search import CHANNELS, wait_until_indexed, write_archive
-from servers import Cassandra, fetch_json, opensearch
+from servers import fetch_json, opensearch
 from subjects import UNINDEXED, connect
 
 SOURCE = "cells/capacity/src/measured.rs"
@@ -25,7 +26,7 @@ BARE = {**PLAIN, **UNINDEXED, "storage.cache_bytes": 4 << 20}
 SOCKETS, USERS, CONVERSATIONS, BROADCASTS = 3000, 100, 18, 10
 SENDERS, FULL_CACHE, EXTRA_CACHE_MIB = 64, 1000, 16
 RATES, RATE_SECONDS = (200, 800), 5
-MESSAGES, CASSANDRA_POSTS = 40_000, 6400
+MESSAGES = 40_000
 # The threads that served the set-up's store reads end after 10 s, and resident memory then falls.
 SETTLE_SECONDS = 12
 Costs = dict[str, float]
@@ -123,14 +124,12 @@ def index_ms(node: Node, archive: str) -> float:
 
 def embedded_history(archive: str, messages: int) -> Costs:
     with Node(None, PLAIN) as node:
-        store = [Path(node.data) / "store.redb"]
-        empty, took_ms = disk_bytes(store), index_ms(node, archive)
+        took_ms = index_ms(node, archive)
         node.child.terminate()
         node.child.wait(machine.STEP_S)
         return {
             "index_us": 1e3 * took_ms / messages,
             "index_bytes": disk_bytes(Path(node.data).glob("search*/**/*")) / messages,
-            "embedded_bytes": (disk_bytes(store) - empty) / messages,
         }
 
 
@@ -149,26 +148,50 @@ def on_opensearch(archive: str, messages: int, repeats: int) -> Iterator[Costs]:
             }
 
 
-def on_cassandra(archive: str, messages: int, posts: int, repeats: int) -> Iterator[Costs]:
-    with Cassandra() as server:
-        with Node(None, {**BARE, "cassandra.url": server.url("history")}) as node:
-            import_archive(node, archive)
-        with Node(None, {**BARE, "cassandra.url": server.url("posts")}) as node:
-            town = Town(node, SENDERS, [[user] for user in range(SENDERS)])
-            for _ in range(repeats):
-                before = cpu_ms(server.pid)
-                post_all(node, town, posts)
-                yield {"cassandra_append_us": 1e3 * (cpu_ms(server.pid) - before) / posts}
-        # Stopping flushes the tables.
-        server.run("stop")
-        yield {"cassandra_bytes": disk_bytes(server.data.glob("**/history/*/*.db")) / messages}
+def derived(benchmark: str, samples: dict[str, list[float]]) -> Costs:
+    """Returns the unit costs that come from this benchmark."""
+    medians = {name: statistics.median(values) for name, values in samples.items()}
+
+    def rest(figure: str) -> float:
+        return medians[f"day.{figure}"] - medians[f"alone.{figure}"]
+
+    match benchmark:
+        case "costs":
+            return medians
+        case "compare":
+            # A post has ten deliveries. The difference can be within the spread, and the planner then ignores it.
+            return {"live_index_us": max(1, 10 * (medians["chat_us.waggle"] - medians["chat_us.unindexed"]))}
+        case "workday":
+            return {
+                "presence_us_per_s": 1e6 * medians["idle.waggle_cores"] / medians["people"],
+                "embedded_bytes": medians["alone.stored_bytes"],
+                "embedded_day_bytes": rest("stored_bytes"),
+            }
+        case "workday-cluster":
+            return {"day_us": rest("waggle_us"), "embedded_day_us": rest("database_us")}
+        case "workday-cassandra":
+            # Posts alone leave the database nearly idle, which makes each far more expensive than on a planned node.
+            day_us = medians["day.database_us"] - 1e6 * medians["idle.database_cores"] / medians["day.posts_per_s"]
+            append_us = day_us / medians["day.calls_append"]
+            return {
+                "cassandra_append_us": append_us,
+                "cassandra_day_us": day_us - append_us,
+                "cassandra_bytes": medians["alone.stored_bytes"],
+                "cassandra_day_bytes": rest("stored_bytes"),
+            }
+    return {}
 
 
-def source(samples: dict[str, list[float]]) -> str:
-    medians = {name.upper(): float(f"{statistics.median(values):.3g}") for name, values in sorted(samples.items())}
+def source(benchmarks: dict[str, dict[str, list[float]]]) -> str:
+    """Returns the planner's source with the costs of these benchmarks replaced."""
+    kept = re.findall(r"const (\w+): f64 = (.+);", Path(machine.ROOT, SOURCE).read_text())
+    costs = {name.lower(): float(value) for name, value in kept}
+    for benchmark, samples in benchmarks.items():
+        costs |= derived(benchmark, samples)
+    medians = {name.upper(): float(f"{cost:.3g}") for name, cost in sorted(costs.items())}
     if min(medians.values()) <= 0:
         raise RuntimeError(f"a cost is not positive, so nothing was written; repeat on an idle machine: {medians}")
-    header = "//! The values of the unit costs, written by `WAGGLE_COSTS=write tests/benches/run costs`.\n"
+    header = "//! The values of the unit costs, written by `tests/benches/publish`.\n"
     header += '#![allow(clippy::approx_constant, reason = "a measurement may resemble a constant")]\n\n'
     return header + "".join(f"pub(crate) const {name}: f64 = {cost};\n" for name, cost in medians.items())
 
@@ -184,10 +207,8 @@ def measure(repeats: int, scale: float) -> Samples:
             samples.add(**rounded(costs | cluster_posts()))
         for costs in on_opensearch(archive, messages, repeats):
             samples.add(**rounded(costs))
-        for costs in on_cassandra(archive, messages, int(CASSANDRA_POSTS * scale), repeats):
-            samples.add(**rounded(costs))
     if os.environ.get("WAGGLE_COSTS") == "write":
-        Path(machine.ROOT, SOURCE).write_text(source(samples))
+        Path(machine.ROOT, SOURCE).write_text(source({"costs": samples}))
     return samples
 
 

@@ -1,14 +1,17 @@
-"""The row of the capacity planner: one real load on the smallest planned cluster, beside the planner's prediction."""
+"""The row of the capacity planner: two real loads on the smallest planned cluster, beside the planner's prediction."""
 
+import asyncio
 import json
-import subprocess
 import time
 from typing import Any
 
 import machine
+import programs
+import workday
 from machine import Meter, Watch, deliveries, post, settle
 from node import PLAIN, Cluster, Town, write_lines
-from rows import Samples
+from rows import Samples, rounded
+from workday_clients import POSTS_ALONE, Mix
 
 CONNECTIONS, MESSAGES_PER_S, MEMBERS = 5000, 1000, 20
 # The run is long enough to fill the caches of these channels and of the store, as the plan assumes.
@@ -16,21 +19,26 @@ SECONDS, ACTIVE_CHANNELS, STORE_CACHE_MIB = 30, 15, 16
 # The other connections belong to these users, who are in this many quiet channels each.
 IDLE_USERS, QUIET_CHANNELS = 50, 20
 IDLE_SECONDS = 3
+# The day differs in size and mix from the one that gave the unit costs.
+DAY_SCALE, DAY_MIX = 1.6, Mix(readers=3, replies=0.35, mentions=0.1, reactions=0.4)
+CACHE = {"storage.cache_bytes": STORE_CACHE_MIB << 20}
 
 
-def planned(connections: int, rate: int) -> dict[str, Any]:
+def planned(connections: int, rate: int, mix: Mix, *more: str) -> dict[str, Any]:
     """Returns the plan for the load."""
     flags = {
         "connections": connections,
         "messages-per-second": rate,
         "members": MEMBERS,
-        "active-channels": ACTIVE_CHANNELS,
+        "readers": mix.readers,
+        "reply-percent": round(100 * mix.replies),
+        "mention-percent": round(100 * mix.mentions),
+        "reaction-percent": round(100 * mix.reactions),
         "store": "embedded",
         "store-cache-mib": STORE_CACHE_MIB,
     }
-    command = [machine.WAGGLE, "cluster", "plan", "--json", *(f"--{name}={value}" for name, value in flags.items())]
-    command.append("--no-tls")
-    return json.loads(subprocess.run(command, check=True, capture_output=True, timeout=machine.STEP_S).stdout)
+    words = [f"--{name}={value}" for name, value in flags.items()]
+    return json.loads(programs.output("WAGGLE_PLANNER", "cluster", "plan", "--json", "--no-tls", *words, *more))
 
 
 class Processes:
@@ -84,24 +92,47 @@ def run_load(cluster: Cluster, connections: int, rate: int, seconds: float, size
     }
 
 
+async def run_day(cluster: Cluster, people: int, rate: int) -> dict[str, float]:
+    deployment = workday.Deployment.of_cluster(cluster)
+    office = await workday.open_office(deployment, people)
+    office.mix = DAY_MIX
+    await office.work(rate, workday.SECONDS)
+    used = await workday.sample(office, deployment, rate, workday.SECONDS)
+    await office.finish()
+    return {
+        "measured_cores": used["waggle_cores"] + used["database_cores"],
+        "measured_mib": Processes(cluster).memory_mib(),
+        "posts_per_s": used["posts_per_s"],
+        "foreign_core": used["foreign_core"],
+    }
+
+
+def compared(plan: dict[str, Any], run: dict[str, float]) -> dict[str, float]:
+    return rounded(run) | {
+        "predicted_cores": plan["used_cores"],
+        "predicted_mib": plan["used_memory_mib"],
+        "cores_ratio": round(plan["used_cores"] / run["measured_cores"], 2),
+        "memory_ratio": round(plan["used_memory_mib"] / run["measured_mib"], 2),
+    }
+
+
 def check_plan(repeats: int, scale: float) -> Samples:
-    """Predicted and measured cores and memory. Each ratio should be between 0.7 and 1.3."""
+    """Predicted and measured cores and memory, for posts alone and for a working day."""
     samples, rate = Samples("plan"), max(1, int(MESSAGES_PER_S * scale))
     connections = max(ACTIVE_CHANNELS * MEMBERS + IDLE_USERS, int(CONNECTIONS * scale))
     # A run at less than half the scale only tries the row out, and is too short to fill the caches.
-    seconds, plan = SECONDS if scale >= 0.5 else SECONDS * scale, planned(connections, rate)
+    seconds, people = SECONDS if scale >= 0.5 else SECONDS * scale, workday.people_at(DAY_SCALE * scale)
+    day_rate = max(1, round(people * workday.POSTS_PER_PERSON_S))
+    plan = planned(connections, rate, POSTS_ALONE, f"--active-channels={ACTIVE_CHANNELS}")
+    day_plan = planned(people, day_rate, DAY_MIX)
     for _ in range(repeats):
-        with Cluster(2, settings={**PLAIN, "storage.cache_bytes": STORE_CACHE_MIB << 20}, cells=3) as cluster:
+        with Cluster(2, settings=PLAIN | CACHE, cells=3) as cluster:
             if plan["nodes"] != len(cluster.pids):
                 raise RuntimeError(f"the plan has {plan['nodes']} nodes, but {len(cluster.pids)} are running")
-            run = run_load(cluster, connections, rate, seconds)
-        samples.add(
-            predicted_cores=plan["used_cores"],
-            predicted_mib=plan["used_memory_mib"],
-            cores_ratio=round(plan["used_cores"] / run["measured_cores"], 2),
-            memory_ratio=round(plan["used_memory_mib"] / run["measured_mib"], 2),
-            **run,
-        )
+            samples.add(**compared(plan, run_load(cluster, connections, rate, seconds)))
+        with Cluster(2, settings=workday.SETTINGS | CACHE, cells=3) as cluster:
+            figures = compared(day_plan, asyncio.run(run_day(cluster, people, day_rate)))
+        samples.add(**{f"day.{name}": value for name, value in figures.items()})
     return samples
 
 

@@ -17,9 +17,10 @@ BUILDS = {
         "LINKS_BENCH": "--bench=links",
         "CASSANDRA_BENCH": "--example=cassandra",
     },
-    # These simulate, count or drive a test. They share the build of `tests/run`. In the build above, the simulator
-    # would enable Tokio's test clock in the measured binary.
+    # These plan, simulate, count or drive a test. They share the build of `tests/run`. In the build above, the
+    # simulator would enable Tokio's test clock in the measured binary.
     "--workspace --examples": {
+        "WAGGLE_PLANNER": "--bin=waggle",
         "WAGGLE_SIM": "--bin=waggle-sim",
         "WAGGLE_SEED": "--example=seed",
         "WAGGLE_SUITE": "--test=suite",
@@ -27,7 +28,8 @@ BUILDS = {
         "IDLE_CHANNELS_BENCH": "--example=idle_channels",
     },
 }
-VARIABLES = [variable for targets in BUILDS.values() for variable in targets]
+# The planner is built only when it is needed, so that it has the costs of the same run.
+VARIABLES = [variable for targets in BUILDS.values() for variable in targets if variable != "WAGGLE_PLANNER"]
 
 
 def build(variables: Iterable[str]) -> None:

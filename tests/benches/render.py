@@ -5,15 +5,20 @@
 | `durable_posts.one_p50_ms` | The median and range of a figure of the benchmark `durable-posts` |
 | `FIGURE.median`, `FIGURE.max` | One number |
 | `FIGURE / FIGURE`, `FIGURE / 1024` | The ratio of the medians, with the range of the samples' ratios |
-| `FIGURE <= 4`, `FIGURE >= 4` | Two cells of a table: the figure, and the target with its verdict |
 | `A, B` | Both, with a slash between them |
-| `missed` | A table of the rows that miss their target |
+| `faults(FIGURE)` | How often a year 99.99 % allows an outage of the figure's longest time, in seconds |
+| `origins` | A table of each benchmark's build and machine |
+| `FIGURE <= 4`, `FIGURE >= 4` | In targets.txt: the figure and a verdict |
+
+An expression uses one benchmark. pages/figures.json keeps its published text, until that benchmark is measured again.
 """
 
 import dataclasses
+import json
 import re
 import statistics
 from pathlib import Path
+from typing import TypedDict
 
 HERE = Path(__file__).resolve().parent
 # The page in which each template replaces the section with its heading.
@@ -21,20 +26,37 @@ PAGES = {
     "headline": "README.md",
     "performance": "docs/reference/performance.md",
     "unit-costs": "docs/operating/capacity.md",
+    "availability": "docs/operating/availability.md",
 }
 TEMPLATES = {page: (HERE / f"pages/{name}.md.in").read_text() for name, page in PAGES.items()}
 EXPRESSION = re.compile(r"\{\{(.+?)\}\}")
-# The benchmarks that the templates use, in the order of their first use.
-USES = re.findall(r"(?<![\w.])([a-z_]+)\.", " ".join(EXPRESSION.findall("".join(TEMPLATES.values()))))
-BENCHMARKS = [name.replace("_", "-") for name in dict.fromkeys(USES)]
-MISSED, MISSED_TABLE = "**missed**", "{{missed}}"
+FIGURES = "tests/benches/pages/figures.json"
+# The prefix of a benchmark that was run on an earlier build, for comparison.
+BASELINE = "baseline-"
 NOT_MEASURED = "not measured"
-# The samples of each figure of a benchmark, or None if it has not run.
-Measured = dict[str, list[float]] | None
+OUTAGE_SECONDS_PER_YEAR = 365.25 * 86_400 * 0.0001
+# The samples of each figure of a benchmark.
+Measured = dict[str, list[float]]
 
 
-class NotMeasuredError(Exception):
-    """An expression needs a benchmark that has not run."""
+class Published(TypedDict):
+    """A benchmark's commit, profile and machine, and the text of each of its expressions."""
+
+    origin: dict[str, str]
+    texts: dict[str, str]
+
+
+def benchmark_of(expression: str) -> str:
+    names = set(re.findall(r"(?<![\w.])([a-z_]+)\.", expression))
+    if len(names) != 1:
+        raise ValueError(f"`{expression}` must use exactly one benchmark")
+    return names.pop().replace("_", "-")
+
+
+EXPRESSIONS = [found for found in EXPRESSION.findall("".join(TEMPLATES.values())) if found != "origins"]
+# The benchmarks that the templates use, in the order of their first use.
+BENCHMARKS = [name for name in dict.fromkeys(map(benchmark_of, EXPRESSIONS)) if not name.startswith(BASELINE)]
+TARGETS = [line for line in (HERE / "targets.txt").read_text().splitlines() if not line.startswith("#")]
 
 
 def number(value: float) -> str:
@@ -71,13 +93,13 @@ class Figure:
         return Figure(dividend / self.value, [dividend / sample for sample in self.samples])
 
     def __le__(self, target: float) -> str:
-        return self.judged(f"At most {number(target)}", self.value <= target, max(self.samples) <= target)
+        return self.judged(self.value <= target, max(self.samples) <= target)
 
     def __ge__(self, target: float) -> str:
-        return self.judged(f"At least {number(target)}", self.value >= target, min(self.samples) >= target)
+        return self.judged(self.value >= target, min(self.samples) >= target)
 
-    def judged(self, target: str, is_met: bool, is_always_met: bool) -> str:
-        return f"{self} | {target}: {'met' if is_always_met else 'met by the median' if is_met else MISSED}"
+    def judged(self, is_met: bool, is_always_met: bool) -> str:
+        return f"{self}: {'met' if is_always_met else 'met by the median' if is_met else 'MISSED'}"
 
     def __str__(self) -> str:
         low, high = number(min(self.samples)), number(max(self.samples))
@@ -93,8 +115,6 @@ class Benchmark:
 
     def __getattr__(self, name: str) -> "Figure | Benchmark":
         key = self.prefix + name
-        if self.figures is None:
-            raise NotMeasuredError
         if key in self.figures:
             return Figure.of(*self.figures[key])
         if any(other.startswith(f"{key}.") for other in self.figures):
@@ -102,32 +122,51 @@ class Benchmark:
         raise KeyError(key)
 
 
-def evaluate(expression: str, names: dict[str, object]) -> str:
+def faults(seconds: Figure) -> str:
+    return f"{int(OUTAGE_SECONDS_PER_YEAR / max(seconds.samples)):,}"
+
+
+def evaluate(expression: str, figures: Measured) -> str:
     try:
-        value = eval(expression, names)
-    except NotMeasuredError:
-        return NOT_MEASURED + (" |" if re.search("[<>]=", expression) else "")
+        value = eval(expression, {benchmark_of(expression).replace("-", "_"): Benchmark(figures), "faults": faults})
     except Exception as error:
         raise ValueError(f"cannot evaluate `{expression}`: {error!r}") from error
     return " / ".join(map(str, value)) if isinstance(value, tuple) else str(value)
 
 
-def missed_table(page: str) -> str:
-    rows, section = [], ""
-    for line in page.splitlines():
-        if heading := re.fullmatch(r"#+ (.+)", line):
-            section = f"[{heading[1]}](#{heading[1].lower().replace(' ', '-')})"
-        elif line.endswith(f": {MISSED} |"):
-            label, *_, measured, target = map(str.strip, line.strip("|").split("|"))
-            rows.append(f"| {section} | {label} | {measured} | {target.split(':')[0]} |")
-    return "\n".join(["| Section | Figure | Measured | Target |", "|---|---|---|---|", *rows]) if rows else "None."
+def texts(benchmark: str, figures: Measured) -> dict[str, str]:
+    return {used: evaluate(used, figures) for used in EXPRESSIONS if benchmark_of(used) == benchmark}
 
 
-def render(template: str, benchmarks: dict[str, Measured], **texts: str) -> str:
-    names = {name.replace("-", "_"): Benchmark(figures) for name, figures in benchmarks.items()}
-    names = {**texts, **names, "missed": MISSED_TABLE}
-    page = EXPRESSION.sub(lambda found: evaluate(found[1], names), template)
-    return page.replace(MISSED_TABLE, missed_table(page))
+def verdicts(benchmark: str, figures: Measured) -> list[str]:
+    """A run of part of a benchmark lacks some figures, so that is no error."""
+    lines = []
+    for target in (target for target in TARGETS if benchmark_of(target) == benchmark):
+        try:
+            lines.append(f"target {target}: {evaluate(target, figures)}")
+        except ValueError:
+            lines.append(f"target {target}: {NOT_MEASURED}")
+    return lines
+
+
+def load() -> dict[str, Published]:
+    return json.loads((HERE.parents[1] / FIGURES).read_text())
+
+
+def origins(published: dict[str, Published]) -> str:
+    groups: dict[str, list[str]] = {}
+    for name, benchmark in sorted(published.items()):
+        options = benchmark["origin"].get("options")
+        label = f"`{name}`".replace(f"`{BASELINE}", "the baseline of `") + (f" with `{options}`" if options else "")
+        groups.setdefault("| `{commit}` | `{profile}` | {machine} |".format(**benchmark["origin"]), []).append(label)
+    rows = [f"{origin} {', '.join(labels)} |" for origin, labels in groups.items()]
+    return "\n".join(["| Commit | Profile | Machine | Benchmarks |", "|---|---|---|---|", *rows])
+
+
+def render(template: str, published: dict[str, Published]) -> str:
+    known = {used: text for benchmark in published.values() for used, text in benchmark["texts"].items()}
+    known["origins"] = origins(published)
+    return EXPRESSION.sub(lambda found: known.get(found[1], NOT_MEASURED), template)
 
 
 def replace_section(page: str, section: str) -> str:
@@ -139,9 +178,9 @@ def replace_section(page: str, section: str) -> str:
     return page[: found.start()] + section + page[found.end() :]
 
 
-def pages(benchmarks: dict[str, Measured], **texts: str) -> dict[str, str]:
+def pages(published: dict[str, Published]) -> dict[str, str]:
     """Returns the new text of each page."""
     return {
-        page: replace_section((HERE.parents[1] / page).read_text(), render(template, benchmarks, **texts))
+        page: replace_section((HERE.parents[1] / page).read_text(), render(template, published))
         for page, template in TEMPLATES.items()
     }

@@ -3,6 +3,7 @@
 | Variable | Default | Meaning |
 |---|---|---|
 | `WORKDAY_MARKS` | `timer` | `at-once` marks messages as the web client of 5e51ed64 does. |
+| `WORKDAY_PEOPLE` | 2000 | The rate and the time of the set-up grow with it. |
 | `WORKDAY_SPEED` | 1 | People act this many times as often. Merged calls then gain more than they would in real use. |
 | `WORKDAY_SECONDS` | 10 | The length of a sample. The warm-up is twice as long. |
 """
@@ -28,7 +29,8 @@ from servers import Cassandra
 from subjects import UNINDEXED
 from workday_clients import DAY, POSTS_ALONE, Office, Person, Room
 
-PEOPLE, WORKSPACE_PEOPLE, MEMBERS = 2000, 200, 20
+PEOPLE = int(os.environ.get("WORKDAY_PEOPLE", "2000"))
+WORKSPACE_PEOPLE, MEMBERS = 200, 20
 # Everyone has one channel open, so this many channels for each person give the mix's readers.
 CHANNELS_EACH = MEMBERS // DAY.readers
 # The design load's ratio of posts to connections: one post in 67 s.
@@ -125,8 +127,9 @@ async def sample(office: Office, deployment: Deployment, rate: float, seconds: f
     await office.work(rate, seconds)
     cpu_s, used = {name: clock() - before[name] for name, clock in deployment.clocks.items()}, meter.stop()
     figures = {f"{name}_cores": value / used["wall_s"] for name, value in cpu_s.items()}
+    counts = deployment.counts() - counts
+    figures["appends_per_s"] = counts["calls_append"] / used["wall_s"]
     if posts := round(rate * seconds):
-        counts = deployment.counts() - counts
         totals = {f"{name}_us": 1e6 * value for name, value in cpu_s.items()} | dict(sorted(counts.items()))
         totals["reads"] = counts["calls"] - counts["calls_append"]
         totals |= {f"sent_{kind}": count for kind, count in sorted((office.sent - sent).items())}
@@ -154,6 +157,7 @@ async def measure(samples: Samples, deployment: Deployment, repeats: int, scale:
         add("day", await sample(office, deployment, rate, SECONDS))
     sizes.append(await stored())
     office.mix = POSTS_ALONE
+    await office.work(rate, SECONDS / 5)
     add("alone", await sample(office, deployment, rate, SECONDS))
     office.acks_ms.clear()
     for _ in range(SEQUENTIAL_POSTS):

@@ -10,10 +10,12 @@ import tempfile
 import unittest
 
 BENCHES = pathlib.Path(__file__).resolve().parents[1] / "benches"
+ROOT = BENCHES.parents[1]
 sys.path.append(str(BENCHES))
 render = importlib.import_module("render")
 
-SAMPLES = {"a-b": {"ms": [3, 1, 2], "rate.ours": [4000, 6000, 9000], "rate.peer": [2000, 1000, 3000]}, "absent": None}
+SAMPLES = {"ms": [3, 1, 2], "rate.ours": [4000, 6000, 9000], "rate.peer": [2000, 1000, 3000]}
+CLUSTER_DAY = {"day.waggle_us": [9], "alone.waggle_us": [2], "day.database_us": [4], "alone.database_us": [1]}
 IDENTITY = {"binary": "1", "profile": "dist", "machine": "A machine", "host": "a", "scale": 1, "repeats": 3}
 
 
@@ -24,25 +26,27 @@ class Templates(unittest.TestCase):
             "a_b.rate.ours.median, a_b.ms.max": "6,000 / 3",
             "a_b.rate.ours / a_b.rate.peer": "3 (2-6)",
             "1 / a_b.ms": "0.5 (0.333-1)",
-            "a_b.ms <= 3": "2 (1-3) | At most 3: met",
-            "a_b.ms <= 2": "2 (1-3) | At most 2: met by the median",
-            "a_b.ms / 10 <= 0.1": "0.2 (0.1-0.3) | At most 0.1: **missed**",
-            "a_b.ms >= 1": "2 (1-3) | At least 1: met",
-            "a_b.ms >= 2.5": "2 (1-3) | At least 2.5: **missed**",
-            "absent.ms <= 1": "not measured |",
+            "a_b.ms <= 3": "2 (1-3): met",
+            "a_b.ms <= 2": "2 (1-3): met by the median",
+            "a_b.ms / 10 <= 0.1": "0.2 (0.1-0.3): MISSED",
+            "a_b.ms >= 1": "2 (1-3): met",
+            "a_b.ms >= 2.5": "2 (1-3): MISSED",
+            "faults(a_b.ms)": "1,051",
         }.items():
             with self.subTest(expression):
-                self.assertEqual(render.render("{{" + expression + "}}", SAMPLES), expected)
+                self.assertEqual(render.evaluate(expression, SAMPLES), expected)
 
     def test_an_unknown_figure_is_an_error(self) -> None:
         with self.assertRaisesRegex(ValueError, r"a_b\.rate\.other"):
-            render.render("{{a_b.rate.other}}", SAMPLES)
+            render.evaluate("a_b.rate.other", SAMPLES)
 
-    def test_only_missed_targets_are_listed(self) -> None:
-        page = render.render(
-            "{{missed}}\n## Web API\n| Slow | x | {{a_b.ms <= 1}} |\n| Ok | {{a_b.ms <= 2}} |", SAMPLES
-        )
-        self.assertEqual(page.splitlines()[2:4], ["| [Web API](#web-api) | Slow | 2 (1-3) | At most 1 |", "## Web API"])
+    def test_targets_are_judged_outside_the_pages(self) -> None:
+        self.assertEqual(render.verdicts("ready", {"ready_ms": [400]}), ["target ready.ready_ms <= 300: 400: MISSED"])
+        self.assertNotRegex(" ".join(render.EXPRESSIONS), "[<>]=", "move the target to tests/benches/targets.txt")
+
+    def test_the_pages_show_the_published_figures(self) -> None:
+        for page, text in render.pages(render.load()).items():
+            self.assertEqual((ROOT / page).read_text(), text, "edit the template; run tests/benches/publish --render")
 
     def test_a_section_replaces_only_its_namesake(self) -> None:
         page = render.replace_section("# T\n\n## A\nold\n### Part\n\n## B\nkept\n", "## A\nnew\n")
@@ -50,7 +54,7 @@ class Templates(unittest.TestCase):
 
     def test_all_rows_of_a_table_have_the_same_cells(self) -> None:
         for template in render.TEMPLATES.values():
-            page = render.render(template, dict.fromkeys(render.BENCHMARKS), commit="abc", **IDENTITY)
+            page = render.render(template, {})
             for table in re.findall(r"(?:^\|.*\n)+", page, re.MULTILINE):
                 self.assertEqual(len({row.count("|") for row in table.splitlines()}), 1, table)
 
@@ -61,6 +65,7 @@ class SavedSamples(unittest.TestCase):
         for name, identity, figures in [
             ("ready", IDENTITY, {"ready_ms": [400]}),
             ("million-channels", IDENTITY | difference, {"next_x": [1]}),
+            ("workday-cluster", IDENTITY, CLUSTER_DAY),
         ]:
             record = {"identity": identity, "commit": "abc", "figures": figures}
             (folder / f"{name}.json").write_text(json.dumps(record))
@@ -68,11 +73,19 @@ class SavedSamples(unittest.TestCase):
         result = subprocess.run(command, capture_output=True, text=True, check=False)
         return result, folder / render.PAGES["performance"]
 
-    def test_the_page_has_their_origin_and_verdicts(self) -> None:
+    def test_they_replace_only_their_own_figures_origins_and_costs(self) -> None:
         result, page = self.publish()
         self.assertEqual(result.returncode, 0, result.stderr)
-        self.assertIn("Commit `abc`, profile `dist`, on: A machine", page.read_text())
-        self.assertIn("| 400 | At most 300: **missed** |", page.read_text())
+        measured = ["million-channels", "ready", "workday-cluster"]
+        self.assertIn(f"| `abc` | `dist` | A machine | `{'`, `'.join(measured)}` |", page.read_text())
+        self.assertIn("empty data directory, ms | 400 |", page.read_text())
+        before, after = render.load(), json.loads((page.parents[2] / render.FIGURES).read_text())
+        self.assertEqual([name for name in before if before[name] != after[name]], measured)
+        old, new = ((root / "cells/capacity/src/measured.rs").read_text() for root in (ROOT, page.parents[2]))
+        changed = [b for a, b in zip(old.splitlines(), new.splitlines(), strict=True) if a != b]
+        self.assertEqual(
+            changed, ["pub(crate) const DAY_US: f64 = 7.0;", "pub(crate) const EMBEDDED_DAY_US: f64 = 3.0;"]
+        )
 
     def test_binaries_and_machines_are_not_mixed(self) -> None:
         for key in ("binary", "machine"):

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// The worked example of the manual.
 const EXAMPLE: &str = "--connections 5000000 --messages-per-second 75000 --members 20";
+const POSTS_ALONE: &str = "--readers 0 --reply-percent 0 --mention-percent 0 --reaction-percent 0";
 /// The line with which a plan begins, in the manual too.
 const FIRST_WORDS: &str = "A calculation for";
 
@@ -15,6 +16,10 @@ async fn plan(flags: &str) -> Result<(Option<i32>, String, String)> {
     let words: Vec<&str> = ["cluster", "plan"].into_iter().chain(flags.split(' ')).collect();
     let output = waggle(&words, &[]).await?;
     Ok((output.status.code(), text(&output.stdout), text(&output.stderr)))
+}
+
+async fn json(flags: &str) -> Result<Value> {
+    Ok(serde_json::from_str(&plan(&format!("{flags} --json")).await?.1)?)
 }
 
 fn in_repository(path: &str) -> PathBuf {
@@ -35,7 +40,8 @@ async fn plans_and_refusals_match_the_golden_file() -> Result<()> {
     for flags in [
         "--connections 1 --messages-per-second 0 --members 1 --store embedded",
         "--connections 200000 --messages-per-second 5000 --members 500 --cells 4 --active-channels 9000 --json",
-        "--connections 20000000 --messages-per-second 2000 --members 1 --store embedded --history-years 9 --no-tls",
+        "--connections 20000000 --messages-per-second 2000 --members 1 --store embedded --history-years 9 --no-tls \
+         --readers 0 --reply-percent 0 --mention-percent 0 --reaction-percent 0",
         "--connections 10 --messages-per-second 1 --members 11",
         "--connections 10 --messages-per-second 1 --members 1 --cells 2",
         "--connections 10 --messages-per-second 75000 --members 1 --store embedded",
@@ -65,11 +71,14 @@ async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
     for (connections, rate, cells) in
         [(5_000_000_u32, 75_000, 3_u32), (160_001, 9_000, 3), (900_000, 30_000, 5)]
     {
-        let flags = format!(
-            "--connections {connections} --messages-per-second {rate} --members 20 --cells {cells} --json"
+        let flags =
+            format!("--connections {connections} --messages-per-second {rate} --members 20 --cells {cells}");
+        assert_eq!(
+            json(&format!("{flags} {POSTS_ALONE}")).await?["warnings"],
+            serde_json::json!([]),
+            "{flags}"
         );
-        let plan: Value = serde_json::from_str(&plan(&flags).await?.1)?;
-        assert_eq!(plan["warnings"], serde_json::json!([]), "{flags}");
+        let plan = json(&flags).await?;
         for role in ["gateways", "channel_nodes", "store_nodes", "search_nodes"] {
             let number = |key: &str| plan[role][key].as_f64().with_context(|| format!("no {key} in {plan}"));
             let (per_cell, cores_each) = (number("nodes")? / f64::from(cells), number("cores_each")?);
@@ -80,6 +89,43 @@ async fn the_remaining_cells_carry_the_load_within_the_limits() -> Result<()> {
             ensure!(number("used_cores")? <= survivors * cores_each * 0.51, "{role} of {plan}");
             ensure!(role != "gateways" || survivors * 80_000.0 >= f64::from(connections), "{plan}");
         }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn each_part_of_the_mix_adds_cpu_time() -> Result<()> {
+    let day = json(EXAMPLE).await?;
+    for less in ["--readers 4", "--mention-percent 0", "--reaction-percent 0", POSTS_ALONE] {
+        let plan = json(&format!("{EXAMPLE} {less}")).await?;
+        for role in ["gateways", "channel_nodes", "store_nodes"] {
+            ensure!(
+                plan[role]["used_cores"].as_f64() < day[role]["used_cores"].as_f64(),
+                "{role} with {less}"
+            );
+        }
+    }
+    let replies = json(&format!("{EXAMPLE} --readers 0 --mention-percent 0 --reaction-percent 0")).await?;
+    ensure!(
+        replies["used_cores"].as_f64()
+            > json(&format!("{EXAMPLE} {POSTS_ALONE}")).await?["used_cores"].as_f64()
+    );
+    assert_eq!(json(&format!("{EXAMPLE} --readers 21")).await?["request"]["readers"], 20);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_tier_names_the_resource_that_decides_its_size() -> Result<()> {
+    for (flags, role, resource) in [
+        ("--history-years 0", "store_nodes", "cpu"),
+        ("--node-cores 10000", "store_nodes", "disk"),
+        ("--node-cores 10000", "gateways", "connections"),
+        ("--node-cores 10000", "channel_nodes", "minimum"),
+        ("--node-cores 10000 --active-channels 1000000", "channel_nodes", "memory"),
+    ] {
+        let plan = json(&format!("{EXAMPLE} {flags}")).await?;
+        assert_eq!(plan[role]["decided_by"], resource, "{role} with {flags}");
+        assert_eq!(plan[role]["nodes_by_cpu"] == plan[role]["nodes"], ["cpu", "minimum"].contains(&resource));
     }
     Ok(())
 }

@@ -4,10 +4,12 @@
 
 mod costs;
 mod measured;
+mod mix;
 mod request;
 
 use cluster::ownership::slots::SLOTS;
 pub use costs::UnitCost;
+pub use mix::Mix;
 pub use request::{Request, SearchKind, StoreKind};
 use serde::Serialize;
 
@@ -23,6 +25,8 @@ const CASSANDRA_REPLICAS: f64 = 3.0;
 const OPENSEARCH_COPIES: f64 = 2.0;
 /// The share of a disk that may be in use. Compaction and merges need the rest.
 const DISK_SHARE_MAX: f64 = 0.7;
+/// The gateways' share of the CPU time for the rest of a day. It was measured on nodes that have both roles.
+const GATEWAY_DAY_SHARE: f64 = 0.5;
 /// The number of nodes that links on demand are designed for.
 const MESH_NODES_MAX: u64 = 300;
 
@@ -58,6 +62,35 @@ pub enum Impossible {
     MoreNodesThanSlots { nodes: u64 },
 }
 
+/// The resource that decides the number of nodes in a tier.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum Resource {
+    /// CPU time, including that for the reconnection of a lost cell's clients.
+    Cpu,
+    /// Memory.
+    Memory,
+    /// A gateway's limit on its connections.
+    Connections,
+    /// Disk space.
+    Disk,
+    /// None: the tier has one node in each cell, or is the embedded store.
+    Minimum,
+}
+
+impl std::fmt::Display for Resource {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(match self {
+            Self::Cpu => "CPU time",
+            Self::Memory => "memory",
+            Self::Connections => "connection limit",
+            Self::Disk => "disk space",
+            Self::Minimum => "smallest deployment",
+        })
+    }
+}
+
 /// The nodes of one role.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[non_exhaustive]
@@ -74,6 +107,10 @@ pub struct Tier {
     pub used_cores: f64,
     /// The memory in use, in MiB.
     pub used_memory_mib: Option<u64>,
+    /// The resource that needs the most nodes.
+    pub decided_by: Resource,
+    /// The number of nodes that CPU time alone needs.
+    pub nodes_by_cpu: u64,
 }
 
 /// A deployment that serves a request.
@@ -124,7 +161,7 @@ struct Demand {
     /// The work that every node repeats, so that more nodes do not divide it.
     cores_each: f64,
     disk_gib_each: f64,
-    /// The number of nodes that other limits than CPU time and memory require.
+    /// The number of nodes that the limit on connections requires.
     nodes_min: f64,
 }
 
@@ -149,15 +186,20 @@ impl Demand {
         let usable_cores =
             Some(usable_cores - self.cores_each).filter(|left| *left > 0.0).unwrap_or(usable_cores);
         let usable_mib = request.node_memory_gib as f64 * 1024.0 * SPACE_SHARE_MAX - measured::PROCESS_MIB;
-        let limits = [
-            (self.cores + self.reconnect_cores) / usable_cores,
-            self.memory_mib / usable_mib,
-            self.nodes_min,
-        ];
-        let per_cell = whole(limits.into_iter().fold(1.0, f64::max)).div_ceil(request.cells - 1);
+        let per_surviving_cell = |nodes: f64| whole(nodes.max(1.0)).div_ceil(request.cells - 1);
+        let by_cpu = per_surviving_cell((self.cores + self.reconnect_cores) / usable_cores);
         let disks = whole(self.disk_gib / DISK_SHARE_MAX / request.node_disk_gib as f64);
-        let per_cell = per_cell.max(disks.div_ceil(request.cells));
-        self.on(per_cell * request.cells, per_cell * (request.cells - 1))
+        let needs = [
+            (by_cpu, Resource::Cpu),
+            (per_surviving_cell(self.memory_mib / usable_mib), Resource::Memory),
+            (per_surviving_cell(self.nodes_min), Resource::Connections),
+            (disks.div_ceil(request.cells), Resource::Disk),
+        ];
+        let (per_cell, decided_by) = needs
+            .into_iter()
+            .fold((1, Resource::Minimum), |most, need| if need.0 > most.0 { need } else { most });
+        let tier = self.on(per_cell * request.cells, per_cell * (request.cells - 1));
+        Tier { decided_by, nodes_by_cpu: by_cpu * request.cells, ..tier }
     }
 
     fn spread_without_memory(&self, request: &Request) -> Tier {
@@ -176,26 +218,32 @@ impl Demand {
             disk_gib_each: whole((self.disk_gib / nodes as f64 + self.disk_gib_each) / DISK_SHARE_MAX),
             used_cores: hundredths(self.cores + nodes as f64 * fixed_cores),
             used_memory_mib: Some(whole(self.memory_mib + nodes as f64 * measured::PROCESS_MIB)),
+            decided_by: Resource::Minimum,
+            nodes_by_cpu: nodes,
         }
     }
 }
 
 fn gateways(request: &Request) -> Tier {
     let (connections, limits) = (request.connections as f64, actors_channel::config::Config::default());
-    let deliveries = request.messages_per_second as f64 * request.members as f64;
+    let posts = request.messages_per_second as f64;
+    let connection_us =
+        if request.mix.readers > 0 { measured::PRESENCE_US_PER_S } else { measured::CONNECTION_US_PER_S };
     let (delivery_us, connect_us, connection_kib) = match request.no_tls {
         true => (measured::DELIVERY_US, measured::CONNECT_US, measured::CONNECTION_KIB),
         false => (measured::TLS_DELIVERY_US, measured::TLS_CONNECT_US, measured::TLS_CONNECTION_KIB),
     };
+    let post_us =
+        request.members as f64 * delivery_us + request.mix.scale(measured::DAY_US) * GATEWAY_DAY_SHARE;
     let mut demand = Demand {
-        cores: cores(deliveries, delivery_us) + cores(connections, measured::CONNECTION_US_PER_S),
+        cores: cores(posts, post_us) + cores(connections, connection_us),
         reconnect_cores: cores(connections / request.cells as f64 / RECONNECT_SECONDS, connect_us),
         memory_mib: connections * connection_kib / 1024.0,
         nodes_min: connections / (limits.sessions_max as f64 * SPACE_SHARE_MAX),
         ..Demand::default()
     };
     if request.search_kind() == SearchKind::Embedded {
-        demand.cores_each = cores(request.messages_per_second as f64, measured::INDEX_US);
+        demand.cores_each = cores(posts, measured::INDEX_US.max(measured::LIVE_INDEX_US));
         demand.disk_gib_each = request.history_gib(measured::INDEX_BYTES);
     }
     demand.spread(request)
@@ -209,8 +257,9 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
         request.active_channels.map_or(full_caches, |count| count as f64) * measured::CHANNEL_MIB;
     let feed_us =
         if request.search_kind() == SearchKind::Opensearch { measured::OPENSEARCH_FEED_US } else { 0.0 };
-    let tier = Demand { cores: cores(posts, measured::POST_US + feed_us), memory_mib, ..Demand::default() }
-        .spread(request);
+    let post_us =
+        measured::POST_US + feed_us + request.mix.scale(measured::DAY_US) * (1.0 - GATEWAY_DAY_SHARE);
+    let tier = Demand { cores: cores(posts, post_us), memory_mib, ..Demand::default() }.spread(request);
     if tier.nodes > u64::from(SLOTS) {
         Err(Impossible::MoreNodesThanSlots { nodes: tier.nodes })
     } else {
@@ -221,18 +270,21 @@ fn channel_nodes(request: &Request) -> Result<Tier, Impossible> {
 fn store_nodes(request: &Request) -> Result<Tier, Impossible> {
     let posts = request.messages_per_second as f64;
     if request.store == StoreKind::Cassandra {
-        let cores = cores(posts * CASSANDRA_REPLICAS, measured::CASSANDRA_APPEND_US);
-        let disk_gib = request.history_gib(measured::CASSANDRA_BYTES * CASSANDRA_REPLICAS);
+        let post_us = measured::CASSANDRA_APPEND_US + request.mix.scale(measured::CASSANDRA_DAY_US);
+        let copy_gib =
+            request.history_gib(measured::CASSANDRA_BYTES) + request.day_gib(measured::CASSANDRA_DAY_BYTES);
+        let (cores, disk_gib) = (cores(posts * CASSANDRA_REPLICAS, post_us), copy_gib * CASSANDRA_REPLICAS);
         return Ok(Demand { cores, disk_gib, ..Demand::default() }.spread_without_memory(request));
     }
-    let most = (measured::EMBEDDED_APPENDS_PER_S * CPU_SHARE_MAX) as u64;
+    let most = (measured::EMBEDDED_APPENDS_PER_S * CPU_SHARE_MAX / (1.0 + request.mix.writes())) as u64;
     if request.messages_per_second > most {
         return Err(Impossible::EmbeddedStoreTooSlow { most });
     }
     let memory_mib = request.store_cache_mib as f64 * measured::STORE_CACHE_FACTOR;
-    let disk_gib = request.history_gib(measured::EMBEDDED_BYTES);
+    let disk_gib =
+        request.history_gib(measured::EMBEDDED_BYTES) + request.day_gib(measured::EMBEDDED_DAY_BYTES);
     let tier = Demand {
-        cores: cores(posts, measured::EMBEDDED_APPEND_US),
+        cores: cores(posts, measured::EMBEDDED_APPEND_US + request.mix.scale(measured::EMBEDDED_DAY_US)),
         memory_mib,
         disk_gib,
         ..Demand::default()
@@ -276,12 +328,17 @@ fn warnings(request: &Request, gateways: Tier, channel_nodes: Tier, store_nodes:
 
 fn notes(request: &Request) -> Vec<String> {
     let Request { history_years, average_percent, .. } = request;
+    let Mix { readers, reply_percent, mention_percent, reaction_percent } = request.mix;
     let mut notes = vec![
         format!(
             "Disk space is for {history_years} years of messages at {average_percent} % of the given rate."
         ),
         "Files, search queries, socket buffers and the memory of Cassandra and OpenSearch are not included."
             .into(),
+        format!(
+            "Readers of each message: {readers}. Per 100 messages: {reply_percent} replies, {mention_percent} \
+             mentions and {reaction_percent} reactions."
+        ),
     ];
     if request.store == StoreKind::Embedded {
         notes.push("The embedded store is one process. If its machine is lost, all cells stop.".into());
@@ -290,8 +347,9 @@ fn notes(request: &Request) -> Vec<String> {
 }
 
 /// Calculates a plan. The machine's size must be at least one core and one GiB.
-pub fn plan(request: Request) -> Result<Plan, Impossible> {
+pub fn plan(mut request: Request) -> Result<Plan, Impossible> {
     let Request { members, connections, .. } = request;
+    request.mix.readers = request.mix.readers.min(members);
     if request.cells < CELLS_MIN {
         return Err(Impossible::TooFewCells);
     }

@@ -1,22 +1,29 @@
-//! The values of the unit costs, written by `WAGGLE_COSTS=write tests/benches/run costs`.
+//! The values of the unit costs, written by `tests/benches/publish`.
 #![allow(clippy::approx_constant, reason = "a measurement may resemble a constant")]
 
-pub(crate) const CASSANDRA_APPEND_US: f64 = 2620.0;
-pub(crate) const CASSANDRA_BYTES: f64 = 284.0;
+pub(crate) const CASSANDRA_APPEND_US: f64 = 3550.0;
+pub(crate) const CASSANDRA_BYTES: f64 = 360.0;
+pub(crate) const CASSANDRA_DAY_BYTES: f64 = 1490.0;
+pub(crate) const CASSANDRA_DAY_US: f64 = 23900.0;
 pub(crate) const CHANNEL_MIB: f64 = 2.08;
 pub(crate) const CONNECT_US: f64 = 249.0;
 pub(crate) const CONNECTION_KIB: f64 = 3.54;
 pub(crate) const CONNECTION_US_PER_S: f64 = 1.06;
+pub(crate) const DAY_US: f64 = 7960.0;
 pub(crate) const DELIVERY_US: f64 = 18.9;
 pub(crate) const EMBEDDED_APPEND_US: f64 = 95.0;
 pub(crate) const EMBEDDED_APPENDS_PER_S: f64 = 15400.0;
-pub(crate) const EMBEDDED_BYTES: f64 = 607.0;
+pub(crate) const EMBEDDED_BYTES: f64 = 745.0;
+pub(crate) const EMBEDDED_DAY_BYTES: f64 = 3550.0;
+pub(crate) const EMBEDDED_DAY_US: f64 = 7240.0;
 pub(crate) const INDEX_BYTES: f64 = 69.4;
 pub(crate) const INDEX_US: f64 = 33.7;
+pub(crate) const LIVE_INDEX_US: f64 = 105.0;
 pub(crate) const OPENSEARCH_BYTES: f64 = 162.0;
 pub(crate) const OPENSEARCH_FEED_US: f64 = 31.5;
 pub(crate) const OPENSEARCH_US: f64 = 355.0;
 pub(crate) const POST_US: f64 = 810.0;
+pub(crate) const PRESENCE_US_PER_S: f64 = 16.2;
 pub(crate) const PROCESS_CORES: f64 = 0.035;
 pub(crate) const PROCESS_MIB: f64 = 50.1;
 pub(crate) const STORE_CACHE_FACTOR: f64 = 1.76;

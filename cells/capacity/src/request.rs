@@ -1,14 +1,18 @@
 //! The load that a plan is for. Its fields are the flags of `waggle cluster plan`.
 
+use crate::Mix;
 use clap::builder::RangedU64ValueParser;
 use clap::value_parser;
 use serde::Serialize;
 
 const SECONDS_PER_YEAR: f64 = 365.25 * 86_400.0;
+/// The events of a log that never expire: two buckets.
+const EVENTS_KEPT: f64 = 8192.0;
+const GIB: f64 = 1_073_741_824.0;
 /// The upper limit of each count, far beyond any real load. It keeps all sums within 64 bits.
 const COUNT_MAX: u64 = 1_000_000_000;
 
-fn from(least: u64) -> RangedU64ValueParser {
+pub(crate) fn from(least: u64) -> RangedU64ValueParser {
     value_parser!(u64).range(least..=COUNT_MAX)
 }
 
@@ -69,6 +73,10 @@ pub struct Request {
     /// Leave out TLS to clients, because a load balancer ends it.
     #[arg(long)]
     pub no_tls: bool,
+    /// The traffic that accompanies each message.
+    #[command(flatten)]
+    #[serde(flatten)]
+    pub mix: Mix,
 }
 
 /// The search index that a plan uses.
@@ -92,9 +100,22 @@ impl Request {
         })
     }
 
+    fn average_per_second(&self) -> f64 {
+        self.messages_per_second as f64 * self.average_percent as f64 / 100.0
+    }
+
     /// Returns the GiB that the whole history takes at this many bytes per message.
     pub(crate) fn history_gib(&self, bytes_each: f64) -> f64 {
-        let per_second = self.messages_per_second as f64 * self.average_percent as f64 / 100.0;
-        per_second * SECONDS_PER_YEAR * self.history_years as f64 * bytes_each / f64::from(1_u32 << 30)
+        self.average_per_second() * SECONDS_PER_YEAR * self.history_years as f64 * bytes_each / GIB
+    }
+
+    /// Returns the GiB of the writes that follow the posts. They are mostly events in users' logs, which keep those of
+    /// the resume window, and always the newest.
+    pub(crate) fn day_gib(&self, measured_bytes: f64) -> f64 {
+        let window_seconds = actors_channel::config::Config::default().resume_window_hours as f64 * 3600.0;
+        let newest = self.connections as f64 * EVENTS_KEPT / self.mix.writes().max(1.0);
+        let (posts, bytes_each) =
+            (newest.max(self.average_per_second() * window_seconds), self.mix.scale(measured_bytes));
+        (posts * bytes_each / GIB).min(self.history_gib(bytes_each))
     }
 }

@@ -71,13 +71,16 @@ fn text(plan: &Plan) -> String {
         "-".to_owned(),
         disk(plan.disk_gib),
     ];
-    let mut rows = vec![
-        tier_row("gateways", &plan.gateways),
-        tier_row("channel nodes", &plan.channel_nodes),
-        tier_row("store nodes", &plan.store_nodes),
+    let mut tiers = vec![
+        ("gateways", plan.gateways),
+        ("channel nodes", plan.channel_nodes),
+        ("store nodes", plan.store_nodes),
     ];
-    rows.extend(plan.search_nodes.map(|tier| tier_row("search nodes", &tier)));
-    rows.push(total);
+    tiers.extend(plan.search_nodes.map(|tier| ("search nodes", tier)));
+    let rows = tiers.iter().map(|(role, tier)| tier_row(role, tier)).chain([total]).collect();
+    let reason = |(role, tier): (&str, Tier)| {
+        vec![role.to_owned(), tier.decided_by.to_string(), tier.nodes_by_cpu.to_string()]
+    };
     let head = [
         "ROLE",
         "NODES",
@@ -94,9 +97,10 @@ fn text(plan: &Plan) -> String {
         vec![cost.name.to_owned(), format!("{} {}", cost.value, cost.unit), cost.origin.to_owned()]
     };
     format!(
-        "A calculation for {} cells, with room to lose one. It is not a measurement.\n\n{}\n\n{}\n\n{}",
+        "A calculation for {} cells, with room to lose one. It is not a measurement.\n\n{}\n\n{}\n\n{}\n\n{}",
         plan.request.cells,
         table(&head, rows),
+        table(&["ROLE", "DECIDED BY", "NODES BY CPU TIME"], tiers.into_iter().map(reason).collect()),
         plan.notes.join("\n"),
         table(&["UNIT COST", "VALUE", "BENCHMARK"], plan.unit_costs.iter().map(cost).collect())
     )

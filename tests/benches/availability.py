@@ -1,0 +1,128 @@
+"""The time for which posts are refused or delayed when a replica of the store fails, and during an upgrade."""
+
+import contextlib
+import http.client
+import json
+import os
+import select
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+
+import machine
+from node import PLAIN, Cluster, Node, Town, port_of
+from rows import Samples, rounded
+from servers import Cassandra
+from workday_clients import new_key
+
+WORKSPACES = 12
+PAUSE_SECONDS, DELAYED_SECONDS, POST_SECONDS_MAX = 0.1, 0.25, 60
+FREEZE_SECONDS, AFTER_FAULT_SECONDS = 20, 2
+
+
+def post(port: int, town: Town) -> tuple[float, bool]:
+    """Repeats a post with its key until it succeeds. Returns the seconds, and whether it was refused or delayed."""
+    body, began, was_refused = json.dumps({"channel": town.channels[0], "text": "hello"}), time.monotonic(), False
+    headers = {"Authorization": f"Bearer {town.tokens[0]}", "Content-Type": "application/json"}
+    headers["Idempotency-Key"] = new_key()
+    while time.monotonic() - began < POST_SECONDS_MAX:
+        link = http.client.HTTPConnection("127.0.0.1", port, timeout=POST_SECONDS_MAX)
+        with contextlib.closing(link), contextlib.suppress(ConnectionError):
+            link.request("POST", "/api/chat.postMessage", body, headers)
+            if (reply := link.getresponse()).status == 200 and json.load(reply)["ok"]:
+                seconds = time.monotonic() - began
+                return seconds, was_refused or seconds > DELAYED_SECONDS
+        was_refused = True
+        time.sleep(PAUSE_SECONDS)
+    raise RuntimeError(f"a post did not succeed within {POST_SECONDS_MAX} s")
+
+
+def observe(name: str, port: int, towns: list[Town], fault: Callable[[], object]) -> dict[str, float]:
+    """Posts in each workspace during the fault. `lost_s` sums the worst workspace's refused and delayed posts."""
+    ended = threading.Event()
+
+    def send(town: Town) -> list[tuple[float, bool]]:
+        posts = []
+        while not ended.wait(PAUSE_SECONDS):
+            posts.append(post(port, town))
+        return posts
+
+    with ThreadPoolExecutor(len(towns)) as pool:
+        results = pool.map(send, towns)
+        try:
+            time.sleep(3 * PAUSE_SECONDS)
+            fault()
+            time.sleep(AFTER_FAULT_SECONDS)
+        finally:
+            ended.set()
+        senders = list(results)
+    lost = [sum(seconds for seconds, is_lost in posts if is_lost) for posts in senders]
+    longest = max(seconds for posts in senders for seconds, _ in posts)
+    figures = {"longest_s": longest, "lost_s": max(longest, *lost), "percent": 100 * sum(map(bool, lost)) / len(lost)}
+    return rounded({f"{name}.{figure}": value for figure, value in figures.items()})
+
+
+def workspaces(server: Node | Cluster) -> list[Town]:
+    return [Town(server, 1, [[0]], name=f"team{number}") for number in range(WORKSPACES)]
+
+
+def replica(_repeats: int, scale: float) -> Samples:
+    """One of three Cassandra nodes is frozen and resumed, and then killed. Each fault has one sample."""
+    samples = Samples("replica")
+    with Cassandra(nodes=3) as server, tempfile.TemporaryDirectory(dir=machine.OUT) as data:
+        settings = {**PLAIN, "cassandra.url": server.url("faults")}
+        with Node(None, settings | {"cassandra.timeout_ms": 20000}, data) as node:
+            towns = workspaces(node)
+            node.child.terminate()
+            node.child.wait(machine.STEP_S)
+
+        def freeze() -> None:
+            server.run("pause", "3")
+            time.sleep(FREEZE_SECONDS * scale)
+            server.run("resume", "3")
+
+        with Node(None, settings, data) as node:
+            for name, fault in {
+                "warm_up": lambda: time.sleep(FREEZE_SECONDS * scale / 2),
+                "calm": lambda: None,
+                "freeze": freeze,
+                "resumed": lambda: time.sleep(AFTER_FAULT_SECONDS),
+                "kill": lambda: (server.run("kill", "3"), time.sleep(AFTER_FAULT_SECONDS)),
+            }.items():
+                samples.add(**observe(name, node.port, towns, fault))
+    return samples
+
+
+def restart(cluster: Cluster, name: str) -> None:
+    with os.fdopen(os.pidfd_open(cluster.pids[name])) as process:
+        os.kill(cluster.pids[name], signal.SIGTERM)
+        select.select([process], [], [], machine.STEP_S)
+    if name in cluster.again:
+        cluster.crash(name)
+    cluster.start(name)
+
+
+def restart_cells(cluster: Cluster) -> None:
+    for number in (1, 2, 3):
+        command = [machine.WAGGLE, "cluster", "--node", f"{cluster.data}/node-{number % 3 + 1}"]
+        subprocess.check_output([*command, "drain", f"cell-{number}"], timeout=machine.STEP_S)
+        restart(cluster, f"node-{number}")
+        subprocess.check_output([*command, "undrain", f"cell-{number}"], timeout=machine.STEP_S)
+
+
+def upgrade(repeats: int, _scale: float) -> Samples:
+    """The restarts of an upgrade cell by cell, with the same binary. Posts go through the load balancer."""
+    samples = Samples("upgrade")
+    with Cluster(1, settings=PLAIN, cells=3) as cluster:
+        port, towns = port_of(cluster.ready["base_url"]), workspaces(cluster)
+        for _ in range(repeats):
+            samples.add(**observe("store", port, towns, lambda: restart(cluster, "store")))
+            samples.add(**observe("cells", port, towns, lambda: restart_cells(cluster)))
+    return samples
+
+
+ROWS = {"replica": replica, "upgrade": upgrade}
