@@ -13,6 +13,7 @@ mod bot_membership;
 mod changes;
 mod conversation_state;
 mod conversations;
+mod credentials;
 mod dormancy;
 mod edge_cache;
 mod errors;

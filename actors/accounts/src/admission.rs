@@ -13,10 +13,18 @@ use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::id::WorkspaceId;
 use proto::v1::UserRow;
+use serde::Deserialize;
 use serde_json::json;
 
 /// The method of single sign-on, and the id of the workspace's item that configures it.
 pub(crate) const SSO: &str = "sso";
+
+/// The part of that item which applies to the other methods.
+#[derive(Deserialize)]
+struct SsoSettings {
+    #[serde(default)]
+    required: bool,
+}
 
 /// A sign-in whose secret the browser has not got yet. The caller checks that the first factor is still valid, and then
 /// finishes or discards it. A concurrent change of password therefore either finds it or fails that check.
@@ -35,8 +43,8 @@ pub(crate) async fn needs_sso(
     if row.is_some_and(|row| Actor::of(row).may(InWorkspace::Own).is_ok()) {
         return Ok(false);
     }
-    let settings = Credentials::new(context, Context::workspace(workspace), SSO).get("").await?;
-    Ok(settings.is_some_and(|settings| settings.data()["required"] == true))
+    let settings = Credentials::new(context, Context::workspace(workspace), SSO).read("").await?;
+    Ok(settings.is_some_and(|SsoSettings { required }| required))
 }
 
 /// Fails with `sso_required` if [`needs_sso`].

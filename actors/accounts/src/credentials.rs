@@ -10,7 +10,8 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
 use proto::v1::{Credential, ItemKind, ItemRow};
-use serde_json::Value;
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Number of random bytes in the secret of a sign-in link or an invitation.
@@ -73,6 +74,25 @@ impl<'a> Credentials<'a> {
         Ok(row.and_then(|row| Stored::of(name, row)).filter(|stored| !stored.is_expired(self.context)))
     }
 
+    /// Like [`Self::get`], but returns the record in the credential's `data`.
+    pub(crate) async fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, StoreError> {
+        self.get(name).await?.map(|stored| self.decode(&stored.credential)).transpose()
+    }
+
+    /// Parses a credential's `data`, which is empty in the oldest links and invitations.
+    pub(crate) fn decode<T: DeserializeOwned>(&self, credential: &Credential) -> Result<T, StoreError> {
+        let data = if credential.data.is_empty() { "{}" } else { &credential.data };
+        // The parser's own message can quote a secret.
+        serde_json::from_str(data).map_err(|_| self.damaged())
+    }
+
+    /// Logs and returns the error for a credential that cannot be read.
+    pub(crate) fn damaged(&self) -> StoreError {
+        let why = format!("cannot read the credential {:?}; it is refused until it is replaced", self.prefix);
+        tracing::error!(log = ?self.log, "{why}");
+        StoreError::Damaged(why)
+    }
+
     /// Returns all credentials, expired ones included, newest first.
     pub async fn all(&self) -> Result<Vec<Stored>, StoreError> {
         let read = |after| self.context.store.items(&self.log, ItemKind::Credential, after, READ_ROWS_MAX);
@@ -132,7 +152,7 @@ pub fn expiry(context: &Context, ttl: Duration) -> Micros {
     context.host.now_us() + ttl.as_micros() as u64
 }
 
-/// Returns a credential that holds only JSON.
-pub(crate) fn with_data(data: &Value, until_us: Micros) -> Credential {
-    Credential { until_us, data: data.to_string(), ..Credential::default() }
+/// Returns a credential that holds only a record, as JSON with sorted keys.
+pub(crate) fn with_data(data: &impl Serialize, until_us: Micros) -> Credential {
+    Credential { until_us, data: json!(data).to_string(), ..Credential::default() }
 }

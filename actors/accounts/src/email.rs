@@ -15,6 +15,7 @@ use actors_model::item_table::PutCondition;
 use actors_notifications::account as mail;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 /// Maximum length of an address, in bytes (RFC 5321).
@@ -22,7 +23,13 @@ const ADDRESS_BYTES_MAX: usize = 254;
 /// Verification emails that one person may ask for.
 const VERIFICATIONS: Allowance = Allowance::new("limit-verify:", 5, HOUR);
 
-/// The address that waits for verification.
+/// The address that waits for verification, and the hash of the mailed secret.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Pending {
+    pub(crate) email: String,
+    hash: String,
+}
+
 pub(crate) fn pending<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
     Credentials::of(context, person, "new-email")
 }
@@ -70,9 +77,10 @@ pub(crate) async fn change(accounts: &Accounts, call: &Call) -> ApiResult {
     accounts.confirm_password(call).await?;
     allowance::take(context, person, VERIFICATIONS).await?;
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let wanted =
-        with_data(&json!({ "email": address, "hash": auth::hash(&secret) }), expiry(context, LINK_TTL));
-    pending(context, person).put("", wanted, PutCondition::Either).await?;
+    let wanted = Pending { email: address.clone(), hash: auth::hash(&secret) };
+    pending(context, person)
+        .put("", with_data(&wanted, expiry(context, LINK_TTL)), PutCondition::Either)
+        .await?;
     let text = format!(
         "To use this address for the account {}, open this link within 24 hours:\n\n\
          {}client/verify-email/{}-{secret}\n\nIf you did not ask for this, ignore this email.",
@@ -92,9 +100,8 @@ pub(crate) async fn confirm(call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
     let code = args::text(&call.args, "code").unwrap_or_default();
     let hash = auth::hash(code.rsplit('-').next().unwrap_or_default());
-    let wanted = pending(context, person).get("").await?.map(|stored| stored.data()).unwrap_or_default();
-    let address = wanted["email"].as_str().filter(|_| wanted["hash"] == hash);
-    let address = address.ok_or_else(|| Failure::named("invalid_verification"))?;
+    let wanted = pending(context, person).read::<Pending>("").await?.filter(|wanted| wanted.hash == hash);
+    let address = &*wanted.ok_or_else(|| Failure::named("invalid_verification"))?.email;
     let old = mail::address(context, person, &call.me.user).await?.text;
     audit(context, person, "user.verify_email", json!({})).await?;
     // If a later step fails, the repetition still finds the old address.

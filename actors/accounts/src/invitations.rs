@@ -63,6 +63,7 @@ pub struct Details {
 }
 
 impl Details {
+    /// For lists and counts only: a damaged invitation admits nobody, but is listed so that it can be withdrawn.
     fn of(invitation: &Credential) -> Self {
         serde_json::from_str(&invitation.data).unwrap_or_default()
     }

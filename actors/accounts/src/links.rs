@@ -14,6 +14,7 @@ use actors_slack::json;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::UserRow;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::time::Duration;
 
@@ -21,6 +22,12 @@ use std::time::Duration;
 pub const LINK_TTL: Duration = Duration::from_secs(24 * 3600);
 /// Maximum number of unused links per user. A further one replaces the oldest.
 const LINKS_MAX: usize = 10;
+
+/// A stored link, with the address to which it was mailed.
+#[derive(Serialize, Deserialize)]
+struct Link {
+    email: Option<String>,
+}
 
 /// A link that has not been used and has not expired.
 struct ValidLink {
@@ -53,7 +60,7 @@ pub(crate) async fn issue(
         links.remove(&name).await?;
     }
     let secret = auth::secret::<SECRET_BYTES>(context);
-    let link = with_data(&json!({ "email": mailed_to }), expiry(context, ttl));
+    let link = with_data(&Link { email: mailed_to.map(str::to_owned) }, expiry(context, ttl));
     links.put(&auth::hash(&secret), link, PutCondition::Absent).await?;
     Ok(format!("{}signin/{workspace}-{user}-{secret}", account::base_url(context)))
 }
@@ -73,10 +80,10 @@ pub(crate) fn parse(code: &str) -> Option<(WorkspaceId, UserId, String)> {
 
 async fn find(context: &Context, code: &str) -> Result<ValidLink, Failure> {
     let (workspace, user, hash) = parse(code).ok_or_else(invalid)?;
-    let data = links(context, &workspace, &user).get(&hash).await?.ok_or_else(invalid)?.data();
+    let link: Link = links(context, &workspace, &user).read(&hash).await?.ok_or_else(invalid)?;
     let row = active_person(context, &workspace, &user).await?.ok_or_else(invalid)?;
     let mut unverified = None;
-    if let Some(mailed_to) = data["email"].as_str() {
+    if let Some(mailed_to) = link.email {
         let address = mail::address(context, (&workspace, &user), &row).await?;
         if address.text != mailed_to {
             return Err(invalid());

@@ -28,7 +28,7 @@ pub async fn account(context: &Context, person: Person<'_>) -> ApiResult {
 pub(crate) async fn own_account(call: &Call) -> ApiResult {
     let (context, person) = (&call.context, sessions::caller(call));
     let mut answer = account(context, person).await?;
-    let pending = email::pending(context, person).get("").await?.map(|stored| stored.data()["email"].take());
+    let pending = email::pending(context, person).read::<email::Pending>("").await?.map(|one| one.email);
     let left = two_factor::recovery_codes_left(context, person).await?;
     let is_required = two_factor::policy::is_required(context, person.0).await?;
     answer.extend(json::object(json!({

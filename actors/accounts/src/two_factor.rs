@@ -18,7 +18,8 @@ use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::refusal::Refusal;
 use proto::v1::{Credential, UserRow};
-use serde_json::{Value, json};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
 use totp_rs::{Builder, Secret};
 
 /// Number of recovery codes in a set.
@@ -28,11 +29,24 @@ const RECOVERY_GROUPS: usize = 5;
 /// Wrong codes in a row for one person.
 const GUESSES: Allowance = Allowance::new("limit-code:", 10, HOUR);
 
+/// A key in base 32, and the hashes of the recovery codes.
+#[derive(Serialize, Deserialize)]
+struct Factor {
+    key: String,
+    recovery: Vec<String>,
+}
+
+/// A key that has been shown to a session or challenge, until a code confirms it.
+#[derive(Serialize, Deserialize)]
+struct Offer {
+    key: String,
+    holder: String,
+}
+
 fn factor<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
     Credentials::of(context, person, "totp")
 }
 
-/// The key that has been shown, until a code confirms it.
 fn offered<'a>(context: &'a Context, person: Person<'_>) -> Credentials<'a> {
     Credentials::of(context, person, "setup-totp")
 }
@@ -54,24 +68,18 @@ fn normalized(code: &str) -> String {
     code.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_ascii_lowercase()
 }
 
-fn recovery_hashes(factor: &Value) -> Vec<&str> {
-    factor["recovery"].as_array().into_iter().flatten().filter_map(Value::as_str).collect()
-}
-
-/// Returns the time step of a valid code. The steps before and after the current one count, because clocks differ.
-fn step_of(context: &Context, factor: &Value, code: &str) -> Option<u64> {
-    let secret = Secret::try_from_base32(factor["key"].as_str()?).ok()?;
-    let totp = Builder::new().with_secret(secret).with_skew(1).build_noncompliant();
-    totp.check(code, context.host.now_us() / 1_000_000)
-}
-
 /// Checks a code against a stored or offered factor, and uses it up.
-async fn spend(context: &Context, person: Person<'_>, factor: &Value, code: &str) -> Result<(), Failure> {
+async fn spend(context: &Context, person: Person<'_>, stored: &Factor, code: &str) -> Result<(), Failure> {
+    let secret =
+        Secret::try_from_base32(stored.key.as_str()).map_err(|_| factor(context, person).damaged())?;
     allowance::take(context, person, GUESSES).await?;
     let code = normalized(code);
-    let (name, until_us) = match step_of(context, factor, &code) {
-        Some(step) => (auth::hash(&format!("{}/{step}", factor["key"])), expiry(context, HOUR)),
-        None if recovery_hashes(factor).contains(&auth::hash(&code).as_str()) => (auth::hash(&code), 0),
+    // The time steps before and after the current one count, because clocks differ.
+    let totp = Builder::new().with_secret(secret).with_skew(1).build_noncompliant();
+    let (name, until_us) = match totp.check(&code, context.host.now_us() / 1_000_000) {
+        // The quotes are part of the stored name.
+        Some(step) => (auth::hash(&format!("\"{}\"/{step}", stored.key)), expiry(context, HOUR)),
+        None if stored.recovery.contains(&auth::hash(&code)) => (auth::hash(&code), 0),
         None => return Err(wrong_code()),
     };
     let used = used(context, person);
@@ -84,9 +92,8 @@ async fn spend(context: &Context, person: Person<'_>, factor: &Value, code: &str
 }
 
 /// Uses up one of an enrolled person's codes, and returns the factor.
-async fn verify(context: &Context, person: Person<'_>, code: &str) -> Result<Value, Failure> {
-    let stored =
-        factor(context, person).get("").await?.ok_or_else(|| Failure::named("two_factor_off"))?.data();
+async fn verify(context: &Context, person: Person<'_>, code: &str) -> Result<Factor, Failure> {
+    let stored = factor(context, person).read("").await?.ok_or_else(|| Failure::named("two_factor_off"))?;
     Box::pin(spend(context, person, &stored, code)).await?;
     Ok(stored)
 }
@@ -97,7 +104,7 @@ async fn offer(context: &Context, person: Person<'_>, row: &UserRow, holder: &st
     context.host.entropy().fill(&mut bytes);
     let secret = Secret::new_stack(bytes);
     let (key, team) = (secret.to_base32(), account::workspace_of(context, person.0).await?.name);
-    let data = json!({ "key": key, "holder": holder });
+    let data = Offer { key: key.clone(), holder: holder.to_owned() };
     offered(context, person).put("", with_data(&data, expiry(context, HOUR)), PutCondition::Either).await?;
     // A colon separates the issuer from the account's name.
     let totp = Builder::new().with_secret(secret).with_account_name(row.name.replace(':', " "));
@@ -106,13 +113,13 @@ async fn offer(context: &Context, person: Person<'_>, row: &UserRow, holder: &st
 }
 
 /// Stores a key with new recovery codes, and returns those.
-async fn store(context: &Context, person: Person<'_>, key: &Value, when: PutCondition) -> ApiResult {
+async fn store(context: &Context, person: Person<'_>, key: String, when: PutCondition) -> ApiResult {
     let code = |_| [(); RECOVERY_GROUPS].map(|()| auth::secret::<2>(context)).join("-");
     let codes: Vec<String> = (0..RECOVERY_CODES).map(code).collect();
-    let hashes: Vec<String> = codes.iter().map(|code| auth::hash(&normalized(code))).collect();
+    let recovery = codes.iter().map(|code| auth::hash(&normalized(code))).collect();
     let used = used(context, person);
     let earlier = used.all().await?;
-    factor(context, person).put("", with_data(&json!({ "key": key, "recovery": hashes }), 0), when).await?;
+    factor(context, person).put("", with_data(&Factor { key, recovery }, 0), when).await?;
     for mark in earlier {
         if mark.credential.until_us == 0 {
             used.remove(&mark.name).await.map_err(after_change)?;
@@ -129,13 +136,12 @@ async fn enrol(
     code: &str,
     when: PutCondition,
 ) -> ApiResult {
-    let offer = offered(context, person).get("").await?.map(|stored| stored.data());
-    let offer =
-        offer.filter(|offer| offer["holder"] == holder).ok_or_else(|| Failure::named("setup_expired"))?;
-    Box::pin(spend(context, person, &offer, code)).await?;
+    let offer = offered(context, person).read::<Offer>("").await?.filter(|offer| offer.holder == holder);
+    let key = offer.ok_or_else(|| Failure::named("setup_expired"))?.key;
+    Box::pin(spend(context, person, &Factor { key: key.clone(), recovery: Vec::new() }, code)).await?;
     audit(context, person, "two_factor.enable", json!({})).await?;
     offered(context, person).remove("").await?;
-    let codes = store(context, person, &offer["key"], when).await?;
+    let codes = store(context, person, key, when).await?;
     email::announce(context, person, "Two-factor sign-in was set up").await;
     Ok(codes)
 }
@@ -145,11 +151,9 @@ pub(crate) async fn recovery_codes_left(
     context: &Context,
     person: Person<'_>,
 ) -> Result<Option<usize>, Failure> {
-    let Some(stored) = factor(context, person).get("").await? else { return Ok(None) };
-    let (data, used) = (stored.data(), used(context, person).all().await?);
-    Ok(Some(
-        recovery_hashes(&data).into_iter().filter(|hash| used.iter().all(|mark| mark.name != *hash)).count(),
-    ))
+    let Some(Factor { recovery, .. }) = factor(context, person).read("").await? else { return Ok(None) };
+    let used = used(context, person).all().await?;
+    Ok(Some(recovery.iter().filter(|hash| used.iter().all(|mark| mark.name != **hash)).count()))
 }
 
 /// Handles `two-factor/ACTION` for a person who is signed in.
@@ -173,7 +177,7 @@ pub(crate) async fn call(accounts: &Accounts, call: &Call, action: &str) -> ApiR
         "two-factor/recovery-codes" => {
             let stored = verify(context, person, &code).await?;
             audit(context, person, "two_factor.renew_codes", json!({})).await?;
-            store(context, person, &stored["key"], PutCondition::Present).await
+            store(context, person, stored.key, PutCondition::Present).await
         }
         "two-factor/disable" => {
             if policy::is_required(context, person.0).await? {

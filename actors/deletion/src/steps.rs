@@ -11,13 +11,43 @@ use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::Deletion;
 
 /// The name of the first step.
-pub(crate) const FIRST: &str = "access";
+pub(crate) const FIRST: &str = Step::Access.name();
 /// Number of conversations or users in one part of a step.
 const PART_LOGS: usize = 16;
 
+/// The steps, in their order.
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Step {
+    Access,
+    Conversations,
+    Files,
+    Logs,
+    Audit,
+    Record,
+}
+
+impl Step {
+    const ALL: [Self; 6] =
+        [Self::Access, Self::Conversations, Self::Files, Self::Logs, Self::Audit, Self::Record];
+
+    /// Returns the name that a record stores.
+    const fn name(self) -> &'static str {
+        ["access", "conversations", "files", "logs", "audit", "record"][self as usize]
+    }
+
+    fn of(record: &Deletion) -> Result<Self, &'static str> {
+        let known = Self::ALL.into_iter().find(|step| step.name() == record.step);
+        known.ok_or("the record is damaged, or only a newer version knows this step")
+    }
+
+    fn next(self) -> Option<Self> {
+        Self::ALL.get(self as usize + 1).copied()
+    }
+}
+
 /// Returns whether the current step needs the file storage. All others need the right to write to the store.
 pub(crate) fn needs_gateway(record: &Deletion) -> bool {
-    record.step == "files"
+    Step::of(record) == Ok(Step::Files)
 }
 
 /// Runs the next part of a deletion, and returns the record that follows it.
@@ -41,27 +71,28 @@ pub(crate) fn run_next<'a>(
 impl Task<'_> {
     async fn run_part(&self) -> StepResult<Deletion> {
         let Self { context, workspace, subject, record } = *self;
-        let mut next = record.clone();
-        let step = match record.step.as_str() {
-            FIRST => {
+        let (step, mut next) = (Step::of(record)?, record.clone());
+        let has_more_parts = match step {
+            Step::Conversations => self.visit_conversations(&mut next).boxed().await?,
+            Step::Files | Step::Logs => self.visit_users(&mut next).boxed().await?,
+            Step::Access | Step::Audit | Step::Record => false,
+        };
+        if has_more_parts {
+            return Ok(next);
+        }
+        match step {
+            Step::Access => {
                 self.end_access().boxed().await?;
                 next.visits = self.expected_visits().await?;
-                "conversations"
             }
-            "conversations" if self.visit_conversations(&mut next).boxed().await? => return Ok(next),
-            "conversations" => "files",
-            "files" | "logs" if self.visit_users(&mut next).boxed().await? => return Ok(next),
-            "files" => {
-                self.remove_other_blobs().boxed().await?;
-                "logs"
-            }
-            "logs" if cluster::planted!(ErasureSkipsSharedLogs) => "audit",
-            "logs" => {
+            Step::Conversations => {}
+            Step::Files => self.remove_other_blobs().boxed().await?,
+            Step::Logs if cluster::planted!(ErasureSkipsSharedLogs) => {}
+            Step::Logs => {
                 self.erase_shared_logs().boxed().await?;
                 actors_retention::unrecovered::purge(context, workspace).boxed().await?;
-                "audit"
             }
-            "audit" => {
+            Step::Audit => {
                 actors_audit::forget_names(context, workspace, &record.subject, &record.names)
                     .boxed()
                     .await?;
@@ -70,20 +101,17 @@ impl Task<'_> {
                 }
                 notices::add(context, record).boxed().await?;
                 next.names.clear();
-                "record"
             }
-            "record" => {
+            Step::Record => {
                 if context.router.has_homes() {
                     homes::remove(context, &homes::log(workspace), record).boxed().await?;
                 }
                 records::forget_names(context, &records::log(), record).boxed().await?;
                 next.finished_us = context.host.now_us();
                 tracing::info!(%workspace, id = record.subject, kind = subject.kind(), "finished a deletion");
-                "done"
             }
-            _ => return Err("only a newer version knows this step".into()),
-        };
-        Ok(Deletion { step: step.to_owned(), after: String::new(), ..next })
+        }
+        Ok(Deletion { step: step.next().map_or("done", Step::name).to_owned(), after: String::new(), ..next })
     }
 
     /// One step visits the conversations, and two visit the users.
@@ -126,5 +154,18 @@ impl Task<'_> {
             (next.after, next.visited) = (user.to_string(), next.visited + 1);
         }
         Ok(page.more)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stored_steps_keep_their_order_and_others_are_errors() {
+        let of = |step: &str| Step::of(&Deletion { step: step.to_owned(), ..Deletion::default() });
+        let names = std::iter::successors(Some(FIRST), |name| of(name).unwrap().next().map(Step::name));
+        assert!(names.eq(["access", "conversations", "files", "logs", "audit", "record"]));
+        assert_eq!(["", "Files", "done"].map(|step| of(step).ok()), [None; 3]);
     }
 }

@@ -48,7 +48,7 @@ async fn find(context: &Context, code: &str) -> Result<OpenInvitation, Failure> 
     let (workspace, secret) = code.split_once('-').ok_or_else(invalid)?;
     let (workspace, hash) = (WorkspaceId::parse(workspace).map_err(|_| invalid())?, auth::hash(secret));
     let stored = invitations(context, &workspace).get(&hash).await?.ok_or_else(invalid)?.credential;
-    let (details, mut inviter) = (Details::of(&stored), Value::Null);
+    let (details, mut inviter) = (invitations(context, &workspace).decode::<Details>(&stored)?, Value::Null);
     if !details.link.is_empty() {
         invitations(context, &workspace).get(&details.link).await?.ok_or_else(invalid)?;
     }
