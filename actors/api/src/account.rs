@@ -1,6 +1,6 @@
 //! The caller's identity, workspace and RTM connection: `auth.*`, `team.*`, `rtm.connect`.
 
-use crate::{ApiResult, Call, args};
+use crate::{ApiResult, Call};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_model::login;
@@ -10,6 +10,12 @@ use actors_slack::json;
 use proto::id::WorkspaceId;
 use proto::v1::{TokenKind, WorkspaceRow};
 use serde_json::json;
+
+crate::method_args! {
+    Revoke { test: flag(false) }
+    TeamInfo { team: text }
+    Connect { batch_presence_aware: flag(false) }
+}
 
 /// `auth.test`. Only bot tokens get a `bot_id`, because RTM clients drop every event whose `bot_id` equals their own.
 pub async fn auth_test(call: &Call) -> ApiResult {
@@ -34,7 +40,7 @@ pub async fn auth_test(call: &Call) -> ApiResult {
 
 /// `auth.revoke`: revokes the caller's token.
 pub async fn auth_revoke(call: &Call) -> ApiResult {
-    if args::flag(&call.args, "test", false)? {
+    if Revoke(&call.args).test()? {
         return Ok(json::object(json!({ "revoked": false })));
     }
     let hash = call.me.login.token_hash.clone();
@@ -45,7 +51,7 @@ pub async fn auth_revoke(call: &Call) -> ApiResult {
 
 /// `team.info`: returns the caller's workspace. Any other workspace is reported as not found.
 pub async fn team_info(call: &Call) -> ApiResult {
-    let requested = args::text(&call.args, "team");
+    let requested = TeamInfo(&call.args).team();
     if requested.is_some_and(|team| team != call.workspace().as_str()) {
         return Err(Failure::named("team_not_found"));
     }
@@ -70,7 +76,7 @@ pub async fn auth_teams_list(call: &Call) -> ApiResult {
 /// clients replace the whole query string.
 pub async fn rtm_connect(call: &Call) -> ApiResult {
     let row = workspace(call).await?;
-    let batches_presence = args::flag(&call.args, "batch_presence_aware", false)?;
+    let batches_presence = Connect(&call.args).batch_presence_aware()?;
     let ticket = call.context.tickets.issue(Login { batches_presence, ..call.me.login.clone() });
     let ticket = ticket.ok_or(proto::refusal::Refusal::Busy { retry_after_ms: 1000 })?;
     Ok(json::object(json!({

@@ -2,9 +2,11 @@
 //! Slack's clients require.
 
 mod charset;
+mod declaration;
 mod payload;
 
 pub use charset::part_text;
+pub use declaration::{Entry, RequiredNames};
 pub use payload::{is_json, parse_payload, unwrap_payload};
 
 use actors_model::idempotency::Args;
@@ -16,12 +18,25 @@ use proto::ts::{self, Micros};
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
+use std::str::FromStr;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 const MULTIPART: &str = "multipart/form-data";
 /// A JSON body's arrays and objects are parsed up to this total size, in bytes. The others stay text, as in a form,
 /// because a call holds its arguments until it ends, and a tree can take ninety times the memory of its text.
 const TREE_BYTES_MAX: usize = 64 * 1024;
+
+// The arguments that several families of methods share.
+crate::method_args! {
+    Nothing {}
+    Channel { channel: required text }
+    Cursor { cursor: text }
+    User { user: text }
+    Item { channel: text, timestamp: time("bad_timestamp") }
+    Thread { thread_ts: time("invalid_thread_ts") }
+    Message { ..Channel, ts: required time("message_not_found") }
+    Rendering { include_all_metadata: flag(false) }
+}
 
 /// Merges the query string and the body; the body takes precedence. `fields` holds the text fields of a multipart body,
 /// already split by the caller, and is empty for other bodies. Errors are Slack's error codes.
@@ -109,6 +124,16 @@ pub fn text(args: &Args, name: &str) -> Option<String> {
         Value::Number(number) if number.is_f64() => number.as_f64().map(|float| format!("{float:.6}")),
         other => Some(other.to_string()),
     }
+}
+
+/// Like [`text`], with a default.
+pub fn text_or(args: &Args, name: &str, default: &str) -> String {
+    text(args, name).unwrap_or_else(|| default.to_owned())
+}
+
+/// Parses a number. `why` explains an invalid one.
+pub fn number<T: FromStr>(args: &Args, name: &str, why: &str) -> Result<Option<T>, Failure> {
+    text(args, name).map(|text| text.parse().map_err(|_| Failure::argument(name, why))).transpose()
 }
 
 /// Returns a required argument as text.

@@ -4,7 +4,7 @@
 //! starts with the thread's time.
 
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, access, args};
+use crate::{ApiResult, Call, access};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
@@ -28,9 +28,16 @@ const PROMPTS_MAX: usize = 4;
 const LOADING_MESSAGES_MAX: usize = 10;
 const STATUS_TTL_S: u64 = 120;
 
+crate::method_args! {
+    Place { channel_id: required text, thread_ts: time(INVALID_THREAD) }
+    Status { ..Place, thread_ts: required time(INVALID_THREAD), status: text(""), loading_messages: list }
+    Title { ..Place, thread_ts: required time(INVALID_THREAD), title: required text("") }
+    Prompts { ..Place, prompts: required json, title: text("") }
+}
+
 /// `assistant.threads.setStatus`: an empty status clears it. It also ends with the bot's next reply, or expires.
 pub async fn set_status(call: &Call) -> ApiResult {
-    let loading = args::list(&call.args, "loading_messages")?;
+    let loading = Status(&call.args).loading_messages()?;
     if loading.len() > LOADING_MESSAGES_MAX || !loading.iter().all(|message| fits(message)) {
         let limit =
             format!("must be at most {LOADING_MESSAGES_MAX} texts of up to {TEXT_CHARS_MAX} characters");
@@ -38,7 +45,7 @@ pub async fn set_status(call: &Call) -> ApiResult {
     }
     let frame = json!({
         "type": "ai_assistant_status",
-        "status": text(call, "status")?,
+        "status": bounded("status", Status(&call.args).status())?,
         "loading_messages": loading,
         "expires": call.context.called_us() / 1_000_000 + STATUS_TTL_S,
     });
@@ -47,7 +54,8 @@ pub async fn set_status(call: &Call) -> ApiResult {
 
 /// `assistant.threads.setTitle`.
 pub async fn set_title(call: &Call) -> ApiResult {
-    put(call, TITLE, json!({ "type": "ai_assistant_title", "title": text(call, "title")? })).await
+    let title = bounded("title", Title(&call.args).title())?;
+    put(call, TITLE, json!({ "type": "ai_assistant_title", "title": title })).await
 }
 
 /// `assistant.threads.setSuggestedPrompts`: without `thread_ts`, the prompts are for the whole conversation.
@@ -58,7 +66,7 @@ pub async fn set_suggested_prompts(call: &Call) -> ApiResult {
             &format!("must be at most {PROMPTS_MAX} objects with a title and a message"),
         )
     };
-    let given = match args::json(&call.args, "prompts") {
+    let given = match Prompts(&call.args).prompts() {
         Ok(Some(Value::Array(given))) if given.len() <= PROMPTS_MAX => given,
         _ => return Err(malformed()),
     };
@@ -67,16 +75,15 @@ pub async fn set_suggested_prompts(call: &Call) -> ApiResult {
         Some(json!({ "title": field("title")?, "message": field("message")? }))
     };
     let prompts: Vec<Value> = given.iter().map(prompt).collect::<Option<_>>().ok_or_else(malformed)?;
-    let frame = json!({ "type": "ai_assistant_prompts", "title": text(call, "title")?, "prompts": prompts });
-    put(call, PROMPTS, frame).await
+    let title = bounded("title", Prompts(&call.args).title())?;
+    put(call, PROMPTS, json!({ "type": "ai_assistant_prompts", "title": title, "prompts": prompts })).await
 }
 
 fn fits(text: &str) -> bool {
     text.chars().count() <= TEXT_CHARS_MAX
 }
 
-fn text(call: &Call, name: &str) -> Result<String, Failure> {
-    let text = args::text(&call.args, name).unwrap_or_default();
+fn bounded(name: &str, text: String) -> Result<String, Failure> {
     let too_long = || Failure::argument(name, &format!("must be at most {TEXT_CHARS_MAX} characters"));
     if fits(&text) { Ok(text) } else { Err(too_long()) }
 }
@@ -86,9 +93,9 @@ async fn put(call: &Call, part: &str, mut frame: Value) -> ApiResult {
     if !call.is_bot() {
         return Err(Failure::named("not_allowed_token_type"));
     }
-    let channel = access::writable_conversation(call, &args::required(&call.args, "channel_id")?).await?.id;
+    let channel = access::writable_conversation(call, &Place(&call.args).channel_id()?).await?.id;
     let (log, mut thread_us) = (call.log(&channel), 0);
-    if let Some(us) = args::time(&call.args, "thread_ts", INVALID_THREAD)? {
+    if let Some(us) = Place(&call.args).thread_ts()? {
         let row =
             call.context.store.message(&log, us).await?.filter(|row| row.kind() != MessageKind::Tombstone);
         let row = row.ok_or_else(|| Failure::named(INVALID_THREAD))?;

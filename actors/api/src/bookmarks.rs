@@ -17,20 +17,24 @@ const TITLE_CHARS_MAX: usize = 255;
 /// Maximum link length, in bytes.
 const LINK_BYTES_MAX: usize = 2048;
 
+crate::method_args! {
+    Place { channel_id: required text }
+    Add { ..Place, title: required text, r#type: required text, link: text, emoji: text(""), parent_id: text("") }
+    Target { bookmark_id: required text, ..Place }
+    Edit { ..Target, title: text, link: text, emoji: text }
+    List { ..Place, ..args::Cursor }
+}
+
 /// `bookmarks.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    let kind = args::required(&call.args, "type")?;
+    let args = Add(&call.args);
+    let kind = args.r#type()?;
     if kind != "link" {
         return Err(Failure::named("invalid_bookmark_type"));
     }
-    let link = args::text(&call.args, "link").ok_or_else(|| Failure::named("invalid_link"))?;
-    let bookmark = Bookmark {
-        title: args::required(&call.args, "title")?,
-        link,
-        emoji: args::text(&call.args, "emoji").unwrap_or_default(),
-        kind,
-        parent: args::text(&call.args, "parent_id").unwrap_or_default(),
-    };
+    let link = args.link().ok_or_else(|| Failure::named("invalid_link"))?;
+    let bookmark =
+        Bookmark { title: args.title()?, link, emoji: args.emoji(), kind, parent: args.parent_id() };
     check(&bookmark)?;
     let conversation = channel(call).await?;
     items::check_capacity(call, &call.log(&conversation.id), ItemKind::Bookmark).await?;
@@ -40,20 +44,22 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// `bookmarks.edit`: omitted fields keep their values.
 pub async fn edit(call: &Call) -> ApiResult {
-    let (conversation, id) = (channel(call).await?, args::required(&call.args, "bookmark_id")?);
+    let args = Edit(&call.args);
+    let (conversation, id) = (channel(call).await?, Target(&call.args).bookmark_id()?);
     let row = ITEM_ERRORS.get(call, &call.log(&conversation.id), ItemKind::Bookmark, &id).await?;
     let Some(What::Bookmark(mut bookmark)) = row.what else {
         return Err(Failure::named(ITEM_ERRORS.missing));
     };
-    let Bookmark { title, link, emoji, .. } = &mut bookmark;
-    args::replace(&call.args, [("title", title), ("link", link), ("emoji", emoji)]);
+    bookmark.title = args.title().unwrap_or(bookmark.title);
+    bookmark.link = args.link().unwrap_or(bookmark.link);
+    bookmark.emoji = args.emoji().unwrap_or(bookmark.emoji);
     check(&bookmark)?;
     store_bookmark(call, &conversation, id, bookmark, PutCondition::Present).await
 }
 
 /// `bookmarks.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    let (conversation, id) = (channel(call).await?, args::required(&call.args, "bookmark_id")?);
+    let (conversation, id) = (channel(call).await?, Target(&call.args).bookmark_id()?);
     ITEM_ERRORS.remove(call, call.log(&conversation.id), ItemKind::Bookmark, id).await?;
     Ok(Object::new())
 }
@@ -82,7 +88,7 @@ async fn store_bookmark(
 
 /// Like [`access::visible_channel`], but for the `channel_id` argument.
 async fn channel(call: &Call) -> Result<VisibleConversation, Failure> {
-    let id = access::id(&args::required(&call.args, "channel_id")?)?;
+    let id = access::id(&Place(&call.args).channel_id()?)?;
     call.visible(id).await?.ok_or_else(Failure::channel_not_found)
 }
 

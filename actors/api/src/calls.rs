@@ -25,15 +25,30 @@ const FIELD_BYTES_MAX: usize = 2000;
 const PARTICIPANTS_BYTES_MAX: usize = 16 * 1024;
 /// Maximum number of messages that follow a call. A further one takes the place of the oldest.
 const MESSAGES_MAX: usize = 10;
+const SECONDS: &str = "must be a whole number of seconds";
+
+crate::method_args! {
+    Details { title: text, join_url: text, desktop_app_join_url: text }
+    Users { users: text }
+    Add {
+        external_unique_id: required text(""), join_url: required text, ..Details, users: json,
+        external_display_id: text, date_start: u32(SECONDS), created_by: text,
+    }
+    Id { id: required text }
+    Update { ..Id, ..Details }
+    End { ..Id, duration: u32(SECONDS) }
+    People { ..Id, users: required json }
+}
 
 /// `calls.add`.
 pub async fn add(call: &Call) -> ApiResult {
+    let args = Add(&call.args);
     let mut record = Record::new(call);
     set_details(call, &mut record)?;
-    set_text(call, "external_unique_id", &mut record.external_unique_id)?;
-    set_text(call, "external_display_id", &mut record.external_display_id)?;
-    record.date_start = seconds(call, "date_start")?.unwrap_or(record.date_start);
-    if let Some(user) = args::text(&call.args, "created_by") {
+    set_text("external_unique_id", Some(args.external_unique_id()), &mut record.external_unique_id)?;
+    set_text("external_display_id", args.external_display_id(), &mut record.external_display_id)?;
+    record.date_start = args.date_start()?.map_or(record.date_start, u64::from);
+    if let Some(user) = args.created_by() {
         record.created_by = users::require_user(call, &user).await?.0.to_string();
     }
     join(&mut record, &participants(call).await?)?;
@@ -42,7 +57,7 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// `calls.start`: adds a call in a new room of the workspace's provider, and posts it. Slack has no such method.
 pub async fn start(call: &Call) -> ApiResult {
-    let conversation = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?;
+    let conversation = access::writable_conversation(call, &args::Channel(&call.args).channel()?).await?;
     access::check_post(call, &conversation, false, &Content::default()).await?;
     let pattern = room_url::pattern(&call.context, call.workspace()).await?.ok_or_else(|| {
         Failure::validation("calls_not_configured", &["an administrator must set call_url first".to_owned()])
@@ -111,7 +126,7 @@ pub async fn update(call: &Call) -> ApiResult {
 
 /// `calls.end`: succeeds even if the call has ended.
 pub async fn end(call: &Call) -> ApiResult {
-    let (duration, now) = (seconds(call, "duration")?, call.context.called_us() / 1_000_000);
+    let (duration, now) = (End(&call.args).duration()?.map(u64::from), call.context.called_us() / 1_000_000);
     let end = |record: &mut Record| {
         record.date_end.get_or_insert(duration.map_or(now, |seconds| record.date_start + seconds));
         record.left.append(&mut record.active);
@@ -175,7 +190,7 @@ async fn change(
 /// Returns the call `id` if the caller may do the action where it is shown. A bot always reaches its own calls, because
 /// a response to a command can show one where the bot is no member.
 async fn requested(call: &Call, action: InConversation) -> Result<Record, Failure> {
-    let record = Record::read(call, &args::required(&call.args, "id")?).await?;
+    let record = Record::read(call, &Id(&call.args).id()?).await?;
     let is_owner = is_owner(call, &record.id);
     if is_owner && (call.is_bot() || record.messages.is_empty()) {
         return Ok(record);
@@ -193,28 +208,24 @@ async fn requested(call: &Call, action: InConversation) -> Result<Record, Failur
 }
 
 fn set_details(call: &Call, record: &mut Record) -> Result<(), Failure> {
-    set_text(call, "title", &mut record.title)?;
-    set_text(call, "desktop_app_join_url", &mut record.desktop_app_join_url)?;
-    set_text(call, "join_url", &mut record.join_url)?;
+    let args = Details(&call.args);
+    set_text("title", args.title(), &mut record.title)?;
+    set_text("desktop_app_join_url", args.desktop_app_join_url(), &mut record.desktop_app_join_url)?;
+    set_text("join_url", args.join_url(), &mut record.join_url)?;
     let invalid = || Failure::argument("join_url", "must be an http or https URL");
     room_url::is_web(&record.join_url).then_some(()).ok_or_else(invalid)
 }
 
-fn set_text(call: &Call, name: &str, field: &mut String) -> Result<(), Failure> {
-    args::replace(&call.args, [(name, &mut *field)]);
+fn set_text(name: &str, given: Option<String>, field: &mut String) -> Result<(), Failure> {
+    *field = given.unwrap_or_else(|| std::mem::take(field));
     if field.len() > FIELD_BYTES_MAX || field.contains(char::is_control) {
         return Err(Failure::argument(name, &format!("must be one line of at most {FIELD_BYTES_MAX} bytes")));
     }
     Ok(())
 }
 
-fn seconds(call: &Call, name: &str) -> Result<Option<u64>, Failure> {
-    let parsed = args::text(&call.args, name).map(|text| text.parse::<u32>().map(u64::from)).transpose();
-    parsed.map_err(|_| Failure::argument(name, "must be a whole number of seconds"))
-}
-
 async fn participants(call: &Call) -> Result<Vec<Participant>, Failure> {
-    let Some(text) = args::text(&call.args, "users") else { return Ok(Vec::new()) };
+    let Some(text) = Users(&call.args).users() else { return Ok(Vec::new()) };
     check_size(&text)?;
     let invalid =
         |_| Failure::argument("users", "must be a list of objects with a slack_id or an external_id");

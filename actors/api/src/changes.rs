@@ -14,6 +14,13 @@ use actors_slack::json::Object;
 use actors_slack::json::conversation::VisibleConversation;
 use serde_json::json;
 
+crate::method_args! {
+    Rename { ..args::Channel, name: text }
+    Topic { ..args::Channel, topic: text("") }
+    Purpose { ..args::Channel, purpose: text("") }
+    Kick { ..args::Channel, user: required text }
+}
+
 /// `conversations.archive`.
 pub async fn archive(call: &Call) -> ApiResult {
     let conversation = managed_channel(call, InWorkspace::ArchiveChannels, InConversation::Archive).await?;
@@ -30,7 +37,7 @@ pub async fn unarchive(call: &Call) -> ApiResult {
 
 /// `conversations.rename`: the workspace log checks that the name is free, and a follow-up renames the conversation.
 pub async fn rename(call: &Call) -> ApiResult {
-    let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
+    let name = Rename(&call.args).name().ok_or_else(|| Failure::named("invalid_name_required"))?;
     let name = names::compose(&name);
     let conversation = managed_channel(call, InWorkspace::RenameChannels, InConversation::Rename).await?;
     let verb = Operation::RenameConversation { channel: conversation.id.clone(), name: name.clone() };
@@ -45,20 +52,18 @@ pub async fn rename(call: &Call) -> ApiResult {
 
 /// `conversations.setTopic`.
 pub async fn set_topic(call: &Call) -> ApiResult {
-    let topic = args::text(&call.args, "topic").unwrap_or_default();
-    set_description(call, Operation::SetTopic { topic }).await
+    set_description(call, Operation::SetTopic { topic: Topic(&call.args).topic() }).await
 }
 
 /// `conversations.setPurpose`.
 pub async fn set_purpose(call: &Call) -> ApiResult {
-    let purpose = args::text(&call.args, "purpose").unwrap_or_default();
-    set_description(call, Operation::SetPurpose { purpose }).await
+    set_description(call, Operation::SetPurpose { purpose: Purpose(&call.args).purpose() }).await
 }
 
 /// `conversations.kick`.
 pub async fn kick(call: &Call) -> ApiResult {
     let conversation = managed_channel(call, InWorkspace::RemoveMembers, InConversation::Kick).await?;
-    let (user, _) = users::require_user(call, &args::required(&call.args, "user")?).await?;
+    let (user, _) = users::require_user(call, &Kick(&call.args).user()?).await?;
     if user == *call.user() {
         return Err(Failure::named("cant_kick_self"));
     }

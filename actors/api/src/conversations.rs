@@ -1,6 +1,6 @@
 //! Listing conversations and their members: `conversations.list|info|members`, `users.conversations`.
 
-use crate::{ApiResult, Call, access, app_home, args, membership, page, unread};
+use crate::{ApiResult, Call, access, app_home, args, membership, page, unread, users};
 use actors_access::visibility;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -8,13 +8,21 @@ use actors_slack::json::conversation::VisibleConversation;
 use actors_slack::json::{Object, conversation};
 use actors_store::ListPage;
 use futures::future::try_join_all;
-use proto::id::{ConversationId, UserId};
+use proto::id::ConversationId;
 use proto::v1::{ConversationKind, ConversationRow};
 use serde_json::json;
 
 /// Default and maximum number of conversations in a page.
 const LIST_DEFAULT: usize = 100;
 const LIST_MAX: usize = 999;
+
+crate::method_args! {
+    Page { ..args::Cursor, limit: limit(LIST_DEFAULT, LIST_MAX) }
+    List { types: list, exclude_archived: flag(false), ..Page }
+    OfUser { ..args::User, ..List }
+    Info { ..args::Channel, include_num_members: flag(false), return_app_home: flag(false) }
+    Members { ..args::Channel, ..Page }
+}
 
 /// The conversation kinds requested for a listing.
 #[derive(Debug, Clone, PartialEq)]
@@ -23,7 +31,7 @@ struct ConversationKinds(Vec<ConversationKind>);
 impl ConversationKinds {
     /// Parses `types`, which defaults to public channels. The token needs the read scope of each kind.
     fn read(call: &Call) -> Result<Self, Failure> {
-        let mut types = args::list(&call.args, "types")?;
+        let mut types = List(&call.args).types()?;
         if types.is_empty() {
             types.push("public_channel".to_owned());
         }
@@ -61,9 +69,9 @@ impl ListQuery {
     fn read(call: &Call) -> Result<Self, Failure> {
         Ok(Self {
             kinds: ConversationKinds::read(call)?,
-            exclude_archived: args::flag(&call.args, "exclude_archived", false)?,
-            after: page::after("team", args::text(&call.args, "cursor").as_deref())?,
-            limit: args::limit(&call.args, LIST_DEFAULT, LIST_MAX)?,
+            exclude_archived: List(&call.args).exclude_archived()?,
+            after: page::after("team", args::Cursor(&call.args).cursor().as_deref())?,
+            limit: Page(&call.args).limit()?,
         })
     }
     /// Returns the number of rows to read. A small page reads extra rows, so that one filtered row does not leave it
@@ -100,10 +108,7 @@ pub async fn list(call: &Call) -> ApiResult {
 /// `users.conversations`: returns those of a user's conversations that the caller can also see.
 pub async fn of_user(call: &Call) -> ApiResult {
     let page = ListQuery::read(call)?;
-    let user = match args::text(&call.args, "user") {
-        None => call.user().clone(),
-        Some(user) => UserId::parse(&user).map_err(|_| Failure::named("user_not_found"))?,
-    };
+    let user = users::requested_id(call)?;
     if user != *call.user() && call.context.store.user(call.workspace(), &user).await?.is_none() {
         return Err(Failure::named("user_not_found"));
     }
@@ -137,11 +142,11 @@ pub async fn info(call: &Call) -> ApiResult {
             channel.insert("is_open".into(), membership::is_open(call, &visible).await?.into());
         }
     }
-    if !args::flag(&call.args, "include_num_members", false)? {
+    if !Info(&call.args).include_num_members()? {
         channel.remove("num_members");
     }
     let mut answer = json::object(json!({ "channel": channel }));
-    if args::flag(&call.args, "return_app_home", false)?
+    if Info(&call.args).return_app_home()?
         && let Some(page) = app_home::home_view(call, &visible).await?
     {
         answer.insert("home_view".into(), page);
@@ -151,8 +156,8 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `conversations.members`.
 pub async fn members(call: &Call) -> ApiResult {
-    let after = page::after("user", args::text(&call.args, "cursor").as_deref())?;
-    let limit = args::limit(&call.args, LIST_DEFAULT, LIST_MAX)?;
+    let after = page::after("user", args::Cursor(&call.args).cursor().as_deref())?;
+    let limit = Page(&call.args).limit()?;
     let visible = access::visible_with_scope(call, "read").await?;
     let listed = call.context.store.members(&call.log(&visible.id), after, limit).await?;
     let members: Vec<&str> = listed.rows.iter().map(|(user, _)| user.as_str()).collect();

@@ -1,7 +1,7 @@
 //! `dnd.*`: Do Not Disturb, which pauses a user's notifications.
 
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, args, users};
+use crate::{ApiResult, Call, users};
 use actors_context::Context;
 use actors_model::command::CommandResult;
 use actors_model::item_table::PutCondition;
@@ -24,9 +24,14 @@ const MINUTES_MAX: u64 = 525_600;
 /// Maximum number of users in one request (Slack's limit).
 const USERS_MAX: usize = 50;
 
+crate::method_args! {
+    SetSnooze { num_minutes: text }
+    TeamInfo { users: required list }
+}
+
 /// `dnd.setSnooze`.
 pub async fn set_snooze(call: &Call) -> ApiResult {
-    let minutes = args::text(&call.args, "num_minutes").ok_or_else(|| Failure::named("missing_duration"))?;
+    let minutes = SetSnooze(&call.args).num_minutes().ok_or_else(|| Failure::named("missing_duration"))?;
     let minutes: u64 = minutes.parse().map_err(|_| Failure::named("snooze_failed"))?;
     if minutes > MINUTES_MAX {
         return Err(Failure::named("too_long"));
@@ -77,8 +82,7 @@ pub async fn end_dnd(call: &Call) -> ApiResult {
 
 /// `dnd.info`: returns the status of the caller or of another user.
 pub async fn info(call: &Call) -> ApiResult {
-    let user = args::text(&call.args, "user").unwrap_or_else(|| call.user().to_string());
-    let (user, _) = users::require_user(call, &user).await?;
+    let (user, _) = users::requested(call).await?;
     let until_us = snoozed_until(call, &user).await?;
     let now_us = call.context.host.now_us().min(until_us);
     let mut answer = json::object(status(call, &user, until_us).await?);
@@ -90,7 +94,7 @@ pub async fn info(call: &Call) -> ApiResult {
 
 /// `dnd.teamInfo`: unknown users are omitted.
 pub async fn team_info(call: &Call) -> ApiResult {
-    let requested = args::list(&call.args, "users")?;
+    let requested = TeamInfo(&call.args).users()?;
     if requested.len() > USERS_MAX {
         return Err(Failure::named("too_many_users"));
     }

@@ -6,11 +6,11 @@ pub mod list;
 pub mod removal;
 mod share;
 
-pub use list::{list, newest};
-pub use share::{complete_upload_external, upload};
+pub use list::{List, list, newest};
+pub use share::{Complete, Upload, complete_upload_external, upload};
 
 use crate::items::ItemErrors as ItemNames;
-use crate::{ApiResult, Call, account, args};
+use crate::{ApiResult, Call, account};
 use actors_access::auth;
 use actors_context::{Context, changes};
 use actors_files::access::AccessibleFile;
@@ -31,10 +31,17 @@ const ITEM_ERRORS: ItemNames = ItemNames { exists: "file_not_found", missing: "f
 /// Number of random bytes in a public URL.
 const SECRET_BYTES: usize = 16;
 
+crate::method_args! {
+    Description { filename: text(""), title: text(""), alt_txt: text("") }
+    Id { file: required text }
+    Reserve {
+        filename: required text, length: required u64("must be a number"), snippet_type: text(""), ..Description,
+    }
+}
+
 /// `files.getUploadURLExternal`: returns an expiring URL that accepts the content of one file without a token.
 pub async fn get_upload_url_external(call: &Call) -> ApiResult {
-    let length = args::required(&call.args, "length")?;
-    let length: u64 = length.parse().map_err(|_| Failure::argument("length", "must be a number"))?;
+    let length = Reserve(&call.args).length()?.ok_or_else(|| Failure::missing("length"))?;
     let store = store(call)?;
     if length == 0 {
         return Err(Failure::named("file_upload_size_zero"));
@@ -42,7 +49,7 @@ pub async fn get_upload_url_external(call: &Call) -> ApiResult {
     if length > store.limits.size_max {
         return Err(FileUploadError::TooLarge(store.limits.size_max).failure());
     }
-    let metadata = upload_metadata(call, "alt_txt", "snippet_type");
+    let metadata = upload_metadata(call, Reserve(&call.args).snippet_type());
     let (id, address) = upload::reserve_exactly(&call.context, &call.me, metadata, length)
         .await
         .map_err(FileUploadError::failure)?;
@@ -116,14 +123,9 @@ async fn publish(call: &Call, id: &FileId, found: AccessibleFile, public: String
 }
 
 /// Reads the metadata of a new upload from the arguments.
-fn upload_metadata(call: &Call, alt_text: &str, filetype: &str) -> UploadMetadata {
-    let of = |name| args::text(&call.args, name).unwrap_or_default();
-    UploadMetadata {
-        name: of("filename"),
-        title: of("title"),
-        filetype: of(filetype),
-        alt_text: of(alt_text),
-    }
+fn upload_metadata(call: &Call, filetype: String) -> UploadMetadata {
+    let args = Description(&call.args);
+    UploadMetadata { name: args.filename(), title: args.title(), filetype, alt_text: args.alt_txt() }
 }
 
 fn store(call: &Call) -> Result<&FileStore, Failure> {
@@ -133,7 +135,7 @@ fn store(call: &Call) -> Result<&FileStore, Failure> {
 /// Returns the file named by the `file` argument if the caller may access it.
 async fn requested_file(call: &Call) -> Result<(FileId, AccessibleFile), Failure> {
     let not_found = || Failure::named(ITEM_ERRORS.missing);
-    let id = FileId::parse(&args::required(&call.args, "file")?).map_err(|_| not_found())?;
+    let id = FileId::parse(&Id(&call.args).file()?).map_err(|_| not_found())?;
     let found = access::find(&call.context, &call.me.login, &id).await?.ok_or_else(not_found)?;
     Ok((id, found))
 }

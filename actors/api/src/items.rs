@@ -111,7 +111,7 @@ impl ItemPage {
         (name, limit): (&str, usize),
         time: impl Fn(&ItemRow) -> Option<Micros>,
     ) -> Result<Self, Failure> {
-        let after: Option<String> = page::after(name, args::text(&call.args, "cursor").as_deref())?;
+        let after: Option<String> = page::after(name, args::Cursor(&call.args).cursor().as_deref())?;
         let (mut rows, mut bytes, mut first_omitted) = (BTreeMap::new(), 0, None::<String>);
         let keep = |id: String, row: ItemRow| {
             let Some(position) = time(&row).map(|us| format!("{us:020}:{id}")) else { return };

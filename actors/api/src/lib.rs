@@ -317,10 +317,12 @@ pub fn respond(answer: ApiResult, request_id: &str) -> Response {
     Response { status, headers, body: stored::to_bytes(&body.into()) }
 }
 
+method_args! { ApiTest { error: text } }
+
 /// `api.test`: echoes the arguments.
 pub fn api_test(args: &Args) -> ApiResult {
     let echo: Object = args.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
-    match args::text(args, "error") {
+    match ApiTest(args).error() {
         Some(error) => Err(Failure::named(error).with("args", echo)),
         None => Ok(json::object(json!({ "args": echo }))),
     }

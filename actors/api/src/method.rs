@@ -16,6 +16,7 @@ pub enum MethodHandler {
 }
 
 /// One method.
+#[derive(Clone, Copy)]
 pub struct Method {
     /// The method's name in Slack's API.
     pub name: &'static str,

@@ -23,6 +23,11 @@ pub(crate) const LIST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The kind of the tokens that continue a numbered page.
 const REST_KIND: &str = "rest";
 
+crate::method_args! {
+    Numbered { count: usize("must be a number"), page: usize("must be a number"), ..args::Cursor }
+    Either { ..Numbered, limit: limit(COUNT_DEFAULT, COUNT_MAX) }
+}
+
 /// Returns whether a page takes no further entry.
 pub(crate) fn is_full(list: &JsonList) -> bool {
     list.bytes() >= LIST_BYTES_MAX
@@ -129,12 +134,8 @@ pub struct NumberedPage {
 impl NumberedPage {
     /// Parses the requested page of a list with `total` entries.
     pub fn read(args: &Args, total: usize) -> Result<Self, Failure> {
-        let number = |name: &str, default: usize| match args::text(args, name).map(|text| text.parse()) {
-            None | Some(Ok(0)) => Ok(default),
-            Some(Ok(number)) => Ok(number),
-            Some(Err(_)) => Err(Failure::argument(name, "must be a number")),
-        };
-        Ok(Self { count: number("count", COUNT_DEFAULT)?.min(COUNT_MAX), page: number("page", 1)?, total })
+        let count = Numbered(args).count()?.filter(|count| *count > 0).unwrap_or(COUNT_DEFAULT);
+        Ok(Self { count: count.min(COUNT_MAX), page: Numbered(args).page()?.unwrap_or(1).max(1), total })
     }
     /// Returns the indices of the page's entries. The range is empty beyond the last page.
     pub fn range(self) -> Range<usize> {
@@ -144,7 +145,7 @@ impl NumberedPage {
     /// Like [`Self::range`], without the entries before the `cursor` that a shortened page returned.
     pub(crate) fn rest(self, args: &Args) -> Result<Range<usize>, Failure> {
         // Slack's clients send `*` for the first page of a search.
-        let cursor = args::text(args, "cursor").filter(|cursor| cursor != "*");
+        let cursor = args::Cursor(args).cursor().filter(|cursor| cursor != "*");
         let Range { start, end } = self.range();
         Ok(after::<usize>(REST_KIND, cursor.as_deref())?.unwrap_or(start).clamp(start, end)..end)
     }
@@ -179,12 +180,12 @@ pub(crate) fn cursor_and_limit<K: FromStr>(
     args: &Args,
     kind: &str,
 ) -> Result<Option<(Option<K>, usize)>, Failure> {
-    let cursor = args::text(args, "cursor");
+    let cursor = args::Cursor(args).cursor();
     let is_rest = cursor.as_deref().is_some_and(|cursor| position(REST_KIND, cursor).is_some());
     if is_rest || (cursor.is_none() && args::text(args, "limit").is_none()) {
         return Ok(None);
     }
-    Ok(Some((after(kind, cursor.as_deref())?, args::limit(args, COUNT_DEFAULT, COUNT_MAX)?)))
+    Ok(Some((after(kind, cursor.as_deref())?, Either(args).limit()?)))
 }
 
 /// Returns the requested range of an ascending list, and the paging fields of the response. Uses cursors if `cursor` or

@@ -1,6 +1,6 @@
 //! `users.setPhoto|deletePhoto`: the caller's profile photo. [`actors_files::photos`] stores the images.
 
-use crate::{ApiResult, Call, account, args, users};
+use crate::{ApiResult, Call, account, users};
 use actors_context::Context;
 use actors_files::photos;
 use actors_files::photos::Crop;
@@ -11,15 +11,16 @@ use actors_slack::json::{self, Object};
 use proto::id::FileId;
 use serde_json::json;
 
+const PIXELS: &str = "must be a number of pixels";
+
+crate::method_args! { Set { file: text, crop_x: u32(PIXELS), crop_y: u32(PIXELS), crop_w: u32(PIXELS) } }
+
 /// `users.setPhoto`. The HTTP layer has uploaded the request's `image`, and `file` holds the id of that upload.
 pub async fn set(call: &Call) -> ApiResult {
-    let upload = args::text(&call.args, "file").and_then(|id| FileId::parse(&id).ok());
+    let args = Set(&call.args);
+    let upload = args.file().and_then(|id| FileId::parse(&id).ok());
     let upload = upload.ok_or_else(|| Failure::named("bad_image"))?;
-    let pixels = |name: &str| {
-        let number = args::text(&call.args, name).map(|text| text.parse::<u32>());
-        number.transpose().map_err(|_| Failure::argument(name, "must be a number of pixels"))
-    };
-    let crop = Crop { x: pixels("crop_x")?, y: pixels("crop_y")?, side: pixels("crop_w")? };
+    let crop = Crop { x: args.crop_x()?, y: args.crop_y()?, side: args.crop_w()? };
     let path = photos::add(&call.context, &call.me.login, &upload, crop).await?;
     let url = format!("{}files-pub/{path}", account::base_url(&call.context));
     replace(call, &url).await?;

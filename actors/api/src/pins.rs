@@ -1,7 +1,7 @@
 //! `pins.add|remove|list`: messages pinned for all members of a conversation.
 
 use crate::items::{ItemErrors, ItemPage};
-use crate::{ApiResult, Call, access, history, items, page, reactions};
+use crate::{ApiResult, Call, access, args, history, items, page, reactions};
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_slack::json::Object;
@@ -14,6 +14,12 @@ use serde_json::json;
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_pinned", missing: "not_pinned" };
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "pin";
+
+crate::method_args! {
+    Add { ..args::Channel, ..args::Item, ..args::Rendering }
+    Remove { ..args::Channel, ..args::Item }
+    List { ..args::Channel, ..args::Cursor, ..args::Rendering }
+}
 
 /// `pins.add`.
 pub async fn add(call: &Call) -> ApiResult {

@@ -22,6 +22,8 @@ const PREFS_PER_CALL_MAX: usize = 50;
 /// Maximum size of all of a user's settings, in bytes. Clients read them in one response.
 const PREFS_BYTES_MAX: usize = 1024 * 1024;
 
+crate::method_args! { Set { prefs: json, name: text, value: any } }
+
 /// `users.prefs.get`.
 pub async fn get(call: &Call) -> ApiResult {
     Ok(Object::from_iter([("prefs".to_owned(), all(call).await?)]))
@@ -29,20 +31,20 @@ pub async fn get(call: &Call) -> ApiResult {
 
 /// `users.prefs.set`: sets one setting by `name` and `value`, or several through the `prefs` object.
 pub async fn set(call: &Call) -> ApiResult {
+    let args = Set(&call.args);
     let invalid = || Failure::named(INVALID);
-    let mut changes: BTreeMap<String, String> =
-        match args::json(&call.args, "prefs").map_err(|_| invalid())? {
-            Some(Value::Object(changes)) => {
-                changes.into_iter().map(|(name, value)| (name, value.to_string())).collect()
-            }
-            Some(_) => return Err(invalid()),
-            None => {
-                let name = args::text(&call.args, "name").ok_or_else(invalid)?;
-                // An empty string is a valid value here. For example, it clears the list of muted channels.
-                let value = call.args.get("value").ok_or_else(invalid)?;
-                BTreeMap::from([(name, value.to_string())])
-            }
-        };
+    let mut changes: BTreeMap<String, String> = match args.prefs().map_err(|_| invalid())? {
+        Some(Value::Object(changes)) => {
+            changes.into_iter().map(|(name, value)| (name, value.to_string())).collect()
+        }
+        Some(_) => return Err(invalid()),
+        None => {
+            let name = args.name().ok_or_else(invalid)?;
+            // An empty string is a valid value here. For example, it clears the list of muted channels.
+            let value = args.value().ok_or_else(invalid)?;
+            BTreeMap::from([(name, value.to_string())])
+        }
+    };
     if changes.len() > PREFS_PER_CALL_MAX {
         return Err(invalid());
     }

@@ -1,7 +1,7 @@
 //! `users.getPresence`, `users.setPresence`. Presence derives from connections, activity and the manual away setting.
 
 use crate::items::ItemErrors;
-use crate::{ApiResult, Call, args, users};
+use crate::{ApiResult, Call, users};
 use actors_channel::presence::AWAY;
 use actors_context::Context;
 use actors_model::item_table::PutCondition;
@@ -14,10 +14,11 @@ use serde_json::json;
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "presence_failed", missing: "not_away" };
 
+crate::method_args! { Set { presence: required text } }
+
 /// `users.getPresence`: defaults to the caller. The caller's own presence includes extra fields.
 pub async fn get(call: &Call) -> ApiResult {
-    let user = args::text(&call.args, "user").unwrap_or_else(|| call.user().to_string());
-    let (id, _) = users::require_user(call, &user).await?;
+    let (id, _) = users::requested(call).await?;
     let log = Context::user(call.workspace(), &id);
     let presence = call.context.router.query_presence(&log).await?;
     let mut answer = json::object(json!({ "presence": rtm::presence_name(presence.presence) }));
@@ -35,7 +36,7 @@ pub async fn get(call: &Call) -> ApiResult {
 /// `users.setPresence`: sets the user away until further notice, or lets their connections determine presence.
 pub async fn set(call: &Call) -> ApiResult {
     let log = Context::user(call.workspace(), call.user());
-    match args::required(&call.args, "presence")?.as_str() {
+    match Set(&call.args).presence()?.as_str() {
         "away" => {
             let away = (AWAY.to_owned(), What::Away(Away {}));
             ITEM_ERRORS.put(call, log, away, PutCondition::Either).await?;

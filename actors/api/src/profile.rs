@@ -13,11 +13,12 @@ use proto::id::UserId;
 use proto::v1::UserRow;
 use serde_json::{Value, json};
 
+crate::method_args! { Set { ..args::User, profile: json, name: text, value: text("") } }
+
 /// `users.profile.set`: sets one field by `name` and `value`, or several through `profile`. Other fields keep their
 /// values.
 pub async fn set(call: &Call) -> ApiResult {
-    let user = args::text(&call.args, "user").unwrap_or_else(|| call.user().to_string());
-    let (id, before) = users::require_user(call, &user).await?;
+    let (id, before) = users::requested(call).await?;
     let (context, person, mut fields) = (&call.context, (call.workspace(), &id), fields(call)?);
     fields.retain(|(name, value)| name != "email" || value.trim() != before.email);
     let zone = fields.iter().find(|(name, _)| name == actors_model::time_zone::FIELD);
@@ -38,7 +39,7 @@ pub async fn set(call: &Call) -> ApiResult {
     if sets_zone {
         Box::pin(time_zone::follow(context, call.workspace(), &id)).await?;
     }
-    let (id, row) = users::require_user(call, &user).await?;
+    let (id, row) = users::requested(call).await?;
     Ok(json::object(json!({ "username": row.name, "profile": profile_json(call, &id, &row) })))
 }
 
@@ -54,13 +55,14 @@ pub fn profile_json(call: &Call, id: &UserId, row: &UserRow) -> Object {
 /// Returns the supplied fields that profiles support. Others are ignored, because clients send back every field they
 /// received.
 fn fields(call: &Call) -> Result<Vec<(String, String)>, Failure> {
+    let args = Set(&call.args);
     let invalid = || Failure::named("invalid_profile");
-    let given = match args::json(&call.args, "profile").map_err(|_| invalid())? {
+    let given = match args.profile().map_err(|_| invalid())? {
         Some(Value::Object(given)) => given,
         Some(_) => return Err(invalid()),
         None => {
-            let value = args::text(&call.args, "value").unwrap_or_default();
-            [(args::required(&call.args, "name")?, value.into())].into_iter().collect()
+            let name = args.name().ok_or_else(|| Failure::missing("name"))?;
+            [(name, args.value().into())].into_iter().collect()
         }
     };
     let known = given.into_iter().filter(|(name, _)| is_field(name));

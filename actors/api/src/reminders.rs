@@ -28,19 +28,24 @@ const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "not_found", missing: "not_
 /// The value of `time` which says that the text starts or ends with the time, as it does after `/remind`.
 const IN_TEXT: &str = "in_text";
 
+crate::method_args! {
+    Add { text: required text, time: required text, channel: text, recurrence: json, ..args::User }
+    Id { reminder: required text }
+}
+
 /// `reminders.add`: adds a reminder for the caller or, like Slack's `/remind #channel`, for a conversation. A
 /// conversation's reminder is announced there.
 pub async fn add(call: &Call) -> ApiResult {
     if call.is_bot() {
         return Err(Failure::named("cannot_add_bot"));
     }
-    if args::text(&call.args, "user").is_some_and(|user| user != call.user().as_str()) {
+    if args::User(&call.args).user().is_some_and(|user| user != call.user().as_str()) {
         return Err(Failure::named("cannot_add_others"));
     }
     let reminder = requested(call)?;
     items::check_capacity(call, &user_log(call), ItemKind::Reminder).await?;
     // The conversation in which the reminder will be posted.
-    let target = match args::text(&call.args, "channel") {
+    let target = match Add(&call.args).channel() {
         Some(channel) => {
             // Both the announcement and the reminder are posted as the caller.
             call.require_scope("chat:write")?;
@@ -71,8 +76,8 @@ pub async fn add(call: &Call) -> ApiResult {
 
 /// Reads a new reminder's text and times from the arguments.
 fn requested(call: &Call) -> Result<Reminder, Failure> {
-    let (text, time) =
-        (markup::escaped(&args::required(&call.args, "text")?), args::required(&call.args, "time")?);
+    let args = Add(&call.args);
+    let (text, time) = (markup::escaped(&args.text()?), args.time()?);
     if text.chars().count() > call.context.config.text_chars_max / 2 {
         return Err(Failure::named("msg_too_long"));
     }
@@ -80,7 +85,7 @@ fn requested(call: &Call) -> Result<Reminder, Failure> {
     let now = Present { us: call.context.called_us(), zone: Zone::of(&call.me.user) };
     let (text, time) =
         if time == IN_TEXT { now.split(&text).ok_or_else(cannot_parse)? } else { (&*text, &*time) };
-    let recurrence = args::json(&call.args, "recurrence").map_err(|_| cannot_parse())?;
+    let recurrence = args.recurrence().map_err(|_| cannot_parse())?;
     let when = now.read(time, recurrence.as_ref()).ok_or_else(cannot_parse)?;
     let tz = if when.first_local.is_empty() { "" } else { time_zone::name_of(&call.me.user) };
     Ok(Reminder { text: text.to_owned(), tz: tz.to_owned(), ..when })
@@ -97,7 +102,7 @@ async fn announce(call: &Call, target: &ConversationId, id: &str, text: String) 
 
 /// `reminders.complete`: a recurring reminder cannot be completed.
 pub async fn complete(call: &Call) -> ApiResult {
-    let id = args::required(&call.args, "reminder")?;
+    let id = Id(&call.args).reminder()?;
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, &id).await?;
     let Some(What::Reminder(reminder)) = row.what else { return Err(Failure::named(ITEM_ERRORS.missing)) };
     if recurs(&reminder) {
@@ -112,14 +117,14 @@ pub async fn complete(call: &Call) -> ApiResult {
 
 /// `reminders.delete`.
 pub async fn delete(call: &Call) -> ApiResult {
-    let id = args::required(&call.args, "reminder")?;
+    let id = Id(&call.args).reminder()?;
     ITEM_ERRORS.remove(call, user_log(call), ItemKind::Reminder, id).await?;
     Ok(Object::new())
 }
 
 /// `reminders.info`.
 pub async fn info(call: &Call) -> ApiResult {
-    let id = args::required(&call.args, "reminder")?;
+    let id = Id(&call.args).reminder()?;
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Reminder, &id).await?;
     Ok(json::object(json!({ "reminder": reminder_json(&id, &row) })))
 }

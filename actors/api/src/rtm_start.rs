@@ -1,7 +1,7 @@
 //! `rtm.start`: returns a connection URL like `rtm.connect`, plus the workspace state that older clients cache.
 
 use crate::conversations::conversation_json;
-use crate::{ApiResult, Call, account, args, dnd, page, prefs, unread, usergroups};
+use crate::{ApiResult, Call, account, dnd, page, prefs, unread, usergroups};
 use actors_channel::channel::load;
 use actors_slack::failure::Failure;
 use actors_slack::json;
@@ -21,6 +21,10 @@ use std::collections::BTreeMap;
 const MEMBERS_MAX: usize = 500;
 /// Number of conversations read concurrently.
 const CONCURRENT_READS: usize = 16;
+
+crate::method_args! {
+    Start { ..account::Connect, no_unreads: flag(false), no_latest: flag(false), simple_latest: flag(false) }
+}
 
 /// Conversations grouped by kind.
 #[derive(Default)]
@@ -116,9 +120,9 @@ struct DetailOptions {
 
 impl DetailOptions {
     fn read(call: &Call, marks: BTreeMap<ConversationId, MarkRow>) -> Result<Self, Failure> {
-        let flag = |name| args::flag(&call.args, name, false);
-        let (unreads, latest) = (!flag("no_unreads")?, !flag("no_latest")?);
-        Ok(Self { marks, unreads, latest, simple: flag("simple_latest")? })
+        let args = Start(&call.args);
+        let (unreads, latest) = (!args.no_unreads()?, !args.no_latest()?);
+        Ok(Self { marks, unreads, latest, simple: args.simple_latest()? })
     }
 
     /// Renders a conversation's members, latest message and unread count.

@@ -3,7 +3,7 @@
 mod files;
 
 use crate::page::{self, NumberedPage};
-use crate::{ApiResult, Call, args, chat};
+use crate::{ApiResult, Call, chat};
 use actors_access::visibility;
 use actors_model::access::InConversation;
 use actors_model::time_zone::Zone;
@@ -46,6 +46,11 @@ const CHANNEL_FIELDS: [&str; 14] = [
     "pending_shared",
 ];
 
+crate::method_args! {
+    Find { query: required text, tz_offset: text, include_public: flag(false), sort_dir: text, ..page::Numbered }
+    Messages { ..Find, sort: text, highlight: flag(false) }
+}
+
 /// `search.messages`: returns the newest first, the oldest first with `sort_dir=asc`, or the best with `sort=score`.
 pub async fn messages(call: &Call) -> ApiResult {
     let (text, query) = Box::pin(query(call)).await?;
@@ -74,8 +79,9 @@ pub async fn all(call: &Call) -> ApiResult {
 
 /// Parses and resolves the call's query. Dates are in the time zone `tz_offset`, or else in that of the profile.
 async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
-    let text = args::required(&call.args, "query")?;
-    let zone = match args::text(&call.args, "tz_offset") {
+    let args = Find(&call.args);
+    let text = args.query()?;
+    let zone = match args.tz_offset() {
         Some(offset) => offset
             .parse()
             .ok()
@@ -85,7 +91,7 @@ async fn query(call: &Call) -> Result<(String, Resolved), Failure> {
     };
     let zone = zone.ok_or_else(|| Failure::argument("tz_offset", "must be seconds ahead of UTC"))?;
     let language = actors_search::language::read(&call.context, call.workspace()).await?;
-    let include_public = args::flag(&call.args, "include_public", false)?;
+    let include_public = args.include_public()?;
     let quoted = full_names::quoted(&call.context, call.workspace(), &text, include_public).await?;
     let query = Query::parse_in(&quoted, call.context.host.now_us(), &zone, language).map_err(|error| {
         let code = if error == QueryError::TooLong { "query_too_long" } else { "invalid_query" };
@@ -103,7 +109,7 @@ async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
     if wanted.start >= HITS_MAX {
         return Err(Failure::argument("page", "is beyond the first 10000 matches; narrow the query"));
     }
-    let order = match args::text(&call.args, "sort").as_deref() {
+    let order = match Messages(&call.args).sort().as_deref() {
         Some("score") => Order::Relevance,
         _ if is_ascending(call) => Order::Oldest,
         _ => Order::Newest,
@@ -115,7 +121,7 @@ async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
     };
     let found =
         Search::of(&call.context).find(&scope, &query.condition, order, wanted.end.min(HITS_MAX)).await?;
-    let is_highlighted = args::flag(&call.args, "highlight", false)?;
+    let is_highlighted = Messages(&call.args).highlight()?;
     let (mut rest, mut total) = (wanted.start..found.hits.hits.len(), found.hits.total);
     let hits = stream::iter(found.hits.hits.into_iter().skip(wanted.start));
     let mut shapes = hits.map(|hit| match_json(call, hit)).buffered(READS_MAX);
@@ -147,7 +153,7 @@ async fn messages_of(call: &Call, query: &Resolved) -> ApiResult {
 }
 
 fn is_ascending(call: &Call) -> bool {
-    args::text(&call.args, "sort_dir").as_deref() == Some("asc")
+    Find(&call.args).sort_dir().as_deref() == Some("asc")
 }
 
 /// Reads a match from the store. Returns `None` if it no longer exists or the caller can no longer read it.

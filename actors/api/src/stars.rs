@@ -15,6 +15,11 @@ use serde_json::{Value, json};
 
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "already_starred", missing: "not_starred" };
 
+crate::method_args! {
+    Add { ..args::Item, ..args::Rendering }
+    List { ..page::Numbered, ..args::Rendering }
+}
+
 /// `stars.add`.
 pub async fn add(call: &Call) -> ApiResult {
     let (channel, target_us) = item(call)?;
@@ -75,8 +80,8 @@ async fn starred(call: &Call, row: &ItemRow) -> Result<Option<Value>, Failure> {
 
 /// Returns the requested conversation and message time. A time of 0 means the conversation itself.
 fn item(call: &Call) -> Result<(ConversationId, Micros), Failure> {
-    let channel = args::text(&call.args, "channel").ok_or_else(|| Failure::named("no_item_specified"))?;
-    let us = args::time(&call.args, "timestamp", "bad_timestamp")?.unwrap_or(0);
+    let channel = args::Item(&call.args).channel().ok_or_else(|| Failure::named("no_item_specified"))?;
+    let us = args::Item(&call.args).timestamp()?.unwrap_or(0);
     Ok((access::id(&channel)?, us))
 }
 

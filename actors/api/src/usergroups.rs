@@ -19,11 +19,23 @@ const ITEM_ERRORS: ItemErrors = ItemErrors { exists: "name_already_exists", miss
 /// Maximum number of members in a group.
 pub const USERS_MAX: usize = 1000;
 
+crate::method_args! {
+    Shown { include_users: flag(true) }
+    Disabled { include_disabled: flag(false) }
+    Fields { name: text, handle: text, description: text, channels: list, ..Shown }
+    Id { usergroup: required text }
+    Create { name: required text, ..Fields }
+    Update { ..Id, ..Fields }
+    Switch { ..Id, ..Shown }
+    List { ..Disabled, ..Shown, ..args::Cursor }
+    Users { ..Id, ..Disabled }
+    SetUsers { ..Id, users: list, ..Shown }
+}
+
 /// `usergroups.create`.
 pub async fn create(call: &Call) -> ApiResult {
     call.require(InWorkspace::UseUsergroups)?;
-    let mut group = Usergroup::default();
-    apply_arguments(call, &mut group)?;
+    let group = apply_arguments(call, Usergroup::default())?;
     let log = Context::workspace(call.workspace());
     items::check_capacity(call, &log, ItemKind::Usergroup).await?;
     // A retried call mints the same id, so it does not conflict with its own group.
@@ -34,8 +46,8 @@ pub async fn create(call: &Call) -> ApiResult {
 
 /// `usergroups.update`: omitted fields keep their values.
 pub async fn update(call: &Call) -> ApiResult {
-    let (id, mut group) = requested_group(call).await?;
-    apply_arguments(call, &mut group)?;
+    let (id, group) = requested_group(call).await?;
+    let group = apply_arguments(call, group)?;
     check_unique(call, &Context::workspace(call.workspace()), &id, &group).await?;
     store_group(call, id, group, PutCondition::Present).await
 }
@@ -64,8 +76,8 @@ pub async fn disable(call: &Call) -> ApiResult {
 /// `usergroups.list`.
 pub async fn list(call: &Call) -> ApiResult {
     call.require(InWorkspace::UseUsergroups)?;
-    let disabled = args::flag(&call.args, "include_disabled", false)?;
-    let has_users = args::flag(&call.args, "include_users", true)?;
+    let disabled = Disabled(&call.args).include_disabled()?;
+    let has_users = Shown(&call.args).include_users()?;
     let log = Context::workspace(call.workspace());
     let page =
         ItemPage::read(call, (&log, ItemKind::Usergroup), ("usergroup", usize::MAX), |_| Some(0)).await?;
@@ -75,7 +87,7 @@ pub async fn list(call: &Call) -> ApiResult {
 /// `usergroups.users.list`.
 pub async fn users_list(call: &Call) -> ApiResult {
     let (_, group) = requested_group(call).await?;
-    if group.disabled_us != 0 && !args::flag(&call.args, "include_disabled", false)? {
+    if group.disabled_us != 0 && !Disabled(&call.args).include_disabled()? {
         return Err(Failure::named(ITEM_ERRORS.missing));
     }
     Ok(json::object(json!({ "users": group.users })))
@@ -84,7 +96,7 @@ pub async fn users_list(call: &Call) -> ApiResult {
 /// `usergroups.users.update`: replaces the group's members.
 pub async fn users_update(call: &Call) -> ApiResult {
     let (id, mut group) = requested_group(call).await?;
-    let users = args::list(&call.args, "users")?;
+    let users = SetUsers(&call.args).users()?;
     if users.is_empty() {
         return Err(Failure::named("no_users_provided"));
     }
@@ -115,7 +127,7 @@ pub(crate) async fn visible(call: &Call) -> Result<Vec<(String, ItemRow)>, Failu
 /// Returns the group named by the `usergroup` argument.
 async fn requested_group(call: &Call) -> Result<(String, Usergroup), Failure> {
     call.require(InWorkspace::UseUsergroups)?;
-    let id = args::required(&call.args, "usergroup")?;
+    let id = Id(&call.args).usergroup()?;
     let log = Context::workspace(call.workspace());
     match ITEM_ERRORS.get(call, &log, ItemKind::Usergroup, &id).await?.what {
         Some(What::Usergroup(group)) => Ok((id, group)),
@@ -124,16 +136,15 @@ async fn requested_group(call: &Call) -> Result<(String, Usergroup), Failure> {
 }
 
 /// Applies the supplied arguments to a group.
-fn apply_arguments(call: &Call, group: &mut Usergroup) -> Result<(), Failure> {
-    let Usergroup { name, handle, description, .. } = &mut *group;
-    args::replace(&call.args, [("name", name), ("handle", handle), ("description", description)]);
+fn apply_arguments(call: &Call, mut group: Usergroup) -> Result<Usergroup, Failure> {
+    let args = Fields(&call.args);
+    group.name = args.name().unwrap_or(group.name);
+    group.handle = args.handle().unwrap_or(group.handle);
+    group.description = args.description().unwrap_or(group.description);
     if args::text(&call.args, "channels").is_some() {
-        group.channels = args::list(&call.args, "channels")?;
+        group.channels = args.channels()?;
     }
-    if !is_valid_handle(&group.handle) {
-        return Err(Failure::named("invalid_handle"));
-    }
-    Ok(())
+    if is_valid_handle(&group.handle) { Ok(group) } else { Err(Failure::named("invalid_handle")) }
 }
 
 /// Checks that no other group has this name or handle. Two concurrent calls may both pass.
@@ -154,7 +165,7 @@ async fn store_group(call: &Call, id: String, group: Usergroup, when: PutConditi
     let log = Context::workspace(call.workspace());
     ITEM_ERRORS.put(call, log.clone(), (id.clone(), What::Usergroup(group)), when).await?;
     let row = ITEM_ERRORS.get(call, &log, ItemKind::Usergroup, &id).await?;
-    let has_users = args::flag(&call.args, "include_users", true)?;
+    let has_users = Shown(&call.args).include_users()?;
     Ok(json::object(json!({ "usergroup": group_json(call, &id, &row, true, has_users) })))
 }
 

@@ -11,10 +11,17 @@ use proto::id::UserId;
 use proto::v1::UserRow;
 use serde_json::{Value, json};
 
+crate::method_args! {
+    List { ..args::Cursor, limit: limit(READ_ROWS_MAX, READ_ROWS_MAX) }
+    Info { user: required text, include_locale: flag(false) }
+    Email { email: required text }
+    Bot { bot: text }
+}
+
 /// `users.list`.
 pub async fn list(call: &Call) -> ApiResult {
-    let after = page::after("user", args::text(&call.args, "cursor").as_deref())?;
-    let limit = args::limit(&call.args, READ_ROWS_MAX, READ_ROWS_MAX)?;
+    let after = page::after("user", args::Cursor(&call.args).cursor().as_deref())?;
+    let limit = List(&call.args).limit()?;
     let listed = call.context.store.users(call.workspace(), after, limit).await?;
     let viewer = call.viewer();
     let shape = |(id, row): &(UserId, UserRow)| Value::Object(json::user(call.workspace(), id, row, viewer));
@@ -26,9 +33,9 @@ pub async fn list(call: &Call) -> ApiResult {
 
 /// `users.info`. A user of another workspace is reported as not found.
 pub async fn info(call: &Call) -> ApiResult {
-    let (id, row) = require_user(call, &args::required(&call.args, "user")?).await?;
+    let (id, row) = require_user(call, &Info(&call.args).user()?).await?;
     let mut user = json::user(call.workspace(), &id, &row, call.viewer());
-    if args::flag(&call.args, "include_locale", false)? {
+    if Info(&call.args).include_locale()? {
         user.insert("locale".into(), "en-US".into());
     }
     Ok(json::object(json!({ "user": user })))
@@ -37,7 +44,7 @@ pub async fn info(call: &Call) -> ApiResult {
 /// `users.lookupByEmail`.
 pub async fn lookup_by_email(call: &Call) -> ApiResult {
     call.require(InWorkspace::SeeEmail)?;
-    let email = args::required(&call.args, "email")?.to_lowercase();
+    let email = Email(&call.args).email()?.to_lowercase();
     let found = find(call, |directory| {
         directory.users_by_email(&email).into_iter().find(|(_, row)| row.email.to_lowercase() == email)
     });
@@ -48,8 +55,7 @@ pub async fn lookup_by_email(call: &Call) -> ApiResult {
 
 /// `users.profile.get`: defaults to the caller.
 pub async fn profile_get(call: &Call) -> ApiResult {
-    let user = args::text(&call.args, "user").unwrap_or_else(|| call.user().to_string());
-    let (id, row) = require_user(call, &user).await?;
+    let (id, row) = requested(call).await?;
     Ok(json::object(json!({ "profile": profile::profile_json(call, &id, &row) })))
 }
 
@@ -72,12 +78,23 @@ pub async fn set_active(_: &Call) -> ApiResult {
 
 /// `bots.info`: looks up a bot by the bot id that its messages carry. Defaults to the caller.
 pub async fn bots_info(call: &Call) -> ApiResult {
-    let bot = args::text(&call.args, "bot").unwrap_or_else(|| call.me.user.bot_id.clone());
+    let bot = Bot(&call.args).bot().unwrap_or_else(|| call.me.user.bot_id.clone());
     let found = find(call, |directory| directory.bot(&bot)).await?;
     let (id, row) = found.ok_or_else(|| Failure::named("bot_not_found"))?;
     let mut bot = json::object(json::bot_profile(call.workspace(), &id, &row));
     bot.remove("team_id");
     Ok(json::object(json!({ "bot": bot })))
+}
+
+/// Returns the argument `user`, which defaults to the caller.
+pub(crate) fn requested_id(call: &Call) -> Result<UserId, Failure> {
+    let Some(user) = args::User(&call.args).user() else { return Ok(call.user().clone()) };
+    UserId::parse(&user).map_err(|_| Failure::named("user_not_found"))
+}
+
+/// Reads that user.
+pub(crate) async fn requested(call: &Call) -> Result<(UserId, UserRow), Failure> {
+    require_user(call, requested_id(call)?.as_str()).await
 }
 
 /// Reads a user of the caller's workspace, or fails with `user_not_found`.

@@ -1,8 +1,8 @@
 //! The buttons and menus of legacy attachments, which apps receive as `interactive_message`.
 
-use crate::block_actions::ActionContainer;
+use crate::block_actions::{ActionContainer, Container};
 use crate::{interaction, options};
-use actors_api::{ApiResult, Call, access, args, users};
+use actors_api::{ApiResult, Call, access, users};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use proto::ts;
@@ -12,6 +12,10 @@ use serde_json::{Value, json};
 pub(super) const PAYLOAD_TYPE: &str = "interactive_message";
 /// Maximum length of a value, in characters (Slack's limit).
 const VALUE_CHARS_MAX: usize = 2000;
+
+actors_api::method_args! {
+    Act { attachment_id: required text, ..Container, name: required text, value: text("") }
+}
 
 /// A user's input to one attachment.
 struct Input {
@@ -63,10 +67,10 @@ pub async fn suggest(call: &Call) -> ApiResult {
 
 impl Input {
     async fn read(call: &Call) -> Result<Self, Failure> {
-        let number = args::required(&call.args, "attachment_id")?.parse().ok().filter(|number| *number > 0);
+        let args = Act(&call.args);
+        let number = args.attachment_id()?.parse().ok().filter(|number| *number > 0);
         let number = number.ok_or_else(|| Failure::argument("attachment_id", "must be a position from 1"))?;
-        let (name, value) =
-            (args::required(&call.args, "name")?, args::text(&call.args, "value").unwrap_or_default());
+        let (name, value) = (args.name()?, args.value());
         if value.chars().count() > VALUE_CHARS_MAX {
             return Err(Failure::argument(
                 "value",

@@ -17,9 +17,14 @@ use serde_json::{Value, json};
 /// Maximum number of actions in one call.
 const ACTIONS_MAX: usize = 25;
 
+actors_api::method_args! {
+    Container { container: required json, state: json, ..args::Rendering }
+    Actions { actions: required json, ..Container }
+}
+
 /// `blocks.actions`: the caller pressed a button or selected an option.
 pub async fn actions(call: &Call) -> ApiResult {
-    let given = json_argument(call, "actions")?;
+    let given = checked_json("actions", Actions(&call.args).actions())?;
     let mut given = given.as_array().cloned().unwrap_or_default();
     let names = |action: &Value| action["action_id"].is_string() && action["block_id"].is_string();
     if given.is_empty() || given.len() > ACTIONS_MAX || !given.iter().all(names) {
@@ -57,8 +62,8 @@ pub(super) struct ActionContainer {
 impl ActionContainer {
     /// Resolves the `container` and `state` arguments to a message, an ephemeral message or a view.
     pub(super) async fn find(call: &Call) -> Result<Self, Failure> {
-        let container = json_argument(call, "container")?;
-        let mut state = json_argument(call, "state")?;
+        let container = checked_json("container", Container(&call.args).container())?;
+        let mut state = checked_json("state", Container(&call.args).state())?;
         if !state["values"].is_object() {
             let values = if state.is_object() { state } else { json!({}) };
             state = json!({ "values": values });
@@ -133,10 +138,9 @@ async fn ephemeral_message(call: &Call, channel: &ConversationId, us: Micros) ->
     }
 }
 
-/// Parses a JSON argument. Returns null if it is absent.
-pub(super) fn json_argument(call: &Call, name: &str) -> Result<Value, Failure> {
-    let given = args::json(&call.args, name).map_err(|_| Failure::named("invalid_arguments"))?;
-    let given = given.unwrap_or_default();
+/// Checks a JSON argument. Returns null if it is absent.
+pub(super) fn checked_json(name: &str, given: serde_json::Result<Option<Value>>) -> Result<Value, Failure> {
+    let given = given.map_err(|_| Failure::named("invalid_arguments"))?.unwrap_or_default();
     args::check_depth("invalid_arguments", name, &given.to_string())?;
     Ok(given)
 }

@@ -3,21 +3,23 @@
 
 use crate::interaction;
 use actors_api::app_home::{bot_in_conversation, published_view};
-use actors_api::{ApiResult, Call, access, args};
+use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::{self, Object};
 use proto::ts::{self, Micros};
 use proto::v1::{Asked, AskedKind};
 use serde_json::{Value, json};
 
+actors_api::method_args! { Open { id: required text, r#type: text } }
+
 /// `apps.home.dispatchOpenEvent`: the caller opened an app's Home tab, or its Messages tab if `type` is `messages`. The
 /// app is notified so that it can show something there.
 pub async fn open(call: &Call) -> ApiResult {
-    let id = access::id(&args::required(&call.args, "id")?)?;
+    let id = access::id(&Open(&call.args).id()?)?;
     let conversation = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     let (bot, profile) =
         bot_in_conversation(call, &conversation).await?.ok_or_else(|| Failure::named("app_not_found"))?;
-    let tab = args::text(&call.args, "type").filter(|tab| tab == "messages").unwrap_or_else(|| "home".into());
+    let tab = Open(&call.args).r#type().filter(|tab| tab == "messages").unwrap_or_else(|| "home".into());
     let mut event = json::object(json!({
         "type": "app_home_opened",
         "user": call.user().as_str(),

@@ -32,11 +32,15 @@ const TRIGGER_TTL: Duration = Duration::from_secs(30);
 /// Number of random bytes in the secret that authenticates a response.
 const SECRET_BYTES: usize = 16;
 
+actors_api::method_args! {
+    Slash { ..args::Channel, command: required text, text: text }
+    Trigger { trigger_id: text, interactivity_pointer: text }
+}
+
 /// `chat.command`: sends a slash command to the app that registered it. The app responds to the caller or to the whole
 /// conversation.
 pub async fn command(call: &Call) -> ApiResult {
-    let (word, text) =
-        (names::compose(&args::required(&call.args, "command")?), args::text(&call.args, "text"));
+    let (word, text) = (names::compose(&Slash(&call.args).command()?), Slash(&call.args).text());
     let conversation = access::visible_channel(call).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let known = call.context.store.item(&Context::workspace(call.workspace()), ItemKind::Command, &word);
@@ -128,7 +132,7 @@ pub async fn submit(call: &Call, bot: &UserId, asked: Asked) -> Result<CommandRe
 /// Resolves the call's trigger id to its interaction, which entitles the app to show a view to that user. Errors are
 /// Slack's.
 pub async fn resolve_trigger(call: &Call) -> Result<Asked, Failure> {
-    let id = args::text(&call.args, "trigger_id").or_else(|| args::text(&call.args, "interactivity_pointer"));
+    let id = Trigger(&call.args).trigger_id().or_else(|| Trigger(&call.args).interactivity_pointer());
     let id = id.ok_or_else(|| Failure::missing("trigger_id"))?;
     let unknown = || Failure::named("invalid_trigger_id");
     let parts: Vec<&str> = id.split('.').collect();

@@ -1,7 +1,7 @@
 //! Menus with options supplied by the app (`external_select`). The app is asked for the options that match the user's
 //! input, and the call waits for its response.
 
-use crate::block_actions::{ActionContainer, element};
+use crate::block_actions::{ActionContainer, Container, element};
 use crate::install::put_item;
 use crate::interaction;
 use crate::response::remove_expired_responses;
@@ -28,10 +28,14 @@ const OPTIONS_BYTES_MAX: usize = 64 * 1024;
 /// The fields accepted in a response.
 const RESPONSE_FIELDS: [&str; 2] = ["options", "option_groups"];
 
+actors_api::method_args! {
+    Suggest { action_id: required text, block_id: required text, ..Container, value: text("") }
+}
+
 /// `blocks.suggestions`: returns the options that menu `action_id` in block `block_id` offers for `value`.
 pub async fn suggest(call: &Call) -> ApiResult {
-    let [block, menu] = ["block_id", "action_id"].map(|name| args::required(&call.args, name));
-    let named = json!({ "block_id": block?, "action_id": menu? });
+    let args = Suggest(&call.args);
+    let named = json!({ "block_id": args.block_id()?, "action_id": args.action_id()? });
     let ActionContainer { content: shown, bot, profile, channel, payload_fields: fields, .. } =
         ActionContainer::find(call).await?;
     let is_external = |menu: &&Value| menu["type"].as_str().is_some_and(|kind| kind.contains("external"));
@@ -39,7 +43,7 @@ pub async fn suggest(call: &Call) -> ApiResult {
     let mut payload = interaction::base_payload(call, "block_suggestion", &profile).await?;
     payload.extend(fields);
     payload.extend(object(named));
-    payload.insert("value".into(), args::text(&call.args, "value").unwrap_or_default().into());
+    payload.insert("value".into(), args.value().into());
     request(call, &bot, channel, payload).await
 }
 

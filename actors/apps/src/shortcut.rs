@@ -15,6 +15,8 @@ use proto::v1::{Asked, AskedKind, ItemKind, SlashCommand, UserRow};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
+actors_api::method_args! { Run { action_id: required text, context: json, ..args::Rendering } }
+
 /// `client.appCommands`: returns all commands and shortcuts, grouped by app.
 pub async fn list(call: &Call) -> ApiResult {
     let all = items::all(call, &Context::workspace(call.workspace()), ItemKind::Command).await?;
@@ -66,7 +68,7 @@ fn action(id: &str, known: &SlashCommand) -> Value {
 
 /// `apps.actions.v2.execute`: runs a shortcut. A message shortcut requires `context`, which identifies the message.
 pub async fn run(call: &Call) -> ApiResult {
-    let id = args::required(&call.args, "action_id")?;
+    let id = Run(&call.args).action_id()?;
     let item = call.context.store.item(&Context::workspace(call.workspace()), ItemKind::Command, &id).await?;
     let known = match item.and_then(|row| row.what) {
         Some(What::Command(known)) if !known.callback_id.is_empty() => known,
@@ -90,7 +92,7 @@ pub async fn run(call: &Call) -> ApiResult {
 
 /// Returns the conversation of a message shortcut, and the payload fields that describe it and the message.
 async fn message(call: &Call) -> Result<(String, Object), Failure> {
-    let context = args::json(&call.args, "context").ok().flatten().unwrap_or_default();
+    let context = Run(&call.args).context().ok().flatten().unwrap_or_default();
     let text = |key: &str| context[key].as_str().unwrap_or_default();
     let conversation =
         call.visible(access::id(text("channel_id"))?).await?.ok_or_else(Failure::channel_not_found)?;

@@ -3,7 +3,7 @@
 use crate::oauth::{Authorization, OAUTH_TOKEN_SCOPE, OauthClient, redeem};
 use crate::uninstall::app_scope;
 use actors_api::provision::issue_token;
-use actors_api::{ApiResult, account, args, provision};
+use actors_api::{ApiResult, account, provision};
 use actors_context::Context;
 use actors_context::app_registry::is_uninstalled;
 use actors_model::idempotency::Args;
@@ -15,27 +15,30 @@ use proto::v1::TokenKind;
 use serde_json::{Value, json};
 use subtle::ConstantTimeEq;
 
+actors_api::method_args! {
+    Access { client_id: text(""), client_secret: text(""), code: text(""), grant_type: text(""), redirect_uri: text }
+}
+
 /// `oauth.v2.access`. A code is single-use, so an app that loses the response must request authorization again. Errors:
 /// `invalid_client_id`, `bad_client_secret`, `invalid_code`, `bad_redirect_uri`, `invalid_grant_type`.
 pub async fn v2_access(context: &Context, args: &Args) -> ApiResult {
-    let of = |name| args::text(args, name).unwrap_or_default();
-    let client = OauthClient::find(context, &of("client_id")).await?;
+    let args = Access(args);
+    let client = OauthClient::find(context, &args.client_id()).await?;
     let secret = &client.app.client_secret;
-    if secret.is_empty() || !bool::from(secret.as_bytes().ct_eq(of("client_secret").as_bytes())) {
+    if secret.is_empty() || !bool::from(secret.as_bytes().ct_eq(args.client_secret().as_bytes())) {
         return Err(Failure::named("bad_client_secret"));
     }
     // Tokens do not expire, so there is no refresh grant.
-    if !["", "authorization_code"].contains(&of("grant_type").as_str()) {
+    if !["", "authorization_code"].contains(&args.grant_type().as_str()) {
         return Err(Failure::named("invalid_grant_type"));
     }
-    let allowed = redeem(context, &of("code"), &of("client_id")).await?;
+    let allowed = redeem(context, &args.code(), &args.client_id()).await?;
     let allowed = allowed.ok_or_else(|| Failure::named("invalid_code"))?;
     // An approval reinstalls the app, so this code is from before the app was uninstalled.
     if is_uninstalled(context, &Context::user(&allowed.workspace, &client.bot)).await? {
         return Err(Failure::named("invalid_code"));
     }
-    let redirect_url = args::text(args, "redirect_uri");
-    if redirect_url.is_some_and(|url| url != allowed.grant.redirect_url) {
+    if args.redirect_uri().is_some_and(|url| url != allowed.grant.redirect_url) {
         return Err(Failure::named("bad_redirect_uri"));
     }
     issue_tokens(context, &client, allowed).await

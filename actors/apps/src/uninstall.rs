@@ -6,7 +6,7 @@
 use crate::install::{self, put_item};
 use crate::oauth::{OAUTH_TOKEN_SCOPE, OauthClient};
 use crate::upkeep;
-use actors_api::{ApiResult, Call, args};
+use actors_api::{ApiResult, Call};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::app_registry::{UNINSTALLED, app_settings};
@@ -26,6 +26,8 @@ use subtle::ConstantTimeEq;
 /// The start of the extra scope that names the app to which a user token was issued.
 const APP_SCOPE_PREFIX: &str = "app:";
 
+actors_api::method_args! { Client { client_id: required text, client_secret: required text } }
+
 /// Returns the extra scope of the user tokens that are issued to this bot's app.
 pub(super) fn app_scope(bot: &UserId) -> String {
     format!("{APP_SCOPE_PREFIX}{bot}")
@@ -34,8 +36,8 @@ pub(super) fn app_scope(bot: &UserId) -> String {
 /// `apps.uninstall`. The caller's token is revoked last, so that it can repeat an interrupted call.
 pub async fn uninstall(call: &Call) -> ApiResult {
     let (context, workspace) = (&call.context, call.workspace());
-    let client = OauthClient::find(context, &args::required(&call.args, "client_id")?).await?;
-    let secret = args::required(&call.args, "client_secret")?;
+    let client = OauthClient::find(context, &Client(&call.args).client_id()?).await?;
+    let secret = Client(&call.args).client_secret()?;
     if !bool::from(client.app.client_secret.as_bytes().ct_eq(secret.as_bytes())) {
         return Err(Failure::named("bad_client_secret"));
     }

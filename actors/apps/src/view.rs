@@ -1,7 +1,7 @@
 //! Views: the modals and Home tab that an app shows to a user. Views are items in the user's log, so all of the user's
 //! devices show the same ones. A view's id ends with the user's id, so the id alone locates the view.
 
-use crate::block_actions::json_argument;
+use crate::block_actions::checked_json;
 use crate::{external_id, interaction};
 use actors_api::app_home::{view_id, view_json, view_payload};
 use actors_api::{ApiResult, Call, app_home, args, files};
@@ -22,6 +22,15 @@ use serde_json::{Value, json};
 const BLOCKS_MAX: usize = 100;
 /// Maximum size of a view, in bytes of JSON.
 const VIEW_BYTES_MAX: usize = 60 * 1024;
+
+actors_api::method_args! {
+    Body { view: required json }
+    Open { ..Body, ..interaction::Trigger }
+    Update { ..Body, view_id: text, external_id: text, hash: text }
+    Publish { user_id: required text, ..Body }
+    Id { view_id: required text }
+    Submit { ..Id, state: json }
+}
 
 /// `views.open`: shows a modal to the user whose interaction issued the trigger.
 pub async fn open(call: &Call) -> ApiResult {
@@ -63,17 +72,18 @@ async fn show(call: &Call, asked: &Asked, stacking: View) -> ApiResult {
 
 /// `views.update`: replaces an open modal, identified by its id or external id.
 pub async fn update(call: &Call) -> ApiResult {
-    let id = match args::text(&call.args, "external_id") {
+    let args = Update(&call.args);
+    let id = match args.external_id() {
         Some(name) if !call.args.contains_key("view_id") => {
             external_id::resolve(&call.context, &Context::user(call.workspace(), call.user()), &name).await?
         }
-        _ => args::required(&call.args, "view_id")?,
+        _ => args.view_id().ok_or_else(|| Failure::missing("view_id"))?,
     };
     let (id, user, existing) = find_open(&call.context, call.workspace(), &id).await?;
     if existing.bot != call.user().as_str() {
         return Err(Failure::named("not_found"));
     }
-    if args::text(&call.args, "hash").is_some_and(|hash| hash != existing.hash) {
+    if args.hash().is_some_and(|hash| hash != existing.hash) {
         return Err(Failure::named("hash_conflict"));
     }
     let body = view_argument(&call.args, "modal")?;
@@ -84,7 +94,7 @@ pub async fn update(call: &Call) -> ApiResult {
 /// `views.publish`: sets the app's Home tab for a user.
 pub async fn publish(call: &Call) -> ApiResult {
     let body = view_argument(&call.args, "home")?;
-    let user = user(&args::required(&call.args, "user_id")?)?;
+    let user = user(&Publish(&call.args).user_id()?)?;
     call.context
         .store
         .user(call.workspace(), &user)
@@ -96,14 +106,14 @@ pub async fn publish(call: &Call) -> ApiResult {
 
 /// `views.submit`: the user submits a modal. The app's response updates or closes it.
 pub async fn submit(call: &Call) -> ApiResult {
-    let state = Some(json_argument(call, "state")?).filter(|state| !state.is_null());
-    let (id, _, view) = find_own(call, &args::required(&call.args, "view_id")?).await?;
+    let state = Some(checked_json("state", Submit(&call.args).state())?).filter(|state| !state.is_null());
+    let (id, _, view) = find_own(call, &Id(&call.args).view_id()?).await?;
     notify_app(call, "view_submission", &id, &view, state.unwrap_or_else(|| json!({ "values": {} }))).await
 }
 
 /// `views.close`: the user dismisses a modal. The app is notified if it set `notify_on_close`.
 pub async fn close(call: &Call) -> ApiResult {
-    let (id, user, view) = find_own(call, &args::required(&call.args, "view_id")?).await?;
+    let (id, user, view) = find_own(call, &Id(&call.args).view_id()?).await?;
     let verb = Operation::Drop { kind: ItemKind::View, id: id.clone() };
     call.execute(Context::user(call.workspace(), &user), Command::by(call.user(), verb)).await?;
     let body: Value = serde_json::from_str(&view.body).unwrap_or_default();
@@ -196,8 +206,7 @@ pub(super) async fn handle_response(
 
 /// Validates the `view` argument, completes its blocks and returns its JSON text.
 fn view_argument(args: &Args, kind: &str) -> Result<String, Failure> {
-    let mut view =
-        args::json(args, "view").ok().flatten().ok_or_else(|| Failure::named("invalid_arguments"))?;
+    let mut view = Body(args).view().ok().flatten().ok_or_else(|| Failure::named("invalid_arguments"))?;
     let blocks = view["blocks"].as_array();
     if blocks.is_none_or(|blocks| blocks.len() > BLOCKS_MAX || !blocks.iter().all(|b| b["type"].is_string()))
     {

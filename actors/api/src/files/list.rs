@@ -24,6 +24,13 @@ const CONCURRENT_LOOKUPS: usize = 8;
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "file";
 
+crate::method_args! {
+    List {
+        channel: text, ..args::User, types: list, ts_from: time("invalid_arguments"),
+        ts_to: time("invalid_arguments"), ..page::Either,
+    }
+}
+
 /// The filters of a file listing.
 struct FileFilter {
     user: Option<UserId>,
@@ -34,15 +41,15 @@ struct FileFilter {
 
 impl FileFilter {
     fn read(call: &Call) -> Result<Self, Failure> {
-        let user = args::text(&call.args, "user").map(|user| UserId::parse(&user));
+        let args = List(&call.args);
+        let user = args::User(&call.args).user().map(|user| UserId::parse(&user));
         let user = user.transpose().map_err(|_| Failure::named("user_not_found"))?;
-        let types = args::list(&call.args, "types")?;
+        let types = args.types()?;
         let known = ["all", "spaces", "snippets", "images", "gdocs", "zips", "pdfs"];
         if !types.iter().all(|file_filter| known.contains(&file_filter.as_str())) {
             return Err(Failure::named("unknown_type"));
         }
-        let time = |name| args::time(&call.args, name, "invalid_arguments");
-        let (from_us, to_us) = (time("ts_from")?.unwrap_or(0), time("ts_to")?.unwrap_or(Micros::MAX));
+        let (from_us, to_us) = (args.ts_from()?.unwrap_or(0), args.ts_to()?.unwrap_or(Micros::MAX));
         Ok(Self { user, from_us, to_us, types })
     }
     /// Returns the file id of an upload or a share that passes the filters.
@@ -114,7 +121,7 @@ async fn ids(
     wanted: usize,
 ) -> Result<BTreeSet<FileId>, Failure> {
     let mut logs = Vec::new();
-    let named = args::text(&call.args, "channel").is_some();
+    let named = List(&call.args).channel().is_some();
     let own = file_filter.user.as_ref().is_none_or(|user| user == call.user());
     if own && !named {
         logs.push((Context::user(call.workspace(), call.user()), ItemKind::File));

@@ -27,10 +27,16 @@ const CHANNELS_MAX: usize = 100;
 /// An upload's id and its optional title.
 type TitledUpload = (FileId, Option<String>);
 
+crate::method_args! {
+    Sharing { channels: list, ..args::Thread, initial_comment: text(""), blocks: json }
+    Complete { files: required json, channel_id: text, ..Sharing }
+    Upload { file: text, content: text, title: text, filetype: text(""), ..super::Description, ..Sharing }
+}
+
 /// `access.completeUploadExternal`. A retry after a lost response does not share the files twice.
 pub async fn complete_upload_external(call: &Call) -> ApiResult {
     let malformed = || Failure::argument("files", "must be a list of objects with an id");
-    let list = args::json(&call.args, "files").map_err(|_| malformed())?;
+    let list = Complete(&call.args).files().map_err(|_| malformed())?;
     let Some(Value::Array(list)) = list else { return Err(malformed()) };
     if list.is_empty() || list.len() > FILES_MAX {
         return Err(malformed());
@@ -41,8 +47,8 @@ pub async fn complete_upload_external(call: &Call) -> ApiResult {
         Some((id, title.map(str::to_owned)))
     };
     let named: Option<Vec<TitledUpload>> = list.iter().map(named).collect();
-    let mut channels = args::list(&call.args, "channels")?;
-    channels.extend(args::text(&call.args, "channel_id"));
+    let mut channels = Sharing(&call.args).channels()?;
+    channels.extend(Complete(&call.args).channel_id());
     let files = share(call, named.ok_or_else(malformed)?, &channels).await?;
     Ok(json::object(json!({ "files": files })))
 }
@@ -50,10 +56,11 @@ pub async fn complete_upload_external(call: &Call) -> ApiResult {
 /// `access.upload`: the single-call upload used by older clients. `content` holds a snippet's text. If the request
 /// carried a file, `file` holds the id under which its content was stored.
 pub async fn upload(call: &Call) -> ApiResult {
-    let id = match (args::text(&call.args, "file"), args::text(&call.args, "content")) {
+    let args = Upload(&call.args);
+    let id = match (args.file(), args.content()) {
         (Some(id), _) => FileId::parse(&id).map_err(|_| Failure::named(ITEM_ERRORS.missing))?,
         (None, Some(content)) => {
-            let metadata = upload_metadata(call, "alt_txt", "filetype");
+            let metadata = upload_metadata(call, args.filetype());
             let uploaded = async {
                 let mut intake = FileUpload::for_identity(&call.context, &call.me, metadata).await?;
                 intake.write(content.into()).await?;
@@ -63,8 +70,8 @@ pub async fn upload(call: &Call) -> ApiResult {
         }
         (None, None) => return Err(Failure::named("no_file_data")),
     };
-    let title = args::text(&call.args, "title");
-    let files = share(call, vec![(id, title)], &args::list(&call.args, "channels")?).await?;
+    let title = args.title();
+    let files = share(call, vec![(id, title)], &Sharing(&call.args).channels()?).await?;
     Ok(json::object(json!({ "file": files.into_iter().next() })))
 }
 
@@ -72,7 +79,7 @@ pub async fn upload(call: &Call) -> ApiResult {
 async fn share(call: &Call, named: Vec<TitledUpload>, channels: &[String]) -> Result<Vec<Object>, Failure> {
     let to = destinations(call, channels).await?;
     let thread_us = thread(call, &to).await?;
-    let text = args::text(&call.args, "initial_comment").unwrap_or_default();
+    let text = Sharing(&call.args).initial_comment();
     if text.chars().count() > call.context.config.text_chars_max {
         return Err(Failure::named("msg_too_long"));
     }
@@ -125,7 +132,7 @@ async fn destinations(call: &Call, channels: &[String]) -> Result<Vec<VisibleCon
 
 /// Returns the requested thread, or 0 for none. A thread requires exactly one target conversation.
 async fn thread(call: &Call, to: &[VisibleConversation]) -> Result<Micros, Failure> {
-    let Some(us) = args::time(&call.args, "thread_ts", "invalid_thread_ts")? else { return Ok(0) };
+    let Some(us) = args::Thread(&call.args).thread_ts()? else { return Ok(0) };
     let [conversation] = to else {
         return Err(Failure::argument("thread_ts", "requires exactly one conversation"));
     };

@@ -1,0 +1,103 @@
+//! Declares the arguments of methods. A handler, the dispatcher's check and the reference use the same declaration.
+
+/// Maximum number of a method's required arguments. A method with more does not compile.
+const REQUIRED_MAX: usize = 4;
+
+/// An entry of a declaration.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub enum Entry {
+    /// The name and kind of an argument whose absence the dispatcher refuses.
+    Required(&'static str, &'static str),
+    /// The name and kind of any other argument.
+    Optional(&'static str, &'static str),
+    /// The entries of an included struct.
+    Group(&'static [Entry]),
+}
+
+/// The names of a declaration's required arguments, in its order.
+pub struct RequiredNames([&'static str; REQUIRED_MAX], usize);
+
+impl RequiredNames {
+    /// Collects the names.
+    pub const fn of(entries: &[Entry]) -> Self {
+        Self([""; REQUIRED_MAX], 0).with(entries)
+    }
+
+    const fn with(mut self, entries: &[Entry]) -> Self {
+        let [first, rest @ ..] = entries else { return self };
+        match *first {
+            Entry::Required(name, _) => (self.0[self.1], self.1) = (name, self.1 + 1),
+            Entry::Group(group) => self = self.with(group),
+            Entry::Optional(..) => {}
+        }
+        self.with(rest)
+    }
+
+    /// Returns the names.
+    pub const fn as_slice(&self) -> &[&'static str] {
+        self.0.split_at(self.1).0
+    }
+}
+
+/// Declares argument structs, such as `Info { ..Channel, user: required text, full: flag(false) }`.
+///
+/// A struct borrows a call's arguments, and has a typed accessor for each entry: `Info(&call.args).full()?`. A value
+/// is parsed when it is read, so the handler decides which error takes precedence, and a waiting call holds no parsed
+/// JSON. `..Channel` includes the entries of a struct that shared code reads.
+///
+/// The kinds are the parsers of [`args`](crate::args): `text`, `text(DEFAULT)`, `flag(DEFAULT)`, `list`, `json`,
+/// `time(ERROR_CODE)`, `limit(DEFAULT, MAX)`, an integer such as `u32(ERROR_TEXT)`, and `any` for the unparsed value.
+#[macro_export]
+macro_rules! method_args {
+    ($($type:ident { $($($name:ident: $($kind:ident)+ $(($($option:expr),+))?)? $(..$group:path)?),+ })+) => {$(
+        /// Arguments of the Web API.
+        #[allow(dead_code, reason = "a struct may only include others")]
+        pub struct $type<'a>(pub(crate) &'a actors_model::idempotency::Args);
+
+        #[allow(dead_code, reason = "shared code reads some arguments that a method declares as required")]
+        impl $type<'_> {
+            /// The declared arguments.
+            pub const ENTRIES: &'static [$crate::args::Entry] = &[$(
+                $($crate::args::Entry::Group(<$group>::ENTRIES),)?
+                $($crate::method_args!(@entry $name $($kind)+),)?
+            )*];
+            $($($crate::method_args!(@get $name $($kind)+ $(($($option),+))?);)?)*
+        }
+    )+};
+    (@entry $name:ident required $kind:ident) => {
+        $crate::args::Entry::Required($crate::method_args!(@name $name), stringify!($kind))
+    };
+    (@entry $name:ident $kind:ident) => {
+        $crate::args::Entry::Optional($crate::method_args!(@name $name), stringify!($kind))
+    };
+    (@name r#type) => { "type" };
+    (@name $name:ident) => { stringify!($name) };
+    (@get $name:ident required text) => { $crate::method_args!(@try $name required() String); };
+    (@get $name:ident required $($kind:tt)+) => { $crate::method_args!(@get $name $($kind)+); };
+    (@get $name:ident text) => { $crate::method_args!(@fn $name text() Option<String>); };
+    (@get $name:ident text $default:tt) => { $crate::method_args!(@fn $name text_or $default String); };
+    (@get $name:ident flag $default:tt) => { $crate::method_args!(@try $name flag $default bool); };
+    (@get $name:ident list) => { $crate::method_args!(@try $name list() Vec<String>); };
+    (@get $name:ident time $code:tt) => { $crate::method_args!(@try $name time $code Option<proto::ts::Micros>); };
+    (@get $name:ident json) => {
+        $crate::method_args!(@fn $name json() serde_json::Result<Option<serde_json::Value>>);
+    };
+    (@get $name:ident any) => {
+        pub(crate) fn $name(&self) -> Option<&serde_json::Value> { self.0.get(stringify!($name)) }
+    };
+    (@get limit limit($default:expr, $max:expr)) => {
+        pub(crate) fn limit(&self) -> Result<usize, actors_slack::failure::Failure> {
+            $crate::args::limit(self.0, $default, $max)
+        }
+    };
+    (@get $name:ident $integer:ident $why:tt) => { $crate::method_args!(@try $name number $why Option<$integer>); };
+    (@try $name:ident $parse:ident $options:tt $value:ty) => {
+        $crate::method_args!(@fn $name $parse $options Result<$value, actors_slack::failure::Failure>);
+    };
+    (@fn $name:ident $parse:ident($($option:expr)?) $value:ty) => {
+        pub(crate) fn $name(&self) -> $value {
+            $crate::args::$parse(self.0, $crate::method_args!(@name $name) $(, $option)?)
+        }
+    };
+}
