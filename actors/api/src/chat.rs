@@ -14,20 +14,29 @@ use actors_model::conversation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::{Object, message};
-use draft::Draft;
+use draft::{Draft, Parts};
 use proto::id::{ConversationId, UserId};
 use proto::ts::{self, Micros};
 use proto::v1::{Content, MessageRow};
 use serde_json::{Value, json};
 pub use unfurl::unfurl;
 
+crate::method_args! {
+    Reply { ..args::Thread, reply_broadcast: flag(false) }
+    Post { ..args::Channel, ..Parts, ..Reply, client_msg_id: text("") }
+    Me { ..args::Channel, text: required text, ..Parts }
+    Ephemeral { ..args::Channel, user: required text, ..Parts, ..args::Thread }
+    Update { ..args::Message, ..Parts }
+    Permalink { ..args::Channel, message_ts: required time("message_not_found") }
+}
+
 /// `chat.postMessage`. `client_msg_id` is the idempotency key: a retry returns the original message.
 pub async fn post_message(call: &Call) -> ApiResult {
     let content = Draft::read(call).await?.content(call)?;
-    let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
-    let reply_broadcast = args::flag(&call.args, "reply_broadcast", false)?;
-    let channel = access::destination(call, &args::required(&call.args, "channel")?).await?;
-    let client_msg_id = args::text(&call.args, "client_msg_id").unwrap_or_default();
+    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
+    let reply_broadcast = Reply(&call.args).reply_broadcast()?;
+    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
+    let client_msg_id = Post(&call.args).client_msg_id();
     let key = client_msg_id.clone();
     let verb = Operation::Post { content, thread_us, reply_broadcast, client_msg_id };
     let done = execute_message_command(call, &channel, verb, key).await?;
@@ -37,7 +46,7 @@ pub async fn post_message(call: &Call) -> ApiResult {
 
 /// Returns the `blocks` of a file share as JSON text if they are all rich text. Other blocks are ignored.
 pub(crate) fn rich_text_argument(call: &Call) -> Result<String, Failure> {
-    let Ok(Some(Value::Array(blocks))) = args::json(&call.args, "blocks") else { return Ok(String::new()) };
+    let Ok(Some(Value::Array(blocks))) = Parts(&call.args).blocks() else { return Ok(String::new()) };
     if blocks.iter().any(|block| block["type"] != "rich_text") {
         return Ok(String::new());
     }
@@ -48,7 +57,7 @@ pub(crate) fn rich_text_argument(call: &Call) -> Result<String, Failure> {
 /// `chat.meMessage`: posts a `/me` message.
 pub async fn me_message(call: &Call) -> ApiResult {
     let content = Content { me: true, ..Draft::read(call).await?.content(call)? };
-    let channel = access::destination(call, &args::required(&call.args, "channel")?).await?;
+    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
     let verb =
         Operation::Post { content, thread_us: 0, reply_broadcast: false, client_msg_id: String::new() };
     let done = execute_message_command(call, &channel, verb, String::new()).await?;
@@ -81,8 +90,8 @@ async fn execute_message_command(
 /// retrieved later.
 pub async fn post_ephemeral(call: &Call) -> ApiResult {
     let not_in_channel = || Failure::named("user_not_in_channel");
-    let user = UserId::parse(&args::required(&call.args, "user")?).map_err(|_| not_in_channel())?;
-    let channel = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?.id;
+    let user = UserId::parse(&Ephemeral(&call.args).user()?).map_err(|_| not_in_channel())?;
+    let channel = access::writable_conversation(call, &args::Channel(&call.args).channel()?).await?.id;
     call.context.store.member(&call.log(&channel), &user).await?.ok_or_else(not_in_channel)?;
     send_ephemeral(call, channel, &user).await
 }
@@ -90,7 +99,7 @@ pub async fn post_ephemeral(call: &Call) -> ApiResult {
 /// Sends an ephemeral message to one user. The caller must have checked that the user is in the conversation.
 pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId) -> ApiResult {
     let content = Draft::read(call).await?.content(call)?;
-    let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
+    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
     let verb = Operation::Whisper { channel, sender: call.user().clone(), content, thread_us };
     let done = call.execute(Context::user(call.workspace(), user), Command::system("", verb)).await?;
     Ok(json::object(json!({ "message_ts": ts::format(done.us) })))
@@ -99,7 +108,7 @@ pub async fn send_ephemeral(call: &Call, channel: ConversationId, user: &UserId)
 /// `chat.update`: omitted parts keep their values, except that new text without blocks removes the old blocks. They
 /// would otherwise hide the text.
 pub async fn update(call: &Call) -> ApiResult {
-    let has_text = ["text", "markdown_text"].iter().any(|name| args::text(&call.args, name).is_some());
+    let has_text = Parts(&call.args).text().is_some() || Parts(&call.args).markdown_text().is_some();
     edit(call, |before| if has_text { Content { blocks: String::new(), ..before } } else { before }).await
 }
 
@@ -121,7 +130,7 @@ pub async fn has_message(call: &Call) -> Result<bool, Failure> {
 /// Edits a message. `retain` selects the parts of its content that remain unless the arguments replace them.
 async fn edit(call: &Call, retain: impl FnOnce(Content) -> Content) -> ApiResult {
     let draft = Draft::read(call).await?;
-    let (channel, us) = target_message(call, "ts")?;
+    let (channel, us) = target_message(call)?;
     // The stored message only supplies the omitted parts. The channel actor decides whether the caller may edit it.
     let before = call.context.store.message(&call.log(&channel), us).await?;
     let content = draft.merge_over(call, before.and_then(|row| row.content).map(retain))?;
@@ -136,7 +145,7 @@ async fn edit(call: &Call, retain: impl FnOnce(Content) -> Content) -> ApiResult
 
 /// `chat.delete`: administrators may also delete other users' messages.
 pub async fn delete(call: &Call) -> ApiResult {
-    let (channel, us) = target_message(call, "ts")?;
+    let (channel, us) = target_message(call)?;
     let (context, log) = (&call.context, call.log(&channel));
     let mut command =
         Command { reach: call.reach, ..Command::by(call.user(), Operation::Delete { target_us: us }) };
@@ -156,7 +165,7 @@ pub async fn delete(call: &Call) -> ApiResult {
 pub async fn get_permalink(call: &Call) -> ApiResult {
     let conversation = access::visible_channel(call).await?;
     access::require_readable(call, &conversation)?;
-    let us = args::time(&call.args, "message_ts", "message_not_found")?.unwrap_or(0);
+    let us = Permalink(&call.args).message_ts()?.unwrap_or(0);
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let row = row.ok_or_else(|| Failure::named("message_not_found"))?;
     let channel = conversation.id.as_str();
@@ -173,11 +182,9 @@ pub fn permalink(call: &Call, channel: &ConversationId, row: &MessageRow) -> Str
     format!("{}archives/{channel}/p{ts_digits}{thread}", account::base_url(&call.context))
 }
 
-/// Returns the message identified by `channel` and the named ts argument.
-fn target_message(call: &Call, name: &str) -> Result<(ConversationId, Micros), Failure> {
-    let channel = access::id(&args::required(&call.args, "channel")?)?;
-    let us = args::time(&call.args, name, "message_not_found")?.unwrap_or(0);
-    Ok((channel, us))
+/// Returns the message identified by `channel` and `ts`.
+fn target_message(call: &Call) -> Result<(ConversationId, Micros), Failure> {
+    Ok((access::id(&args::Channel(&call.args).channel()?)?, args::Message(&call.args).ts()?.unwrap_or(0)))
 }
 
 /// Renders the stored message. The command's result normally contains the row; after a retry it may have to be read

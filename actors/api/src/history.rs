@@ -24,6 +24,13 @@ const HISTORY_DEFAULT: usize = 100;
 /// Default number of replies in a page, and the maximum size of any page (Slack's limit).
 const PAGE_MAX: usize = 999;
 
+crate::method_args! {
+    Bounds { oldest: time("invalid_ts_oldest"), latest: time("invalid_ts_latest"), inclusive: flag(false) }
+    Page { ..args::Channel, ..Bounds, ..args::Rendering, ..args::Cursor }
+    History { ..Page, limit: limit(HISTORY_DEFAULT, PAGE_MAX) }
+    Replies { ..Page, ts: required time("thread_not_found"), limit: limit(PAGE_MAX, PAGE_MAX) }
+}
+
 /// The inclusive time range of a page. It is empty if `from_us > to_us`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct TimeBounds {
@@ -35,10 +42,8 @@ struct TimeBounds {
 
 impl TimeBounds {
     fn read(call: &Call) -> Result<Self, Failure> {
-        let oldest = args::time(&call.args, "oldest", "invalid_ts_oldest")?;
-        let latest = args::time(&call.args, "latest", "invalid_ts_latest")?;
-        let inclusive = args::flag(&call.args, "inclusive", false)?;
-        Ok(Self::new(oldest, latest, inclusive))
+        let args = Bounds(&call.args);
+        Ok(Self::new(args.oldest()?, args.latest()?, args.inclusive()?))
     }
     /// `oldest` and `latest` are exclusive unless `inclusive` is set. An `oldest` of 0 means no bound.
     fn new(oldest: Option<Micros>, latest: Option<Micros>, inclusive: bool) -> Self {
@@ -73,7 +78,7 @@ impl TimeBounds {
 /// only that is given.
 pub async fn history(call: &Call) -> ApiResult {
     let bounds = TimeBounds::read(call)?;
-    let cursor = args::text(&call.args, "cursor").map(|token| MessageCursor::read(&token)).transpose()?;
+    let cursor = args::Cursor(&call.args).cursor().map(|token| MessageCursor::read(&token)).transpose()?;
     let limit = args::limit(&call.args, HISTORY_DEFAULT, PAGE_MAX)?;
     let conversation = readable(call).await?;
     let log = call.log(&conversation.id);
@@ -114,10 +119,10 @@ pub async fn history(call: &Call) -> ApiResult {
 /// assume that it does.
 pub async fn replies(call: &Call) -> ApiResult {
     let not_found = || Failure::named("thread_not_found");
-    let us = args::time(&call.args, "ts", "thread_not_found")?.ok_or_else(not_found)?;
+    let us = Replies(&call.args).ts()?.ok_or_else(not_found)?;
     let bounds = TimeBounds::read(call)?;
-    let cursor = args::text(&call.args, "cursor").map(|token| MessageCursor::read(&token)).transpose()?;
-    let limit = args::limit(&call.args, PAGE_MAX, PAGE_MAX)?;
+    let cursor = args::Cursor(&call.args).cursor().map(|token| MessageCursor::read(&token)).transpose()?;
+    let limit = Replies(&call.args).limit()?;
     let conversation = readable(call).await?;
     let log = call.log(&conversation.id);
     let store = &call.context.store;
@@ -199,7 +204,7 @@ impl<'a> Renderer<'a> {
             }
             None => Vec::new(),
         };
-        let has_metadata = args::flag(&call.args, "include_all_metadata", false)?;
+        let has_metadata = args::Rendering(&call.args).include_all_metadata()?;
         let bots = bot_profiles(call, rows).await?;
         Ok(Self { call, channel: conversation.id.as_str(), form, reactions, bots, has_metadata })
     }

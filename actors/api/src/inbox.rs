@@ -26,15 +26,21 @@ const CHECKS_MAX: usize = 500;
 const CURSOR_KIND: &str = "inbox";
 const TYPES: [&str; 5] = ["mention", "usergroup", "keyword", "broadcast", "reaction"];
 
+crate::method_args! {
+    UpTo { ts: time("invalid_timestamp") }
+    Mark { ts: required time("invalid_timestamp") }
+    Counts { channel: text }
+    Threads { unread_only: flag(false), ..args::Rendering, ..args::Cursor, limit: limit(THREADS_PER_PAGE, PAGE_MAX) }
+    Items { types: list, ..args::Rendering, ..args::Cursor, limit: limit(ITEMS_PER_PAGE, PAGE_MAX) }
+}
+
 fn has_scope(call: &Call, conversation: &VisibleConversation) -> bool {
     call.has(&access::scope(conversation.row.kind(), "history"))
 }
 
 /// Returns the argument `ts`. It defaults to the present, and is never later.
 pub(crate) fn up_to_us(call: &Call) -> Result<Micros, Failure> {
-    Ok(args::time(&call.args, "ts", "invalid_timestamp")?
-        .unwrap_or(Micros::MAX)
-        .min(call.context.host.now_us()))
+    Ok(UpTo(&call.args).ts()?.unwrap_or(Micros::MAX).min(call.context.host.now_us()))
 }
 
 /// A page under construction.
@@ -53,11 +59,11 @@ fn position(reference: &Reference) -> String {
 }
 
 impl Page {
-    fn new(call: &Call, mut rest: Vec<Reference>, default_limit: usize) -> Result<Self, Failure> {
-        let before: Option<String> = page::after(CURSOR_KIND, args::text(&call.args, "cursor").as_deref())?;
+    fn new(call: &Call, mut rest: Vec<Reference>, limit: Result<usize, Failure>) -> Result<Self, Failure> {
+        let before: Option<String> = page::after(CURSOR_KIND, args::Cursor(&call.args).cursor().as_deref())?;
         rest.retain(|one| before.as_ref().is_none_or(|before| position(one) < *before));
         rest.reverse();
-        let entries_left = args::limit(&call.args, default_limit, PAGE_MAX)?;
+        let entries_left = limit?;
         Ok(Self {
             rest,
             position: String::new(),
@@ -121,12 +127,12 @@ pub async fn counts(call: &Call) -> ApiResult {
 /// `subscriptions.thread.list`: the threads that the caller follows, newest reply first.
 pub async fn threads(call: &Call) -> ApiResult {
     let mut inbox = Inbox::open(&call.context, &call.me.login).await?;
-    let is_unread_only = args::flag(&call.args, "unread_only", false)?;
+    let is_unread_only = Threads(&call.args).unread_only()?;
     let is_wanted = |thread: &FollowedThread| {
         has_scope(call, &thread.conversation) && (thread.unread > 0 || !is_unread_only)
     };
     let all = if is_unread_only { inbox.threads_with_news() } else { inbox.threads() };
-    let mut page = Page::new(call, all, THREADS_PER_PAGE)?;
+    let mut page = Page::new(call, all, Threads(&call.args).limit())?;
     while let Some(one) = page.take() {
         let Some(thread) = inbox.thread(&one).await?.filter(is_wanted) else {
             continue;
@@ -155,7 +161,7 @@ pub async fn mark_threads(call: &Call) -> ApiResult {
 
 /// `activity.list`: the mentions of the caller and the reactions to their messages, newest first.
 pub async fn activity(call: &Call) -> ApiResult {
-    let types = args::list(&call.args, "types")?;
+    let types = Items(&call.args).types()?;
     if types.iter().any(|name| !TYPES.contains(&name.as_str())) {
         return Err(Failure::validation("invalid_types", &[format!("types can list {}", TYPES.join(", "))]));
     }
@@ -167,7 +173,7 @@ pub async fn activity(call: &Call) -> ApiResult {
         Role::Reaction => is_wanted("reaction"),
         _ => types != ["reaction"],
     });
-    let mut page = Page::new(call, all, ITEMS_PER_PAGE)?;
+    let mut page = Page::new(call, all, Items(&call.args).limit())?;
     while let Some(one) = page.take() {
         if let Some(item) = activity.item(&one).await?
             && is_wanted(item.reason)

@@ -27,11 +27,20 @@ const CLOSED_ERRORS: ItemErrors = ItemErrors { exists: "already_closed", missing
 /// The error code for a method that does not apply to this kind of conversation.
 const WRONG_KIND: &str = "method_not_supported_for_channel_type";
 
+crate::method_args! {
+    Create { name: text, is_private: flag(false) }
+    Users { users: list }
+    Open { ..Users, channel: text, return_im: flag(false) }
+    OpenIm { user: required text, return_im: flag(false) }
+    Invite { ..args::Channel, ..Users }
+    Mark { ..args::Channel, ts: required time("invalid_timestamp") }
+}
+
 /// `conversations.create`.
 pub async fn create(call: &Call) -> ApiResult {
     call.require_setting(InWorkspace::CreateChannels).await?;
-    let name = args::text(&call.args, "name").ok_or_else(|| Failure::named("invalid_name_required"))?;
-    let private = args::flag(&call.args, "is_private", false)?;
+    let name = Create(&call.args).name().ok_or_else(|| Failure::named("invalid_name_required"))?;
+    let private = Create(&call.args).is_private()?;
     let kind = if private { ConversationKind::Private } else { ConversationKind::Public };
     access::may_change(call, kind, ChangeKind::Whole)?;
     let channel = access::id(&call.context.mint(create_conversation::id_prefix(kind)))?;
@@ -43,8 +52,8 @@ pub async fn create(call: &Call) -> ApiResult {
 
 /// `conversations.open`: takes `users`, or `channel` for an existing conversation.
 pub async fn open(call: &Call) -> ApiResult {
-    let return_im = args::flag(&call.args, "return_im", false)?;
-    if args::text(&call.args, "channel").is_some() {
+    let return_im = Open(&call.args).return_im()?;
+    if Open(&call.args).channel().is_some() {
         let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
         if !matches!(conversation.row.kind(), ConversationKind::Im | ConversationKind::Mpim) {
             return Err(Failure::named(WRONG_KIND));
@@ -66,8 +75,7 @@ pub async fn open(call: &Call) -> ApiResult {
 
 /// `im.open`: the older name of `conversations.open`, which takes one `user`.
 pub async fn open_im(call: &Call) -> ApiResult {
-    let user =
-        UserId::parse(&args::required(&call.args, "user")?).map_err(|_| Failure::named("user_not_found"))?;
+    let user = UserId::parse(&OpenIm(&call.args).user()?).map_err(|_| Failure::named("user_not_found"))?;
     let mut args = call.args.clone();
     args.remove("channel");
     args.insert("users".into(), user.as_str().into());
@@ -138,7 +146,7 @@ async fn open_response(
 /// `conversations.join`: public channels only. An existing member gets success with a warning.
 pub async fn join(call: &Call) -> ApiResult {
     call.require(InWorkspace::Explore)?;
-    let channel = access::id(&args::required(&call.args, "channel")?)?;
+    let channel = access::id(&args::Channel(&call.args).channel()?)?;
     let done = call.execute_in(&channel, Operation::Join).await?;
     create_conversation::record_membership(
         &call.context,
@@ -217,7 +225,7 @@ async fn channel_response(call: &Call, channel: ConversationId) -> ApiResult {
 }
 
 fn users(call: &Call) -> Result<Vec<UserId>, Failure> {
-    let names = args::list(&call.args, "users")?;
+    let names = Users(&call.args).users()?;
     let parse = |name: &String| UserId::parse(name).map_err(|_| Failure::named("user_not_found"));
     names.iter().map(parse).collect()
 }

@@ -1,13 +1,13 @@
 //! `reactions.add|remove|get|list`.
 
 use crate::scan::MessageScan;
-use crate::{ApiResult, Call, access, args, chat, history, items, page};
+use crate::{ApiResult, Call, access, args, chat, history, items, page, users};
 use actors_model::command::Operation;
 use actors_slack::failure::Failure;
 use actors_slack::json;
 use actors_slack::json::Object;
 use actors_slack::json::stored::JsonList;
-use proto::id::{ConversationId, UserId};
+use proto::id::ConversationId;
 use proto::ts::Micros;
 use proto::v1::MessageRow;
 use serde_json::json;
@@ -15,6 +15,12 @@ use std::collections::BTreeMap;
 
 /// The cursor kind passed to [`page::token`].
 const CURSOR_KIND: &str = "reaction";
+
+crate::method_args! {
+    Change { name: required text, ..args::Item }
+    Get { ..args::Item, ..args::Rendering }
+    List { ..args::User, ..page::Either, ..args::Rendering }
+}
 
 /// `reactions.add`.
 pub async fn add(call: &Call) -> ApiResult {
@@ -44,10 +50,7 @@ pub async fn get(call: &Call) -> ApiResult {
 /// `reactions.list`: returns the messages that a user reacted to, newest first. Only messages covered by a
 /// [`MessageScan`] are found.
 pub async fn list(call: &Call) -> ApiResult {
-    let user = match args::text(&call.args, "user") {
-        None => call.user().clone(),
-        Some(user) => UserId::parse(&user).map_err(|_| Failure::named("user_not_found"))?,
-    };
+    let user = users::requested_id(call)?;
     let (mut found, mut scan) = (BTreeMap::new(), MessageScan::start(call).await?);
     while let Some((conversation, rows)) = scan.next(call, |_| true).await? {
         let (log, us) = (call.log(&conversation.id), |row: Option<&MessageRow>| row.map_or(0, |row| row.us));
@@ -85,14 +88,14 @@ pub async fn list(call: &Call) -> ApiResult {
 
 /// Returns the emoji's name without the colons that users often include.
 fn emoji(call: &Call) -> Result<String, Failure> {
-    let name = args::required(&call.args, "name")?;
+    let name = Change(&call.args).name()?;
     Ok(name.trim_matches(':').to_owned())
 }
 
 /// Returns the message identified by `channel` and `timestamp`.
 pub fn item(call: &Call) -> Result<(ConversationId, Micros), Failure> {
     let nothing = || Failure::named("no_item_specified");
-    let us = args::time(&call.args, "timestamp", "bad_timestamp")?.ok_or_else(nothing)?;
-    let channel = args::text(&call.args, "channel").ok_or_else(nothing)?;
+    let us = args::Item(&call.args).timestamp()?.ok_or_else(nothing)?;
+    let channel = args::Item(&call.args).channel().ok_or_else(nothing)?;
     Ok((access::id(&channel)?, us))
 }

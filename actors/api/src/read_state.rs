@@ -19,6 +19,12 @@ use serde_json::{Value, json};
 /// Number of conversations that are marked concurrently. Their marks share appends.
 const CONCURRENT_MARKS: usize = 32;
 
+crate::method_args! {
+    Counts { channels: required list }
+    MarkAll { channels: list, ..inbox::UpTo }
+    MarkUnread { ..args::Channel, ts: required time("invalid_timestamp") }
+}
+
 /// Returns a conversation's running counts, and the caller's read position in it.
 pub fn count_fields(entry: &Entry) -> Object {
     let Entry { conversation, head, read, mentions, .. } = entry;
@@ -33,7 +39,7 @@ pub fn count_fields(entry: &Entry) -> Object {
 
 /// Reads those of the caller's conversations that `channels` lists, or all of them if it is absent.
 async fn entries(call: &Call) -> Result<Vec<Entry>, Failure> {
-    let listed = args::list(&call.args, "channels")?.into_iter().collect();
+    let listed = MarkAll(&call.args).channels()?.into_iter().collect();
     let listed = call.args.contains_key("channels").then_some(&listed);
     Ok(Box::pin(first_screen::selected(&call.context, &call.me.login, listed)).await?)
 }
@@ -74,7 +80,7 @@ async fn mark_up_to(call: &Call, entry: Entry, to_us: Micros) -> Result<(), Fail
 
 /// `conversations.markUnread`: makes the message `ts` the first unread one.
 pub async fn mark_unread(call: &Call) -> ApiResult {
-    let us = args::time(&call.args, "ts", "invalid_timestamp")?.unwrap_or(0);
+    let us = MarkUnread(&call.args).ts()?.unwrap_or(0);
     let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
     call.require_in(&conversation, InConversation::Attend)?;
     let (context, log) = (&call.context, call.log(&conversation.id));

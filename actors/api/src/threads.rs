@@ -16,27 +16,34 @@ const THREAD: &str = "thread";
 const MISSING: &str = "thread_not_found";
 const ITEM_ERRORS: ItemErrors = ItemErrors { exists: MISSING, missing: MISSING };
 
+crate::method_args! {
+    Parent { ..args::Channel, thread_ts: time(MISSING) }
+    Follow { ..Parent, last_read: time("invalid_timestamp") }
+    Mark { ..Parent, ts: time("invalid_timestamp") }
+}
+
 /// `subscriptions.thread.add`.
 pub async fn add(call: &Call) -> ApiResult {
-    record_step(call, ThreadStep::Followed, "last_read").await
+    record_step(call, ThreadStep::Followed).await
 }
 
 /// `subscriptions.thread.mark`: marks the thread as read up to `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
-    record_step(call, ThreadStep::Read, "ts").await
+    record_step(call, ThreadStep::Read).await
 }
 
 /// `subscriptions.thread.remove`.
 pub async fn remove(call: &Call) -> ApiResult {
-    record_step(call, ThreadStep::Left, "last_read").await
+    record_step(call, ThreadStep::Left).await
 }
 
-async fn record_step(call: &Call, step: ThreadStep, read: &str) -> ApiResult {
+async fn record_step(call: &Call, step: ThreadStep) -> ApiResult {
     let missing = || Failure::named(MISSING);
     let conversation = access::visible_with_scope(call, "history").await?;
     access::require_readable(call, &conversation)?;
-    let thread_us = args::time(&call.args, "thread_ts", MISSING)?.ok_or_else(missing)?;
-    let read_us = args::time(&call.args, read, "invalid_timestamp")?.unwrap_or(thread_us);
+    let thread_us = Parent(&call.args).thread_ts()?.ok_or_else(missing)?;
+    let given = if step == ThreadStep::Read { Mark(&call.args).ts() } else { Follow(&call.args).last_read() };
+    let read_us = given?.unwrap_or(thread_us);
     let read_us = read_us.min(call.context.host.now_us());
     let parent = call.context.store.message(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;

@@ -3,6 +3,7 @@
 
 use super::link_names;
 use crate::{Call, args};
+use actors_model::idempotency::Args;
 use actors_model::{login, markup};
 use actors_slack::blocks;
 use actors_slack::failure::Failure;
@@ -15,6 +16,17 @@ const ATTACHMENTS_MAX: usize = 100;
 const IDENTITY_BYTES_MAX: usize = 8 * 1024;
 /// Maximum length of `markdown_text`, in characters (Slack's limit).
 pub(super) const MARKDOWN_CHARS_MAX: usize = 12_000;
+
+crate::method_args! {
+    Parts {
+        text: text, markdown_text: text, blocks: json, attachments: json, metadata: json, parse: text,
+        link_names: flag(false), ..Appearance,
+    }
+    Appearance {
+        username: text(""), icon_emoji: text(""), icon_url: text(""), unfurl_links: flag(true),
+        unfurl_media: flag(true),
+    }
+}
 
 /// An argument that holds a list of objects, with its validator and Slack's error codes.
 pub(super) struct ListArgument {
@@ -79,6 +91,7 @@ pub(super) struct Draft {
 impl Draft {
     /// Parses and validates the arguments. Fails with `no_text` if they contain no text, blocks or attachments.
     pub(super) async fn read(call: &Call) -> Result<Self, Failure> {
+        let args = Appearance(&call.args);
         warn_of_unknown_types(call, &call.args);
         let limits = &call.context.config;
         let text = match text(&call.args)? {
@@ -88,15 +101,14 @@ impl Draft {
             Some(text) => Some(stored_text(call, text).await?),
             None => None,
         };
-        let of = |name| args::text(&call.args, name).unwrap_or_default();
         let mut draft = Self {
             text,
             blocks: list_argument(&call.args, &BLOCKS, limits.json_bytes_max)?,
             attachments: list_argument(&call.args, &ATTACHMENTS, limits.json_bytes_max)?,
             metadata: metadata(&call.args, limits.json_bytes_max)?,
-            username: of("username"),
-            icon_emoji: of("icon_emoji"),
-            icon_url: of("icon_url"),
+            username: args.username(),
+            icon_emoji: args.icon_emoji(),
+            icon_url: args.icon_url(),
         };
         if draft.text.is_none() && draft.blocks.is_none() && draft.attachments.is_none() {
             return Err(Failure::named("no_text"));
@@ -108,8 +120,8 @@ impl Draft {
 
     /// Returns the content of a streamed message before its first piece: only the author's identity.
     pub(super) fn author(call: &Call) -> Result<Content, Failure> {
-        let of = |name| args::text(&call.args, name).unwrap_or_default();
-        let (username, icon_emoji, icon_url) = (of("username"), of("icon_emoji"), of("icon_url"));
+        let args = Appearance(&call.args);
+        let (username, icon_emoji, icon_url) = (args.username(), args.icon_emoji(), args.icon_url());
         Self { username, icon_emoji, icon_url, ..Self::default() }.merge_over(call, None)
     }
 
@@ -127,7 +139,6 @@ impl Draft {
         let before = before.unwrap_or_default();
         let fallback = self.fallback_text(&before, call.context.config.text_chars_max);
         let bot = &call.me.user;
-        let is_off = |name| matches!(args::flag(&call.args, name, true), Ok(false));
         let mut content = Content {
             text: self.text.or(fallback).unwrap_or(before.text),
             blocks: self.blocks.unwrap_or(before.blocks),
@@ -139,8 +150,8 @@ impl Draft {
             // An update replaces the content, which ends a stream.
             streamed: false,
             streaming: false,
-            no_link_previews: is_off("unfurl_links"),
-            no_media_previews: is_off("unfurl_media"),
+            no_link_previews: Appearance(&call.args).unfurl_links() == Ok(false),
+            no_media_previews: Appearance(&call.args).unfurl_media() == Ok(false),
             ..before
         };
         let identity =
@@ -168,18 +179,18 @@ impl Draft {
 
 /// Converts the `text` or `markdown_text` argument into stored markup.
 async fn stored_text(call: &Call, text: String) -> Result<String, Failure> {
-    if args::text(&call.args, "markdown_text").is_some() {
+    if Parts(&call.args).markdown_text().is_some() {
         return Ok(markup::from_markdown(&text));
     }
     let mut text = link_names::linkify(call, text).await?;
-    if args::text(&call.args, "parse").is_none_or(|parse| parse != "none") {
+    if Parts(&call.args).parse().is_none_or(|parse| parse != "none") {
         text = markup::linked(&text, call.context.config.text_chars_max);
     }
     Ok(markup::escaped(&text))
 }
 
 /// Adds a warning to the call for each block or element of an unknown type in these arguments.
-pub(super) fn warn_of_unknown_types(call: &Call, args: &actors_model::idempotency::Args) {
+pub(super) fn warn_of_unknown_types(call: &Call, args: &Args) {
     for part in [&BLOCKS, &ATTACHMENTS] {
         let Ok(Some(mut value)) = args::json(args, part.name) else { continue };
         for (at, list) in (part.block_lists)(&mut value) {
@@ -192,7 +203,7 @@ pub(super) fn warn_of_unknown_types(call: &Call, args: &actors_model::idempotenc
 
 /// Validates a list argument, completes its blocks and returns its JSON text. An empty list gives an empty string.
 pub(super) fn list_argument(
-    args: &actors_model::idempotency::Args,
+    args: &Args,
     part: &ListArgument,
     bytes_max: usize,
 ) -> Result<Option<String>, Failure> {
@@ -218,8 +229,8 @@ pub(super) fn list_argument(
 }
 
 /// Returns the message text from either `text` or `markdown_text`.
-fn text(args: &actors_model::idempotency::Args) -> Result<Option<String>, Failure> {
-    let (text, markdown) = (args::text(args, "text"), args::text(args, "markdown_text"));
+fn text(args: &Args) -> Result<Option<String>, Failure> {
+    let (text, markdown) = (Parts(args).text(), Parts(args).markdown_text());
     match &markdown {
         Some(_) if text.is_some() || args::text(args, "blocks").is_some() => {
             Err(Failure::named("markdown_text_conflict"))
@@ -229,12 +240,9 @@ fn text(args: &actors_model::idempotency::Args) -> Result<Option<String>, Failur
     }
 }
 
-pub(super) fn metadata(
-    args: &actors_model::idempotency::Args,
-    bytes_max: usize,
-) -> Result<Option<String>, Failure> {
+pub(super) fn metadata(args: &Args, bytes_max: usize) -> Result<Option<String>, Failure> {
     let malformed = |_| Failure::named("invalid_metadata_format");
-    let Some(value) = args::json(args, "metadata").map_err(malformed)? else { return Ok(None) };
+    let Some(value) = Parts(args).metadata().map_err(malformed)? else { return Ok(None) };
     if !value["event_type"].is_string() || !value["event_payload"].is_object() {
         return Err(Failure::named("invalid_metadata_schema"));
     }

@@ -1,6 +1,7 @@
 //! Implements `link_names` and `parse=full`, which turn names in a text into references.
 
-use crate::{Call, args, usergroups};
+use super::draft::Parts;
+use crate::{Call, usergroups};
 use actors_edge::edge_cache;
 use actors_model::names;
 use actors_slack::failure::Failure;
@@ -24,8 +25,7 @@ enum TextSegment<'a> {
 }
 
 fn is_requested(call: &Call) -> Result<bool, Failure> {
-    Ok(args::text(&call.args, "parse").is_some_and(|parse| parse == "full")
-        || args::flag(&call.args, "link_names", false)?)
+    Ok(Parts(&call.args).parse().is_some_and(|parse| parse == "full") || Parts(&call.args).link_names()?)
 }
 
 /// Returns the text with names linked as the call's arguments request.

@@ -1,7 +1,7 @@
 //! `chat.scheduleMessage|deleteScheduledMessage`, `chat.scheduledMessages.list`. A scheduled message is visible only to
 //! its author until it is posted.
 
-use super::draft::Draft;
+use super::{Draft, Parts, Reply};
 use crate::items::{ITEMS_MAX, ItemErrors, ItemPage};
 use crate::{ApiResult, Call, access, args, items, page};
 use actors_context::Context;
@@ -28,13 +28,23 @@ const WINDOW_US: Micros = 5 * 60 * 1_000_000;
 /// Maximum number of messages in a page (Slack's limit).
 const PAGE_MAX: usize = 100;
 
+crate::method_args! {
+    Schedule { ..args::Channel, post_at: required time("invalid_time"), ..Parts, ..Reply }
+    Update { id: required text, text: text, post_at: text }
+    Delete { ..args::Channel, scheduled_message_id: required text }
+    List {
+        channel: text, oldest: time("invalid_ts_oldest"), latest: time("invalid_ts_latest"), ..args::Cursor,
+        limit: limit(PAGE_MAX, PAGE_MAX),
+    }
+}
+
 /// `chat.scheduleMessage`.
 pub async fn schedule(call: &Call) -> ApiResult {
     let content = Draft::read(call).await?.content(call)?;
     let post_at_us = post_time(call)?;
-    let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
-    let reply_broadcast = args::flag(&call.args, "reply_broadcast", false)?;
-    let conversation = access::writable_conversation(call, &args::required(&call.args, "channel")?).await?;
+    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
+    let reply_broadcast = Reply(&call.args).reply_broadcast()?;
+    let conversation = access::writable_conversation(call, &args::Channel(&call.args).channel()?).await?;
     access::check_post(call, &conversation, thread_us != 0 && !reply_broadcast, &content).await?;
     let channel = conversation.id;
     check_capacity(call, &channel, post_at_us, None).await?;
@@ -57,18 +67,19 @@ pub async fn schedule(call: &Call) -> ApiResult {
 /// Changes the `text` and `blocks` or the `post_at` of the scheduled message `id`, for the web client. `post_at` may be
 /// `now`. The change fails once the message has been posted, so it is never posted twice.
 pub async fn update(call: &Call) -> ApiResult {
-    let id = args::required(&call.args, "id")?;
+    let args = Update(&call.args);
+    let id = args.id()?;
     let row = ITEM_ERRORS.get(call, &user_log(call), ItemKind::Scheduled, &id).await?;
     let Some(What::Scheduled(mut message)) = row.what else { return Err(Failure::named(UNKNOWN)) };
     let mut content = message.content.take().unwrap_or_default();
-    if args::text(&call.args, "text").is_some() {
+    if args.text().is_some() {
         content.blocks.clear();
         content = Box::pin(Draft::read(call)).await?.merge_over(call, Some(content))?;
     }
     let conversation = access::writable_conversation(call, &message.channel).await?;
     access::check_post(call, &conversation, message.thread_us != 0 && !message.reply_broadcast, &content)
         .await?;
-    match args::text(&call.args, "post_at").as_deref() {
+    match args.post_at().as_deref() {
         None => {}
         Some("now") => message.post_at_us = call.context.host.now_us(),
         Some(_) => {
@@ -82,7 +93,7 @@ pub async fn update(call: &Call) -> ApiResult {
 }
 
 fn post_time(call: &Call) -> Result<Micros, Failure> {
-    let post_at_us = args::time(&call.args, "post_at", "invalid_time")?.unwrap_or(0);
+    let post_at_us = Schedule(&call.args).post_at()?.unwrap_or(0);
     let now = call.context.host.now_us();
     if post_at_us <= now {
         return Err(Failure::named("time_in_past"));
@@ -102,8 +113,8 @@ async fn store(call: &Call, id: String, message: Scheduled, when: PutCondition) 
 
 /// `chat.deleteScheduledMessage`: works until the message is posted.
 pub async fn delete(call: &Call) -> ApiResult {
-    let id = args::required(&call.args, "scheduled_message_id")?;
-    let channel = access::id(&args::required(&call.args, "channel")?)?;
+    let id = Delete(&call.args).scheduled_message_id()?;
+    let channel = access::id(&args::Channel(&call.args).channel()?)?;
     // If the row is missing, the log decides: this call may be a retry of the one that deleted it.
     let row = call.context.store.item(&user_log(call), ItemKind::Scheduled, &id).await?;
     let is_in_channel =
@@ -117,12 +128,13 @@ pub async fn delete(call: &Call) -> ApiResult {
 
 /// `chat.scheduledMessages.list`: returns a page of messages, earliest first.
 pub async fn list(call: &Call) -> ApiResult {
-    let channel = args::text(&call.args, "channel");
+    let args = List(&call.args);
+    let channel = args.channel();
     let wrong = |_| Failure::named("invalid_channel");
     let channel = channel.map(|id| ConversationId::parse(&id)).transpose().map_err(wrong)?;
-    let oldest = args::time(&call.args, "oldest", "invalid_ts_oldest")?.unwrap_or(0);
-    let latest = args::time(&call.args, "latest", "invalid_ts_latest")?.unwrap_or(Micros::MAX);
-    let limit = args::limit(&call.args, PAGE_MAX, PAGE_MAX)?;
+    let oldest = args.oldest()?.unwrap_or(0);
+    let latest = args.latest()?.unwrap_or(Micros::MAX);
+    let limit = args.limit()?;
     let time = |row: &ItemRow| {
         let is_in_channel =
             |message: &&Scheduled| channel.as_ref().is_none_or(|id| id.as_str() == message.channel);

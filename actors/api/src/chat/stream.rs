@@ -17,15 +17,22 @@ use serde_json::{Value, json};
 const CHUNKS_MAX: usize = 100;
 const TASK_STATES: [&str; 4] = ["pending", "in_progress", "complete", "error"];
 
+crate::method_args! {
+    Piece { markdown_text: text(""), chunks: json }
+    Start { ..args::Channel, ..Piece, ..args::Thread, task_display_mode: text, ..draft::Appearance }
+    Append { ..args::Message, ..Piece }
+    Stop { ..Append, blocks: json, metadata: json }
+}
+
 /// `chat.startStream`: posts the message, which may still be empty.
 pub async fn start(call: &Call) -> ApiResult {
     let mut blocks = new_blocks(call)?;
-    if args::text(&call.args, "task_display_mode").is_some_and(|mode| mode == "plan") {
+    if Start(&call.args).task_display_mode().is_some_and(|mode| mode == "plan") {
         blocks.insert(0, json!({ "type": "plan", "title": "Plan" }));
     }
     let content = extended(Draft::author(call)?, &piece(blocks, true));
-    let thread_us = args::time(&call.args, "thread_ts", "invalid_thread_ts")?.unwrap_or(0);
-    let channel = access::destination(call, &args::required(&call.args, "channel")?).await?;
+    let thread_us = args::Thread(&call.args).thread_ts()?.unwrap_or(0);
+    let channel = access::destination(call, &args::Channel(&call.args).channel()?).await?;
     let post = Operation::Post { content, thread_us, reply_broadcast: false, client_msg_id: String::new() };
     let done = execute_message_command(call, &channel, post, String::new()).await?;
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(done.us) })))
@@ -34,7 +41,7 @@ pub async fn start(call: &Call) -> ApiResult {
 /// `chat.appendStream`.
 pub async fn append(call: &Call) -> ApiResult {
     let content = piece(new_blocks(call)?, true);
-    let (channel, target_us) = target_message(call, "ts")?;
+    let (channel, target_us) = target_message(call)?;
     execute_message_command(call, &channel, Operation::Edit { target_us, content }, String::new()).await?;
     Ok(json::object(json!({ "channel": channel.as_str(), "ts": ts::format(target_us) })))
 }
@@ -45,7 +52,7 @@ pub async fn stop(call: &Call) -> ApiResult {
     blocks.extend(app_blocks(call, &call.args)?);
     let metadata = draft::metadata(&call.args, call.context.config.json_bytes_max)?.unwrap_or_default();
     let content = Content { metadata, ..piece(blocks, false) };
-    let (channel, target_us) = target_message(call, "ts")?;
+    let (channel, target_us) = target_message(call)?;
     let edit = Operation::Edit { target_us, content };
     let done = execute_message_command(call, &channel, edit, String::new()).await?;
     let message = stored_message(call, &channel, &done, target_us).await?;
@@ -58,13 +65,13 @@ fn piece(blocks: Vec<Value>, streaming: bool) -> Content {
 
 /// Converts `markdown_text` and `chunks` into blocks.
 fn new_blocks(call: &Call) -> Result<Vec<Value>, Failure> {
-    let chunks = match args::json(&call.args, "chunks") {
+    let chunks = match Piece(&call.args).chunks() {
         Ok(None) => Vec::new(),
         Ok(Some(Value::Array(chunks))) if chunks.len() <= CHUNKS_MAX => chunks,
         _ => return Err(invalid_chunks(&format!("must provide an array of at most {CHUNKS_MAX} chunks"))),
     };
     let mut blocks = Vec::new();
-    blocks.extend(markdown(&args::text(&call.args, "markdown_text").unwrap_or_default())?);
+    blocks.extend(markdown(&Piece(&call.args).markdown_text())?);
     for chunk in &chunks {
         match chunk["type"].as_str().unwrap_or_default() {
             "markdown_text" => blocks.extend(markdown(required_text(chunk, "text")?)?),

@@ -11,16 +11,18 @@ use actors_slack::failure::Failure;
 use actors_slack::json::Object;
 use serde_json::{Value, json};
 
+crate::method_args! { Unfurl { ..args::Message, unfurls: json } }
+
 /// `chat.unfurl`: `unfurls` maps each link to its preview, as an attachment or as blocks. An app may only unfurl links
 /// to the domains in its manifest.
 pub async fn unfurl(call: &Call) -> ApiResult {
     let malformed = || Failure::argument("unfurls", "must be an object with an attachment for each link");
-    let Some(unfurls) = args::json(&call.args, "unfurls").map_err(|_| malformed())? else {
+    let Some(unfurls) = Unfurl(&call.args).unfurls().map_err(|_| malformed())? else {
         return Err(Failure::named("missing_unfurls"));
     };
     let Value::Object(unfurls) = unfurls else { return Err(malformed()) };
     let cannot = || Failure::named("cannot_unfurl_url");
-    let (channel, us) = target_message(call, "ts")?;
+    let (channel, us) = target_message(call)?;
     let conversation = call.allowing(channel.clone(), InConversation::Attend).await?.ok_or_else(cannot)?;
     let row = call.context.store.message(&call.log(&conversation.id), us).await?;
     let message_content = row.and_then(|row| row.content).ok_or_else(cannot)?;
