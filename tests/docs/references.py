@@ -1,4 +1,4 @@
-"""Generates the reference pages from the binary's help, the default configuration and the tour of the Web API."""
+"""Generates the reference pages from the binary's help and the default configuration."""
 
 import json
 import os
@@ -8,7 +8,6 @@ import subprocess
 import textwrap
 import tomllib
 from collections.abc import Iterator
-from typing import Any
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 DEFAULTS = (TOP / "cells/config/default.toml").read_text()
@@ -81,15 +80,3 @@ def with_defaults(page: str) -> str:
             cells[column + 1] = f" {', '.join(map(default, re.findall('`(.*?)`', cells[column])))} "
         lines.append("|".join(cells) + "\n")
     return "".join(lines)
-
-
-def example_calls() -> Iterator[str]:
-    """Yields a section for each method, with its first successful call in the tour, or else its first call."""
-    steps: list[list[Any]] = json.loads((TOP / "tests/golden/tour.json").read_text())
-    # `PUT` is the upload of a file's content, and not a method.
-    for method in sorted({step[1] for step in steps} - {"PUT"}):
-        calls = (step[2:] for step in steps if step[1] == method)
-        arguments, expected = min(calls, key=lambda call: "error" in call[1])
-        fields = {"ok": "error" not in expected, **expected}
-        shown = ", ".join(f"`{path}` is `{json.dumps(value, ensure_ascii=False)}`" for path, value in fields.items())
-        yield f"### {method}\n\n```json\n{json.dumps(arguments, ensure_ascii=False)}\n```\n\nResponse: {shown}.\n"

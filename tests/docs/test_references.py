@@ -40,8 +40,3 @@ class References(unittest.TestCase):
         text = references.with_defaults((TOP / page).read_text())
         self.assertEqual(text.count("| Setting | Default |"), 2, "the tables of flags and of common settings")
         self.assert_current(page, text)
-
-    def test_the_example_calls(self) -> None:
-        text = self.assert_generated("docs/reference/web-api.md", references.example_calls())
-        methods = re.findall(r"^\| `(\S+)` \|", text, re.MULTILINE)
-        self.assertEqual(re.findall(r"^### (\S+)$", text, re.MULTILINE), sorted(methods))

@@ -39,6 +39,22 @@ const IDS_MAX: usize = 1000;
 /// Number of rows in a page if the call gives no `limit`. The commands have their own maximum.
 const LIMIT_DEFAULT: usize = 100;
 
+actors_api::method_args! {
+    Teams { team_id: list, team_ids: list }
+    Page { cursor: text, limit: limit(LIMIT_DEFAULT, IDS_MAX) }
+    App { app_id: required text }
+    Channel { channel_id: required text }
+    User { user_id: required text }
+    Users { user_ids: required list }
+    Group { usergroup_id: required text }
+    GroupChannels { channel_ids: required list, ..Group }
+    Name { name: required text }
+    Rename { ..Channel, ..Name }
+    Emoji { ..Name, url: required text }
+    Alias { alias_for: required text, ..Name }
+    NewName { ..Name, new_name: required text }
+}
+
 /// Runs a handler if the caller is an administrator, and the call names no other workspace.
 pub(super) async fn checked<'a, F: Future<Output = ApiResult>>(
     call: &'a Call,
@@ -48,7 +64,7 @@ pub(super) async fn checked<'a, F: Future<Output = ApiResult>>(
         return Err(Failure::named("not_allowed_token_type"));
     }
     call.require(InWorkspace::Administer).map_err(|failure| translate("", failure))?;
-    let teams = [args::list(&call.args, "team_id")?, args::list(&call.args, "team_ids")?].concat();
+    let teams = [Teams(&call.args).team_id()?, Teams(&call.args).team_ids()?].concat();
     if teams.iter().any(|team| team != call.workspace().as_str()) {
         return Err(Failure::named("team_not_found"));
     }
@@ -60,7 +76,10 @@ pub(super) async fn forward(call: &Call, verb: &str, names: &[&str], fixed: &[(&
     let mut given: Value = fixed.iter().copied().collect();
     for name in names {
         let own = ARGUMENTS.iter().find(|(slack, _)| slack == name).map_or(*name, |(_, own)| *own);
-        given[own] = if name.ends_with("_ids") { ids(call, name)?.into() } else { text(call, name).into() };
+        given[own] = match name.ends_with("_ids") {
+            true => bounded(name, args::list(&call.args, name)?)?.into(),
+            false => args::text(&call.args, name).into(),
+        };
     }
     change(call, verb, given).await
 }
@@ -77,7 +96,7 @@ async fn change(call: &Call, verb: &str, given: Value) -> ApiResult {
 /// Runs a command for each of the call's `user_ids`. One user's refusal does not stop the others.
 async fn for_each_user(call: &Call, verb: &str, mut given: Value) -> ApiResult {
     let mut failed = Object::new();
-    for user in ids(call, "user_ids")? {
+    for user in bounded("user_ids", Users(&call.args).user_ids()?)? {
         given["user"] = user.as_str().into();
         match run(call, verb, given.clone()).await {
             Err(failure) if failure.code.starts_with("user_") || failure.code == "not_owner" => {
@@ -99,8 +118,8 @@ async fn list_page(
     name: &str,
     mut given: Value,
 ) -> Result<(Vec<Value>, Value), Failure> {
-    given["after"] = page::after::<String>(name, text(call, "cursor").as_deref())?.into();
-    given["limit"] = args::limit(&call.args, LIMIT_DEFAULT, IDS_MAX)?.into();
+    given["after"] = page::after::<String>(name, Page(&call.args).cursor().as_deref())?.into();
+    given["limit"] = Page(&call.args).limit()?.into();
     let result = run(call, verb, given).await?;
     let next = page::next(result["next"].as_str().map(|next| page::token(name, next)));
     Ok((result[name].as_array().cloned().unwrap_or_default(), next))
@@ -120,12 +139,7 @@ fn translate(verb: &str, mut failure: Failure) -> Failure {
     }
 }
 
-fn text(call: &Call, name: &str) -> Option<String> {
-    args::text(&call.args, name)
-}
-
-fn ids(call: &Call, name: &str) -> Result<Vec<String>, Failure> {
-    let ids = args::list(&call.args, name)?;
+fn bounded(name: &str, ids: Vec<String>) -> Result<Vec<String>, Failure> {
     if ids.len() > IDS_MAX {
         Err(Failure::argument(name, &format!("must have at most {IDS_MAX} ids")))
     } else {
@@ -135,7 +149,7 @@ fn ids(call: &Call, name: &str) -> Result<Vec<String>, Failure> {
 
 /// Adds a warning for each of these arguments that the call has.
 fn warn_of_ignored(call: &Call, names: &[&str]) {
-    for name in names.iter().filter(|name| text(call, name).is_some()) {
+    for name in names.iter().filter(|name| args::text(&call.args, name).is_some()) {
         call.advise("argument_ignored", format!("Waggle ignores the argument {name}"));
     }
 }

@@ -7,14 +7,15 @@
 use super::admin_commands::admin_scopes;
 use super::fixture::{SlackFixture, SlackUser, body};
 use actors::dispatch;
-use actors::methods::METHODS;
+use actors::methods::{METHODS, TABLE};
+use actors_api::args::Entry;
 use actors_api::{Request, args};
 use actors_files::upload::FileUpload;
 use actors_model::idempotency::Args;
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-const TOUR: &str = include_str!("../../golden/tour.json");
+pub(super) const TOUR: &str = include_str!("../../golden/tour.json");
 const REPLIES: &str = include_str!("../../golden/slack-replies.json");
 
 /// Response fields that Slack documents and Waggle does not return.
@@ -38,6 +39,8 @@ enum ArgEncoding {
     Query,
     /// As JSON, with each call repeated under the same `Idempotency-Key`.
     Twice,
+    /// As JSON, with an invalid value for each argument that only other methods declare.
+    Undeclared,
 }
 
 /// Methods whose response to a repeated call differs: it reports that nothing changed, or has a new ticket. Only
@@ -92,7 +95,7 @@ impl Tour<'_> {
 
     async fn step(&mut self, step: &Value) {
         let (who, method) = (step[0].as_str().unwrap(), step[1].as_str().unwrap());
-        let (given, expected) = (self.substitute(&step[2]), &step[3]);
+        let (given, expected) = (substitute(&self.known, &step[2]), &step[3]);
         if method == "PUT" {
             let address = given.as_str().unwrap().split_once("/upload/v1/").unwrap().1;
             let mut intake = FileUpload::from_url(&self.fixture.context, address).await.unwrap();
@@ -101,7 +104,16 @@ impl Tour<'_> {
             return;
         }
         let bearer = self.users.get(who).map(|person| person.token.clone());
-        let args = self.encode_args(given.as_object().unwrap());
+        let mut args = self.encode_args(given.as_object().unwrap());
+        if matches!(self.shape, ArgEncoding::Undeclared) {
+            let own = declared(TABLE.iter().find(|(one, _)| one.name == method).unwrap().1);
+            // This method warns that it ignores the order.
+            let is_read = |name: &str| {
+                own.contains_key(name) || (method == "admin.conversations.search" && name.starts_with("sort"))
+            };
+            let others = TABLE.iter().flat_map(|(_, entries)| declared(entries).into_keys());
+            args.extend(others.filter(|name| !is_read(name)).map(|name| (name.to_owned(), "[".into())));
+        }
         let is_twice = matches!(self.shape, ArgEncoding::Twice);
         let key = is_twice.then(|| self.fixture.context.mint('K'));
         let request = Request { method: method.to_owned(), args, bearer, request_id: "r".to_owned(), key };
@@ -124,7 +136,7 @@ impl Tour<'_> {
 
     /// Checks one field of a response. A `$name` without a value yet captures the field's value.
     fn compare(&mut self, step: &Value, answer: &Value, path: &str, expected: &Value) {
-        let path = self.substitute(&path.into());
+        let path = substitute(&self.known, &path.into());
         let there = path.as_str().unwrap().split('.').fold(answer, |at, part| match part.parse::<usize>() {
             Ok(number) => &at[number],
             Err(_) => &at[part],
@@ -133,28 +145,7 @@ impl Tour<'_> {
         match name.filter(|name| !self.known.contains_key(*name)) {
             Some(name) => _ = self.known.insert(name.to_owned(), there.clone()),
             None if expected == "*" => assert!(!there.is_null(), "{step}: no {path} in {answer:#}"),
-            None => assert_eq!(*there, self.substitute(expected), "{step}: {path} in {answer:#}"),
-        }
-    }
-
-    /// Replaces each `$name` with its captured value.
-    fn substitute(&self, value: &Value) -> Value {
-        match value {
-            Value::String(text) => match self.known.get(text.trim_start_matches('$')) {
-                Some(known) if text.starts_with('$') => known.clone(),
-                _ => self
-                    .known
-                    .iter()
-                    .fold(text.clone(), |text, (name, known)| {
-                        text.replace(&format!("${name}"), known.as_str().unwrap_or_default())
-                    })
-                    .into(),
-            },
-            Value::Array(items) => items.iter().map(|item| self.substitute(item)).collect(),
-            Value::Object(fields) => {
-                fields.iter().map(|(name, value)| (name.clone(), self.substitute(value))).collect()
-            }
-            other => other.clone(),
+            None => assert_eq!(*there, substitute(&self.known, expected), "{step}: {path} in {answer:#}"),
         }
     }
 
@@ -168,13 +159,39 @@ impl Tour<'_> {
                 args::parse(Some("application/x-www-form-urlencoded"), None, form.as_bytes(), &[])
             }
             ArgEncoding::Query => args::parse(None, Some(&form), b"", &[]),
-            ArgEncoding::Json | ArgEncoding::Twice => {
+            ArgEncoding::Json | ArgEncoding::Twice | ArgEncoding::Undeclared => {
                 let object = Value::Object(given.clone()).to_string();
                 args::parse(Some("application/json"), None, object.as_bytes(), &[])
             }
         };
         parsed.unwrap()
     }
+}
+
+/// Replaces each `$name` with its value.
+pub(super) fn substitute(known: &Map<String, Value>, value: &Value) -> Value {
+    let replace = |text: String, (name, value): (&String, &Value)| {
+        text.replace(&format!("${name}"), value.as_str().unwrap_or_default())
+    };
+    match value {
+        Value::String(text) => match text.strip_prefix('$').and_then(|name| known.get(name)) {
+            Some(whole) => whole.clone(),
+            None => known.iter().fold(text.clone(), replace).into(),
+        },
+        Value::Array(items) => items.iter().map(|item| substitute(known, item)).collect(),
+        Value::Object(fields) => fields.iter().map(|(name, one)| (name, substitute(known, one))).collect(),
+        other => other.clone(),
+    }
+}
+
+/// Returns the kind of each declared argument, by name.
+pub(super) fn declared(entries: &[Entry]) -> BTreeMap<&'static str, &'static str> {
+    let of = |entry: &Entry| match *entry {
+        Entry::Required(name, kind) | Entry::Optional(name, kind) => BTreeMap::from([(name, kind)]),
+        Entry::Group(group) => declared(group),
+        other => panic!("cannot describe {other:?}"),
+    };
+    entries.iter().flat_map(of).collect()
 }
 
 fn run_tour(shape: ArgEncoding) {
@@ -225,6 +242,11 @@ fn every_method_works_with_json_arguments() {
 #[test]
 fn every_method_works_with_query_arguments() {
     run_tour(ArgEncoding::Query);
+}
+
+#[test]
+fn every_method_ignores_the_arguments_that_it_does_not_declare() {
+    run_tour(ArgEncoding::Undeclared);
 }
 
 #[test]

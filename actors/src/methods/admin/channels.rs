@@ -1,7 +1,7 @@
 //! The `admin.conversations.*` methods whose arguments or results differ from those of their commands.
 
-use super::{change, for_each_user, list_page, run, text, warn_of_ignored};
-use actors_api::{ApiResult, Call, access, args};
+use super::{Channel, Page, Users, change, for_each_user, list_page, run, warn_of_ignored};
+use actors_api::{ApiResult, Call, access};
 use actors_slack::failure::Failure;
 use actors_slack::json::object;
 use serde_json::{Value, json};
@@ -13,18 +13,25 @@ const POSTERS: [(&str, &str); 4] =
 const EVERYONE: &str = "everyone";
 const ADMINS: &str = "admins";
 
+actors_api::method_args! {
+    Create { name: required text, is_private: flag(false), description: text }
+    Invite { ..Channel, ..Users }
+    Search { query: text, search_channel_types: list, ..Page }
+    Prefs { ..Channel, prefs: required json }
+}
+
 /// `admin.conversations.create`.
 pub(crate) async fn create(call: &Call) -> ApiResult {
-    let private = args::flag(&call.args, "is_private", false)?;
-    let given =
-        json!({ "name": text(call, "name"), "private": private, "purpose": text(call, "description") });
+    let args = Create(&call.args);
+    let private = args.is_private()?;
+    let given = json!({ "name": args.name()?, "private": private, "purpose": args.description() });
     let created = run(call, "channel.create", given).await?;
     Ok(object(json!({ "channel_id": created["id"] })))
 }
 
 /// `admin.conversations.delete`. Slack's method has no confirmation.
 pub(crate) async fn delete(call: &Call) -> ApiResult {
-    let id = access::id(&args::required(&call.args, "channel_id")?)?;
+    let id = access::id(&Channel(&call.args).channel_id()?)?;
     let channel = call.visible(id).await?.ok_or_else(Failure::channel_not_found)?;
     change(call, "channel.delete", json!({ "channel": channel.id.as_str(), "confirm": channel.row.name }))
         .await
@@ -32,13 +39,13 @@ pub(crate) async fn delete(call: &Call) -> ApiResult {
 
 /// `admin.conversations.invite`.
 pub(crate) async fn invite(call: &Call) -> ApiResult {
-    for_each_user(call, "channel.join", json!({ "channel": text(call, "channel_id") })).await
+    for_each_user(call, "channel.join", json!({ "channel": Channel(&call.args).channel_id()? })).await
 }
 
 /// `admin.conversations.search`.
 pub(crate) async fn search(call: &Call) -> ApiResult {
-    let mut given = json!({ "query": text(call, "query") });
-    for filter in args::list(&call.args, "search_channel_types")? {
+    let mut given = json!({ "query": Search(&call.args).query() });
+    for filter in Search(&call.args).search_channel_types()? {
         let (name, value) = match filter.as_str() {
             "private" => ("kind", "private"),
             "private_exclude" => ("kind", "public"),
@@ -73,7 +80,8 @@ struct Posters {
 impl Posters {
     /// Reads who may post in the call's channel, and whether everyone may reply.
     async fn read(call: &Call) -> Result<(Self, bool), Failure> {
-        let now = run(call, "channel.posting.show", json!({ "channel": text(call, "channel_id") })).await?;
+        let channel = Channel(&call.args).channel_id()?;
+        let now = run(call, "channel.posting.show", json!({ "channel": channel })).await?;
         let mode = POSTERS.iter().find(|(_, mode)| now["mode"] == *mode).map_or(ADMINS, |(_, mode)| *mode);
         let users = serde_json::from_value(now["users"].clone()).unwrap_or_default();
         Ok((Self { mode, users }, now["threads"] == true || mode == EVERYONE))
@@ -109,7 +117,7 @@ pub(crate) async fn get_prefs(call: &Call) -> ApiResult {
 /// `admin.conversations.setConversationPrefs`.
 pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
     let invalid = |why: &str| Failure::argument("prefs", why);
-    let Ok(Some(Value::Object(prefs))) = args::json(&call.args, "prefs") else {
+    let Ok(Some(Value::Object(prefs))) = Prefs(&call.args).prefs() else {
         return Err(invalid("must be a JSON object"));
     };
     let ((mut posters, all_reply), mut repliers) = (Posters::read(call).await?, None);
@@ -128,7 +136,7 @@ pub(crate) async fn set_prefs(call: &Call) -> ApiResult {
         Some(repliers) if repliers == posters => false,
         Some(_) => return Err(invalid("can_thread must be type:ra, or the same as who_can_post")),
     };
-    let (channel, Posters { mode, users }) = (text(call, "channel_id"), posters);
+    let (channel, Posters { mode, users }) = (Channel(&call.args).channel_id()?, posters);
     change(
         call,
         "channel.posting",

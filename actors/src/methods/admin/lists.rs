@@ -1,6 +1,6 @@
 //! The `admin.*` methods that describe the workspace, its emoji and apps, and a user group's channels.
 
-use super::{list_page, run, text};
+use super::{Group, list_page, run};
 use actors_api::account::base_url;
 use actors_api::conversations::conversation_json;
 use actors_api::{ApiResult, Call, access, page};
@@ -47,7 +47,8 @@ pub(crate) async fn apps(call: &Call) -> ApiResult {
 
 /// `admin.usergroups.listChannels`: the group's default channels that the caller may see.
 pub(crate) async fn group_channels(call: &Call) -> ApiResult {
-    let listed = run(call, "usergroup.list", json!({ "usergroup": text(call, "usergroup_id") })).await?;
+    let listed =
+        run(call, "usergroup.list", json!({ "usergroup": Group(&call.args).usergroup_id()? })).await?;
     let mut channels = Vec::new();
     for id in listed["usergroups"][0]["channels"].as_array().cloned().unwrap_or_default() {
         if let Ok(id) = access::id(id.as_str().unwrap_or_default())

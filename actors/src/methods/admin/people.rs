@@ -1,15 +1,24 @@
 //! `admin.users.*`, and the lists of a workspace's administrators and owners.
 
-use super::{change, for_each_user, forward, ids, list_page, run, text, warn_of_ignored};
+use super::{Page, User, bounded, change, for_each_user, forward, list_page, run, warn_of_ignored};
 use actors_accounts::first_channels;
 use actors_api::{ApiResult, Call, args};
 use actors_slack::failure::Failure;
 use actors_slack::json::{Object, object};
 use serde_json::{Value, json};
 
+actors_api::method_args! {
+    List { is_active: flag(true), ..Page }
+    Access { channel_ids: list, is_restricted: flag(false), is_ultra_restricted: flag(false) }
+    Invite { email: required text, ..Access }
+    Assign { ..User, ..Access }
+    Sessions { user_id: text, ..Page }
+    Session { session_id: required u64("must be a number") }
+}
+
 /// `admin.users.list`.
 pub(crate) async fn list(call: &Call) -> ApiResult {
-    let is_active = args::flag(&call.args, "is_active", true)?;
+    let is_active = List(&call.args).is_active()?;
     let state = if is_active { "active" } else { "deactivated" };
     let (rows, next) = list_page(call, "user.list", "users", json!({ "state": state })).await?;
     let users = rows.iter().map(|user| {
@@ -42,13 +51,12 @@ async fn with_role(call: &Call, role: &str, field: &str) -> ApiResult {
 }
 
 fn is_guest(call: &Call) -> Result<bool, Failure> {
-    Ok(args::flag(&call.args, "is_restricted", false)?
-        || args::flag(&call.args, "is_ultra_restricted", false)?)
+    Ok(Access(&call.args).is_restricted()? || Access(&call.args).is_ultra_restricted()?)
 }
 
 /// `admin.users.invite`.
 pub(crate) async fn invite(call: &Call) -> ApiResult {
-    if text(call, "guest_expiration_ts").is_some() {
+    if args::text(&call.args, "guest_expiration_ts").is_some() {
         return Err(Failure::argument("guest_expiration_ts", "Waggle's guest accounts do not expire"));
     }
     if !actors_notifications::account::has_mail(&call.context) {
@@ -56,7 +64,7 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
     }
     warn_of_ignored(call, &["custom_message", "real_name"]);
     let mut channels = Vec::new();
-    for id in ids(call, "channel_ids")? {
+    for id in bounded("channel_ids", Access(&call.args).channel_ids()?)? {
         if channels.len() < first_channels::CHANNELS_MAX
             && first_channels::find(&call.context, call.workspace(), Some(call.user()), &id).await?.is_some()
         {
@@ -65,13 +73,15 @@ pub(crate) async fn invite(call: &Call) -> ApiResult {
             call.advise("argument_ignored", format!("the channel {id} is unknown, archived or one too many"));
         }
     }
-    let given = json!({ "email": text(call, "email"), "guest": is_guest(call)?, "channel": channels });
+    let given =
+        json!({ "email": Invite(&call.args).email()?, "guest": is_guest(call)?, "channel": channels });
     change(call, "invitation.create", given).await
 }
 
 /// `admin.users.assign`: reactivates a user, and adds them to channels.
 pub(crate) async fn assign(call: &Call) -> ApiResult {
-    let (user, is_guest, channels) = (text(call, "user_id"), is_guest(call)?, ids(call, "channel_ids")?);
+    let (user, is_guest) = (User(&call.args).user_id()?, is_guest(call)?);
+    let channels = bounded("channel_ids", Access(&call.args).channel_ids()?)?;
     run(call, "user.reactivate", json!({ "user": user })).await?;
     if is_guest {
         run(call, "user.role", json!({ "user": user, "role": "guest" })).await?;
@@ -85,7 +95,8 @@ pub(crate) async fn assign(call: &Call) -> ApiResult {
 /// `admin.users.session.list`.
 pub(crate) async fn sessions(call: &Call) -> ApiResult {
     let (rows, next) =
-        list_page(call, "session.list", "sessions", json!({ "user": text(call, "user_id") })).await?;
+        list_page(call, "session.list", "sessions", json!({ "user": Sessions(&call.args).user_id() }))
+            .await?;
     let sessions = rows.iter().map(|session| {
         json!({
             "session_id": session["id"], "user_id": session["user"], "team_id": call.workspace().as_str(),
@@ -97,9 +108,7 @@ pub(crate) async fn sessions(call: &Call) -> ApiResult {
 
 /// `admin.users.session.invalidate`.
 pub(crate) async fn end_session(call: &Call) -> ApiResult {
-    let session = text(call, "session_id").and_then(|id| id.parse::<u64>().ok());
-    let session = session.ok_or_else(|| Failure::argument("session_id", "must be a number"))?;
-    change(call, "session.end", json!({ "session": session })).await
+    change(call, "session.end", json!({ "session": Session(&call.args).session_id()? })).await
 }
 
 /// `admin.users.session.reset`. A phone's session is a browser's too, so every session ends.
