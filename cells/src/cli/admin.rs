@@ -128,7 +128,7 @@ fn format_result(result: &Value, json: bool) -> String {
         return table;
     }
     if let Some(rows) = as_list(result).filter(|_| !json) {
-        return table::listing(rows);
+        return if result["settings"].is_array() { table::settings(rows) } else { table::listing(rows) };
     }
     let word = ["url", "token", "id"].iter().find_map(|name| result[name].as_str());
     match word {

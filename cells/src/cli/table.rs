@@ -3,6 +3,9 @@
 use super::terminal::escape;
 use serde_json::Value;
 
+/// The width at which the choices of a setting wrap.
+const TERMINAL_COLUMNS: usize = 80;
+
 /// Formats a JSON value for a table cell.
 pub(super) fn cell(value: &Value) -> String {
     match value {
@@ -45,18 +48,27 @@ pub(super) fn table(head: &[&str], rows: Vec<Vec<String>>) -> String {
 pub(super) fn listing(rows: &[Value]) -> String {
     let Some(first) = rows.first().and_then(Value::as_object) else { return "none".to_owned() };
     let mut names: Vec<&str> = first.keys().map(String::as_str).collect();
-    names.sort_by_key(|name| {
-        (
-            *name != "name" && *name != "setting",
-            *name != "value",
-            *name != "id",
-            *name != "node",
-            *name != "state",
-        )
-    });
+    names.sort_by_key(|name| ["name", "setting", "value", "id", "node", "state"].map(|first| *name != first));
     let head: Vec<String> = names.iter().map(|name| name.to_uppercase().replace('_', " ")).collect();
     let head: Vec<&str> = head.iter().map(String::as_str).collect();
     table(&head, rows.iter().map(|row| names.iter().map(|name| cell(&row[name])).collect()).collect())
+}
+
+/// Formats a workspace's settings. A long value, such as a URL, widens only its own line.
+pub(super) fn settings(rows: &[Value]) -> String {
+    let start = |[setting, value, default]: [String; 3]| format!("{setting:<16}  {value:<10}  {default:<8} ");
+    let mut lines = vec![start(["SETTING", "VALUE", "DEFAULT"].map(String::from)) + " CHOICES"];
+    for row in rows {
+        let mut line = start(["setting", "value", "default"].map(|name| cell(&row[name])));
+        for choice in row["choices"].as_array().into_iter().flatten().map(cell) {
+            if line.len() + choice.len() >= TERMINAL_COLUMNS {
+                lines.push(std::mem::replace(&mut line, start(Default::default())));
+            }
+            line = format!("{line} {choice}");
+        }
+        lines.push(line.trim_end().to_owned());
+    }
+    lines.join("\n")
 }
 
 #[cfg(test)]

@@ -133,6 +133,8 @@ pub(super) async fn check_change_of_language(env: &[(&str, &str)]) -> Result<Sea
     let set = async |name: &str| {
         server.node.admin(&["settings", "set", "language", name, "--workspace", WORKSPACE]).await
     };
+    let shown = server.node.admin(&["settings", "show", "--workspace", WORKSPACE]).await?;
+    assert!(shown.contains(" german") && shown.lines().all(|line| line.len() <= 80), "{shown}");
     assert!(set("klingon").await.expect_err("no stemmer").to_string().contains("german"));
     fixture.post(ann, tea, "Häuser deployed").await?;
     let ts = fixture.post(ann, tea, "Häusern deploys").await?;
