@@ -12,6 +12,8 @@ pub use crate::compat::search::*;
 
 /// The embedded index's folder in the data directory.
 const FOLDER: &str = "search";
+/// The longest time for which a change of the embedded index waits for its commit.
+const COMMIT_DELAY: Duration = Duration::from_secs(5);
 
 /// Starts the node's indexing. It waits for neither the disk nor OpenSearch. The error names an invalid setting.
 pub(crate) fn start(node: &Node, all: &cells_config::Config) -> Result<(), String> {
@@ -26,7 +28,8 @@ pub(crate) fn start(node: &Node, all: &cells_config::Config) -> Result<(), Strin
     } else if let Some(index) = node.home_index() {
         Some(index)
     } else if all.node.has_role("gateway") {
-        let index = EmbeddedIndex::new(node.context.host.clone(), all.node.data.join(FOLDER));
+        let index = EmbeddedIndex::new(node.context.host.clone(), all.node.data.join(FOLDER))
+            .with_commit_delay(COMMIT_DELAY);
         let interval = Duration::from_millis(all.storage.erase_interval_ms);
         node.context.host.spawn("search expunge", index.clone().expunge_periodically(interval));
         Some(Arc::new(index))

@@ -3,6 +3,7 @@
 mod analysis;
 mod cache;
 mod contract;
+mod delayed_commits;
 mod kafka;
 mod language;
 mod opensearch;

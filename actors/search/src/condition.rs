@@ -43,7 +43,7 @@ impl Condition {
 
     /// Evaluates the condition on a document that has the tags of its stems. This defines the results that every engine
     /// must return.
-    pub(crate) fn matches_stemmed(&self, document: &Document) -> bool {
+    pub fn matches_stemmed(&self, document: &Document) -> bool {
         self.evaluate(document, |_, _| false)
     }
 

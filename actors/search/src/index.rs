@@ -80,7 +80,8 @@ pub struct Hits {
     pub hits: Vec<Hit>,
 }
 
-/// A search engine. A write is durable and visible to searches when it completes.
+/// A search engine. A write is visible to searches when it completes, and in a shared index it is durable too. A node's
+/// own index may lose its last writes when the node stops, but never keeps a write without all earlier ones.
 ///
 /// An engine that finds its data damaged or missing starts again empty. Its cursors are then 0, so it is rebuilt.
 pub trait Index: Send + Sync + 'static {

@@ -13,11 +13,11 @@ use proto::id::{ConversationId, WorkspaceId};
 
 const VOCABULARY: [&str; 8] = ["tea", "team", "green", "Café", "北", "京", "ไม่", "❤"];
 
-fn workspace(number: u8) -> WorkspaceId {
+pub(super) fn workspace(number: u8) -> WorkspaceId {
     WorkspaceId::parse(&format!("T{number}")).unwrap()
 }
 
-fn channel(number: u64) -> ConversationId {
+pub(super) fn channel(number: u64) -> ConversationId {
     ConversationId::parse(&format!("C{number}")).unwrap()
 }
 
@@ -27,11 +27,11 @@ pub(super) fn change(us: u64, version: u64, text: Option<&str>) -> Change {
     Change { workspace: workspace(1), channel, us, version, document }
 }
 
-fn phrase(text: &str) -> Condition {
+pub(super) fn phrase(text: &str) -> Condition {
     Condition::Phrase(words::texts(text))
 }
 
-async fn found(index: &dyn Index, condition: Condition, order: Order) -> Vec<u64> {
+pub(super) async fn found(index: &dyn Index, condition: Condition, order: Order) -> Vec<u64> {
     let hits =
         index.search(Request { workspace: workspace(1), condition, order, limit: 1000 }).await.unwrap();
     assert_eq!(hits.total, hits.hits.len());

@@ -140,7 +140,7 @@ impl Sink for StemmingIndexer {
         true
     }
 
-    /// An embedded index writes a segment for each delivery.
+    /// A search can make an embedded index write a segment for each delivery.
     fn prefers_large_deliveries(&self) -> bool {
         !self.index.is_shared()
     }

@@ -1,5 +1,6 @@
 //! An open index folder, and the blocking operations on it.
 
+use super::buffer::Buffer;
 use super::recent_cursors::{self, RECENT_CURSORS_MAX, RecentCursors};
 use super::schema::{CURSORS, Fields, TOMBSTONES, US, VERSION, message_key};
 use super::without_panic;
@@ -8,7 +9,7 @@ use actors_search::document::tag;
 use actors_search::index::{Change, FORMAT, Hits, Order, Request, TOMBSTONE_LIFETIME};
 use actors_store::LogId;
 use cluster::FastMap;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use std::os::unix::fs::DirBuilderExt;
@@ -45,6 +46,7 @@ pub(super) struct OpenFolder {
     writer: Mutex<Option<IndexWriter>>,
     recent: Mutex<Arc<RecentCursors>>,
     purged_us: AtomicU64,
+    pub(super) buffer: Arc<RwLock<Buffer>>,
 }
 
 fn cursor_key(log: &LogId) -> String {
@@ -66,10 +68,11 @@ fn is_disk_full(error: &TantivyError) -> bool {
 
 impl OpenFolder {
     /// Opens the subfolder of this format. If that is damaged or missing, empties the whole folder and starts again.
-    pub(super) fn open_or_reset(path: &Path) -> tantivy::Result<Self> {
+    /// `buffer` has the writes that were waiting when the folder was closed.
+    pub(super) fn open_or_reset(path: &Path, buffer: Arc<RwLock<Buffer>>) -> tantivy::Result<Self> {
         let current = path.join(FORMAT);
         if current.exists() {
-            match without_panic(|| Self::open(&current)) {
+            match without_panic(|| Self::open(&current, buffer)) {
                 Err(error) if !matches!(error, TantivyError::LockFailure(..)) && !is_disk_full(&error) => {
                     metrics::counter!("waggle_search_index_resets_total").increment(1);
                     tracing::warn!(%error, path = %path.display(), "the search index is damaged; rebuilding it");
@@ -81,10 +84,10 @@ impl OpenFolder {
             fs::remove_dir_all(path)?;
         }
         fs::DirBuilder::new().recursive(true).mode(0o700).create(&current)?;
-        Self::open(&current)
+        Self::open(&current, Arc::default())
     }
 
-    fn open(path: &Path) -> tantivy::Result<Self> {
+    fn open(path: &Path, buffer: Arc<RwLock<Buffer>>) -> tantivy::Result<Self> {
         let fields = Fields::new();
         let index = Index::open_or_create(MmapDirectory::open(path)?, fields.schema.clone())?;
         if !index.validate_checksum()?.is_empty() {
@@ -96,24 +99,30 @@ impl OpenFolder {
         let (writer, mut merges) = (index.writer_with_options(options.build())?, LogMergePolicy::default());
         merges.set_min_layer_size(SMALL_SEGMENT_ENTRIES);
         writer.set_merge_policy(Box::new(merges));
-        let recent = match index.load_metas()?.payload {
-            Some(payload) => recent_cursors::decode(&payload).ok_or_else(|| damaged("invalid cursors"))?,
-            None => RecentCursors::new(),
+        let (recent, buffer) = match index.load_metas()?.payload {
+            Some(payload) => {
+                (recent_cursors::decode(&payload).ok_or_else(|| damaged("invalid cursors"))?, buffer)
+            }
+            // The buffered cursors may stand for documents that an empty index has lost.
+            None => Default::default(),
         };
         let (writer, recent) = (Mutex::new(Some(writer)), Mutex::new(Arc::new(recent)));
-        Ok(Self { fields, reader, writer, recent, purged_us: AtomicU64::new(0) })
+        Ok(Self { fields, reader, writer, recent, purged_us: AtomicU64::new(0), buffer })
     }
 
-    /// Discards uncommitted changes and releases the folder's lock. Running searches continue.
+    /// Abandons an unfinished commit and releases the folder's lock. Running searches continue.
     pub(super) fn close(&self) {
         self.writer.lock().take();
     }
 
-    pub(super) fn cursors(&self, logs: &[LogId]) -> tantivy::Result<Vec<u64>> {
+    pub(super) fn committed_cursors<'a>(
+        &self,
+        logs: impl IntoIterator<Item = &'a LogId>,
+    ) -> tantivy::Result<Vec<u64>> {
         // In this order, because a commit shows its entries before it forgets the recent cursors.
         let recent = self.recent.lock().clone();
         let searcher = self.reader.searcher();
-        logs.iter().map(|log| self.cursor(&recent, &searcher, &cursor_key(log))).collect()
+        logs.into_iter().map(|log| self.cursor(&recent, &searcher, &cursor_key(log))).collect()
     }
 
     fn cursor(&self, recent: &RecentCursors, searcher: &Searcher, key: &str) -> tantivy::Result<u64> {
@@ -144,23 +153,25 @@ impl OpenFolder {
         let mut commit = writer.prepare_commit()?;
         commit.set_payload(&recent_cursors::encode(&recent));
         commit.commit()?;
+        metrics::counter!("waggle_search_index_commits_total").increment(1);
         self.reader.reload()?;
         *self.recent.lock() = Arc::new(recent);
         Ok(())
     }
 
-    pub(super) fn apply(
+    /// Commits changes of different messages, and moves of cursors.
+    pub(super) fn write<'a>(
         &self,
-        changes: Vec<Change>,
-        cursors: Vec<(LogId, u64, u64)>,
+        changes: impl Iterator<Item = &'a Change>,
+        cursors: &FastMap<LogId, (u64, u64)>,
         now_us: Micros,
     ) -> tantivy::Result<()> {
         self.commit(|writer, recent| {
             let searcher = self.reader.searcher();
             self.write_changes(writer, &searcher, changes, now_us)?;
             self.purge_tombstones(writer, now_us)?;
-            for (log, from, to) in cursors {
-                let key = cursor_key(&log);
+            for (log, &(from, to)) in cursors {
+                let key = cursor_key(log);
                 if self.cursor(recent, &searcher, &key)? == from {
                     recent.insert(key, to);
                 }
@@ -169,35 +180,31 @@ impl OpenFolder {
         })
     }
 
-    fn write_changes(
+    fn write_changes<'a>(
         &self,
         writer: &IndexWriter,
         searcher: &Searcher,
-        changes: Vec<Change>,
+        changes: impl Iterator<Item = &'a Change>,
         now_us: Micros,
     ) -> tantivy::Result<()> {
-        let (fields, mut written, mut operations) = (&self.fields, FastMap::default(), Vec::new());
+        let (fields, mut operations) = (&self.fields, Vec::new());
         let mut segments = Vec::new();
         for segment in searcher.segment_readers() {
             segments.push((segment, segment.fast_fields().u64(US)?.max_value()));
         }
-        for Change { workspace, channel, us, version, document } in changes {
-            let key = message_key(workspace.as_str(), &tag::message(&channel, us));
+        for &Change { ref workspace, ref channel, us, version, ref document } in changes {
+            let key = message_key(workspace.as_str(), &tag::message(channel, us));
             // No entry is older than its message, so a new message is looked up in few segments or none.
             let candidates = segments.iter().filter(|(_, newest_us)| *newest_us >= us);
-            let known = match written.get(&key) {
-                Some(version) => Some(*version),
-                None => stored_version(candidates.map(|(segment, _)| *segment), &fields.key(&key))?,
-            };
+            let known = stored_version(candidates.map(|(segment, _)| *segment), &fields.key(&key))?;
             if known.is_some_and(|known| known > version) {
                 continue;
             }
             operations.extend(known.map(|_| UserOperation::Delete(fields.key(&key))));
-            operations.push(UserOperation::Add(match &document {
-                Some(document) => fields.message(&key, &workspace, version, document),
+            operations.push(UserOperation::Add(match document {
+                Some(document) => fields.message(&key, workspace, version, document),
                 None => fields.tombstone(&key, version, now_us.max(us)),
             }));
-            written.insert(key, version);
             if operations.len() >= OPERATIONS_PER_BATCH {
                 writer.run(operations.drain(..))?;
             }
@@ -221,12 +228,15 @@ impl OpenFolder {
     }
 
     pub(super) fn clear(&self) -> tantivy::Result<()> {
+        let mut buffer = self.buffer.write();
         self.commit(|writer, recent| {
             recent.clear();
             // A search must not see a cursor without its documents.
             *self.recent.lock() = Arc::default();
             writer.delete_all_documents().map(drop)
-        })
+        })?;
+        *buffer = Buffer::default();
+        Ok(())
     }
 
     /// Rewrites each segment that has deleted entries, because their words stay in its files. Returns false if another
@@ -249,6 +259,17 @@ impl OpenFolder {
         let searcher = self.reader.searcher();
         let count = |group| searcher.search(&self.fields.query(group, &ANY), &Count);
         Ok(searcher.num_docs() - (count(CURSORS)? + count(TOMBSTONES)?) as u64)
+    }
+
+    /// Returns a time that no committed message is newer than.
+    pub(super) fn newest_us(&self) -> tantivy::Result<Micros> {
+        let searcher = self.reader.searcher();
+        let mut segments = searcher.segment_readers().iter();
+        segments.try_fold(0, |newest, segment| Ok(segment.fast_fields().u64(US)?.max_value().max(newest)))
+    }
+
+    pub(super) fn has_match(&self, workspace: &WorkspaceId, condition: &Condition) -> tantivy::Result<bool> {
+        Ok(self.reader.searcher().search(&self.fields.query(workspace.as_str(), condition), &Count)? > 0)
     }
 
     pub(super) fn search(&self, request: &Request) -> tantivy::Result<Hits> {
