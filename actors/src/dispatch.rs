@@ -77,8 +77,5 @@ async fn run(
     for name in method.required {
         args::required(&call.args, name)?;
     }
-    handler(&call)
-        .await
-        .map(|response| call.with_warnings(response))
-        .map_err(|failure| call.adjust_failure(failure))
+    call.run_until_known(method.name, || handler(&call)).await.map(|response| call.with_warnings(response))
 }

@@ -25,6 +25,7 @@ mod history;
 mod http_apps;
 mod inbox;
 mod items;
+mod keyed_retries;
 mod large_pages;
 mod manifests;
 mod menus;

@@ -35,6 +35,7 @@ pub mod provision;
 pub mod reactions;
 pub mod read_state;
 pub mod reminders;
+pub mod retries;
 pub mod rtm_start;
 pub mod scan;
 pub mod search;

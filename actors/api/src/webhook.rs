@@ -49,7 +49,8 @@ async fn post(context: &Context, path: &str, args: Args) -> Result<(), Failure> 
     let mut args = args::unwrap_payload(args).map_err(Failure::named)?;
     args.insert("channel".into(), channel.into());
     let call = Call::new(context, me, args);
-    chat::post_message(&call).await.map(drop).map_err(|failure| match failure.code.as_ref() {
+    let posted = call.run_until_known("chat.postMessage", || Box::pin(chat::post_message(&call))).await;
+    posted.map(drop).map_err(|failure| match failure.code.as_ref() {
         "is_archived" => Failure::named("channel_is_archived"),
         "not_in_channel" => Failure::named("channel_not_found"),
         _ => failure,

@@ -51,6 +51,10 @@ impl IdempotencyScope {
     pub fn next_u64(&self) -> u64 {
         xxh3_128_with_seed(self.name.as_bytes(), self.minted.fetch_add(1, Relaxed)) as u64
     }
+    /// Starts that sequence again, for another attempt of the call.
+    pub fn restart(&self) {
+        self.minted.store(0, Relaxed);
+    }
     /// Derives the key of a command. It carries the time of the call's key, which tells the log how far back to search
     /// for it.
     pub fn key(&self, log: &LogId, verb: &Operation) -> String {

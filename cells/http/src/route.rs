@@ -80,15 +80,11 @@ impl<'a> Route<'a> {
             _ => Self::Unknown,
         }
     }
-    /// Returns whether a call that is retried under its key takes effect once. A file would be uploaded twice, an OAuth
-    /// code is valid only once, and a revoked token cannot repeat its call.
+    /// Returns whether a call that is retried under its key takes effect once.
     pub fn is_safe_to_retry(self) -> bool {
         match self {
             Self::Upload(_) => false,
-            Self::Api(method) => {
-                !matches!(method, "files.upload" | "auth.revoke" | "apps.uninstall")
-                    && !method.starts_with("oauth.")
-            }
+            Self::Api(method) => actors_api::retries::is_repeatable(method),
             _ => true,
         }
     }

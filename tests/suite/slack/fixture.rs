@@ -86,9 +86,13 @@ impl SlackFixture {
     }
     /// Runs a test on an empty node with a paused clock. A sleep then ends only when all background work is waiting.
     pub(super) fn paused(test: impl AsyncFnOnce(&SlackFixture)) {
+        Self::paused_over(MemoryStore::new(), test);
+    }
+    /// Like [`Self::paused`], over the given store.
+    pub(super) fn paused_over<S: Store + Claims>(store: S, test: impl AsyncFnOnce(&SlackFixture)) {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         runtime.unwrap().block_on(async {
-            test(&Box::pin(Self::start(paused_host(0), MemoryStore::new(), Self::config())).await).await;
+            test(&Box::pin(Self::start(paused_host(0), store, Self::config())).await).await;
         });
     }
     async fn start<S: Store + Claims>(host: Host, store: S, config: Config) -> Self {
