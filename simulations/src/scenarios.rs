@@ -215,6 +215,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(reconnect_storm::run(world, settings)),
     },
     Scenario {
+        name: "busy-failover",
+        about: "a node dies while clients take turns to connect to a busy one; bounds their waits",
+        run: |world, _| Box::pin(reconnect_storm::busy_failover::run(world)),
+    },
+    Scenario {
         name: "noisy-tenant",
         about: "one workspace offers a hundred times the load of another, and is delayed and refused",
         run: |world, settings| Box::pin(fairness::noisy_tenant::run(world, settings)),

@@ -17,6 +17,7 @@ use bytes::Bytes;
 use cluster::gray::evidence::EvidenceRecorder;
 use cluster::node::{BootId, CellId, NodeId};
 use cluster::ownership::slots::Slot;
+use cluster::transport::link::roles::Roles;
 use cluster::transport::link::{LinkError, Priority};
 use cluster::transport::rpc::{CallError, Rpc};
 use parking_lot::{Mutex, MutexGuard};
@@ -183,6 +184,9 @@ impl Peers {
     /// Returns this node's incarnation.
     pub fn boot(&self) -> BootId {
         self.0.boot
+    }
+    pub(crate) fn is_connected(&self, node: &NodeId) -> bool {
+        self.0.rpc.roles(node) != Roles::NONE
     }
     /// Returns a handle to a node.
     pub fn peer(&self, node: &NodeId) -> Peer {

@@ -11,7 +11,7 @@ pub mod cpu;
 pub mod turns;
 
 use actors_channel::config::Config;
-use actors_channel::overload::Overload;
+use actors_channel::router::Router;
 use actors_context::Context;
 use breaker::Breaker;
 use budget::Budget;
@@ -22,7 +22,7 @@ use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use turns::HandshakeTurns;
 
 /// Maximum number of handshake steps that are queued ahead of a shard's other work.
@@ -30,6 +30,8 @@ const TURNS_PER_SHARD: usize = 4;
 /// Maximum number of clients that subscribe at once while the CPU is busy. Their work on the channels' runtime is
 /// queued ahead of the posts of connected clients.
 const SUBSCRIBING_MAX: usize = 16;
+/// Interval at which a client that has such a turn checks whether an owner has died meanwhile.
+const OWNER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 struct State {
     budget: Budget,
@@ -41,10 +43,10 @@ struct State {
 pub struct Admission {
     host: Host,
     config: Arc<Config>,
-    overload: Overload,
+    router: Router,
     turns: Vec<HandshakeTurns>,
     before_request: OnceLock<Box<dyn Fn() -> usize + Send + Sync>>,
-    subscribing: Arc<Semaphore>,
+    subscribing: Semaphore,
     state: Mutex<State>,
 }
 
@@ -57,10 +59,10 @@ impl Admission {
         Self {
             host: context.host.clone(),
             config: context.config.clone(),
-            overload: context.router.overload().clone(),
+            router: context.router.clone(),
             turns: (0..shards).map(|_| HandshakeTurns::new(TURNS_PER_SHARD)).collect(),
             before_request: OnceLock::new(),
-            subscribing: Arc::new(Semaphore::new(SUBSCRIBING_MAX)),
+            subscribing: Semaphore::new(SUBSCRIBING_MAX),
             state: Mutex::new(State { budget: Budget::default(), breaker, cpu: CpuLoad::default() }),
         }
     }
@@ -70,7 +72,7 @@ impl Admission {
         let mut state = self.state.lock();
         let now = self.host.monotonic();
         let load = state.cpu.measure(now, || self.host.busy_time());
-        let load = if self.overload.level() > 0 { 1.0 } else { load };
+        let load = if self.router.overload().level() > 0 { 1.0 } else { load };
         (state, now, budget::rate_at(self.config.subscriptions_per_s, load))
     }
 
@@ -96,12 +98,23 @@ impl Admission {
         Ok(())
     }
 
-    /// Waits for a turn to subscribe if the CPU is busy. The wait is limited, in case turns wait for a dead owner.
-    pub(crate) async fn turn_to_subscribe(&self) -> Option<OwnedSemaphorePermit> {
-        if self.current().2 == self.config.subscriptions_per_s {
-            return None;
+    /// Runs a client's subscriptions, in a turn if the CPU is busy. Waiting for a dead owner takes no CPU time, so the
+    /// turn ends as soon as one of the workspace's owners is disconnected.
+    pub(crate) async fn subscribe_in_turn<F: Future + Unpin>(
+        &self,
+        workspace: &WorkspaceId,
+        mut subscribing: F,
+    ) -> F::Output {
+        if self.current().2 != self.config.subscriptions_per_s
+            && let Ok(_turn) = self.host.timeout(budget::WAIT_MAX, self.subscribing.acquire()).await
+        {
+            while !self.router.has_disconnected_owner(workspace) {
+                if let Ok(output) = self.host.timeout(OWNER_CHECK_INTERVAL, &mut subscribing).await {
+                    return output;
+                }
+            }
         }
-        self.host.timeout(budget::WAIT_MAX, self.subscribing.clone().acquire_owned()).await.ok()?.ok()
+        subscribing.await
     }
 
     fn reserve(&self, workspace: &WorkspaceId) -> Result<Duration, Refusal> {

@@ -6,6 +6,7 @@
 //! cold round may make one read per active log, plus a fixed number of batched reads per second for all reconnecting
 //! clients.
 
+pub(crate) mod busy_failover;
 mod cell;
 mod clients;
 
@@ -45,8 +46,9 @@ const COLD_READS_PER_NODE_SECOND: u64 = 40;
 
 /// Runs the scenario.
 pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
-    let cell = StormCell::build(&world).await;
+    let cell = StormCell::build(&world, &Hardware::default()).await;
     let storm_clients = Arc::new(cell.populate(settings.clients.unwrap_or(CLIENTS)).await);
+    cell.age(storm_clients.clients.len()).await;
     let people = world.boot(world.machine("people", Hardware::default()));
     world.count("storm.clients", storm_clients.clients.len() as u64);
     world.count("storm.channels", storm_clients.channels.len() as u64);

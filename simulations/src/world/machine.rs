@@ -56,12 +56,14 @@ pub struct Hardware {
     pub skew: Skew,
     /// Bounds of the time that blocking work takes.
     pub blocking: (Duration, Duration),
+    /// Whether the machine reports that its threads are always busy. Its tasks still take no time.
+    pub is_busy: bool,
 }
 
 impl Default for Hardware {
     fn default() -> Self {
         let blocking = (Duration::from_micros(100), Duration::from_millis(2));
-        Self { shards: 2, skew: Skew::default(), blocking }
+        Self { shards: 2, skew: Skew::default(), blocking, is_busy: false }
     }
 }
 

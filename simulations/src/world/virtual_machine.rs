@@ -3,7 +3,7 @@
 use crate::world::clock::{MachineClock, Nanos};
 use crate::world::machine::MachineIncarnation;
 use crate::world::{World, clock};
-use cluster::host::{Blocking, Entropy, FaultPoint, Machine};
+use cluster::host::{Blocking, BusyTime, Entropy, FaultPoint, Machine};
 use futures::future::BoxFuture;
 use proto::ts::Micros;
 use std::{
@@ -80,6 +80,12 @@ impl Machine for VirtualMachine {
     fn spawn_on(&self, shard: usize, label: &'static str, task: BoxFuture<'static, ()>) {
         assert!(shard < self.shards(), "shard {shard} of {}", self.shards());
         self.start(label, task);
+    }
+
+    fn busy_time(&self) -> BusyTime {
+        let is_busy = self.world.hardware(self.incarnation.machine, |hardware| hardware.is_busy);
+        let busy = if is_busy { self.monotonic() } else { Duration::ZERO };
+        BusyTime { workers: busy, shards: busy }
     }
 
     fn shards(&self) -> usize {

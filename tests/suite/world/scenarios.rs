@@ -328,6 +328,13 @@ fn clients_reconnect_within_the_read_budget() {
 }
 
 #[test]
+fn clients_that_wait_for_a_dead_owner_hold_up_no_others() {
+    for line in simulate("busy-failover", "", "1..2") {
+        assert!(field(&line, "counts")["busy-failover.affected_ms"].as_u64() > Some(0), "{line}");
+    }
+}
+
+#[test]
 fn a_noisy_tenant_and_threefold_overload_leave_fair_shares_and_bounded_queues() {
     for (scenario, count) in
         [("noisy-tenant", "fairness.noisy_refused"), ("overload", "fairness.recovery_ms")]

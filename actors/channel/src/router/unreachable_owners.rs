@@ -8,6 +8,7 @@ use crate::channel::replay::Replay;
 use actors_store::{LogId, StoreError};
 use cluster::node::NodeId;
 use parking_lot::{Mutex, MutexGuard};
+use proto::id::WorkspaceId;
 use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
@@ -33,6 +34,16 @@ impl Router {
         let owners = self.0.unreachable.owners();
         let owner = || self.table().now().owner(Self::slot(log)).map(|owner| owner.node.id.clone());
         !owners.is_empty() && owner().is_some_and(|owner| owners.contains(&owner))
+    }
+    /// Returns whether this node lacks a link to an owner of the workspace's logs, as it does during a failover.
+    pub fn has_disconnected_owner(&self, workspace: &WorkspaceId) -> bool {
+        let Some(peers) = &self.0.peers else { return false };
+        let table = self.table().now().clone();
+        let owners = table.slot_counts().iter().map(|(node, _)| &node.id);
+        let lost: BTreeSet<&NodeId> =
+            owners.filter(|id| *id != self.me() && !peers.is_connected(id)).collect();
+        let is_lost = |slot| table.owner(slot).is_some_and(|owner| lost.contains(&owner.node.id));
+        !lost.is_empty() && crate::home::slots(workspace).into_iter().any(is_lost)
     }
     /// Reads a log's tail from the store if its owner is unreachable. Otherwise returns `None`.
     pub async fn tail_if_unreachable(&self, log: &LogId) -> Option<Result<u64, StoreError>> {

@@ -72,9 +72,14 @@ async fn admit<S: FrameSocket>(
     };
     check_user_limit(&mut permit, socket, (re, form), &login).await?;
     wait_for_budget(&permit, socket, (re, form), &login).await?;
-    let _turn = permit.gateway().admission().turn_to_subscribe().await;
-    let mut session = Box::new(register_session(permit, form, login, &hello).await?);
-    let rewind = match session.follow_all(&mut hello, source).await {
+    let (gateway, workspace) = (permit.gateway().clone(), login.workspace.clone());
+    let subscribing = Box::pin(async {
+        let mut session = Box::new(register_session(permit, form, login, &hello).await?);
+        let followed = session.follow_all(&mut hello, source).await;
+        Ok::<_, CloseCode>((session, followed))
+    });
+    let (mut session, followed) = gateway.admission().subscribe_in_turn(&workspace, subscribing).await?;
+    let rewind = match followed {
         Ok(rewind) => rewind,
         Err(refusal) => {
             session.leave_shard().await;

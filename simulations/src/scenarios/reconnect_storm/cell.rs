@@ -56,8 +56,8 @@ fn name(number: usize) -> NodeId {
 
 impl StormCell {
     /// Builds the cluster and starts its nodes.
-    pub(super) async fn build(world: &World) -> Arc<Self> {
-        let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), Hardware::default()));
+    pub(super) async fn build(world: &World, hardware: &Hardware) -> Arc<Self> {
+        let machine = |id: NodeId| (id.clone(), world.machine(id.to_string(), hardware.clone()));
         let members: BTreeMap<NodeId, MachineId> = (0..NODES).map(name).map(machine).collect();
         let store = machine(NodeId::parse("store").expect("a valid name"));
         let (store_host, roles) = (world.boot(store.1), Roles::of(&[Role::Gateway, Role::Channels]));
@@ -88,9 +88,17 @@ impl StormCell {
 
     /// Crashes and restarts all nodes. The store keeps running.
     pub(super) async fn restart(&self) {
-        let machines = (0..NODES).map(|number| self.network.machine(&name(number)));
-        machines.for_each(|machine| self.world.crash(machine, Crash::Process));
+        (0..NODES).for_each(|node| self.kill(node));
         self.start().await;
+    }
+    pub(super) fn kill(&self, node: usize) {
+        self.world.crash(self.network.machine(&name(node)), Crash::Process);
+    }
+    /// Returns whether a node owns the log of a client's user.
+    pub(super) fn owns_user(&self, node: usize, client: &StormClient) -> bool {
+        self.context(node)
+            .router
+            .is_local(Router::slot(&Context::user(&workspace(client.number), &client.user)))
     }
     fn context(&self, number: usize) -> Context {
         self.nodes.lock()[number % NODES].context.clone()
@@ -102,7 +110,16 @@ impl StormCell {
 
     /// Connects a client to its assigned node.
     pub(super) fn connect(&self, storm_clients: &StormClients, storm_client: &Arc<StormClient>) {
-        let node = self.nodes.lock()[storm_client.number % NODES].clone();
+        self.connect_to(storm_client.number, storm_clients, storm_client);
+    }
+
+    pub(super) fn connect_to(
+        &self,
+        node: usize,
+        storm_clients: &StormClients,
+        storm_client: &Arc<StormClient>,
+    ) {
+        let node = self.nodes.lock()[node % NODES].clone();
         if let Ok(permit) = node.gateway.try_admit() {
             let (shard, line) = (permit.shard(), storm_clients.open_socket(&self.world, storm_client));
             node.context.host.spawn_on(shard, "session", session::run(permit, line, WireForm::Proto, None));
@@ -156,13 +173,12 @@ impl StormCell {
             });
         let channels = made.buffered(CONCURRENCY).collect().await;
         self.world.sleep(FOLLOW_UPS_MIN.max(FOLLOW_UPS_PER_USER * user_count as u32)).await;
-        self.age(user_count).await;
         StormClients::new(guests, channels)
     }
 
     /// Writes to every slot for several minutes. Most user logs then drop out of the recently active set that a
     /// starting node loads, as in any long-running cluster.
-    async fn age(&self, user_count: usize) {
+    pub(super) async fn age(&self, user_count: usize) {
         let slot = |number| Router::slot(&Context::user(&workspace(number), &user(number)));
         let busy: BTreeMap<_, usize> = (0..user_count).map(|number| (slot(number), number)).collect();
         for _ in 0..LAST_ACTIVE_MINUTES {
