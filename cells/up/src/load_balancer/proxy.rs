@@ -3,7 +3,7 @@
 //! If a node dies or pauses with a call in flight, the call is retried on another node with the same `Idempotency-Key`.
 //! It takes effect once, and the client sees only a delay.
 
-use super::{BalancePolicy, ConnectionGuard, LoadBalancer};
+use super::{Backend, BalancePolicy, ConnectionGuard, LoadBalancer, PROBE_TIMEOUT, request_readiness};
 use bytes::Bytes;
 use cells_http::api::IDEMPOTENCY_KEY;
 use cells_http::forwarding::Duplex;
@@ -183,7 +183,7 @@ impl<'a> ClientConnection<'a> {
         }
         let Some(_room) = self.reserve_buffer(&head, &body) else {
             // Stream the call without buffering. Only the client can retry it.
-            let forwarded = self.forward(Request::from_parts(head, Said::Right(body))).await;
+            let forwarded = self.forward(Request::from_parts(head, Said::Right(body)), false).await;
             return forwarded.unwrap_or_else(|why| failure_response(!matches!(why, ForwardError::NoBackend)));
         };
         let Ok(Ok(body)) = self.balancer.host.timeout(BODY_TIMEOUT, body.collect()).await else {
@@ -215,16 +215,18 @@ impl<'a> ClientConnection<'a> {
         let (mut lost, mut looks, mut is_sent) = (0, 0, false);
         while lost < NODE_LOSSES_MAX && looks < RETRIES_MAX {
             let call = Request::from_parts(head.clone(), Said::Left(Full::new(body.clone())));
-            match self.forward(call).await {
-                Ok(answer) if is_sent && may_write(head) => return after_lost_attempt(answer).await,
+            match self.forward(call, lost > 0).await {
+                Ok(answer) if is_sent && may_write(head) => match after_lost_attempt(&answer).await {
+                    None => return answer,
+                    Some(unknown) if looks + 1 == RETRIES_MAX => return unknown,
+                    Some(_) => *self.backend.lock().await = None,
+                },
                 Ok(answer) => return answer,
                 Err(ForwardError::BackendLost) => (lost, is_sent) = (lost + 1, true),
-                Err(why) => {
-                    is_sent |= matches!(why, ForwardError::BackendPaused);
-                    self.balancer.host.sleep(Duration::from_millis(50 << looks.min(4))).await;
-                    looks += 1;
-                }
+                Err(why) => is_sent |= matches!(why, ForwardError::BackendPaused),
             }
+            self.balancer.host.sleep(Duration::from_millis(50 << looks.min(4))).await;
+            looks += 1;
             tracing::debug!(path = head.uri.path(), lost, looks, "load balancer is retrying a call");
         }
         tracing::warn!(path = head.uri.path(), lost, looks, "load balancer got no response to a call");
@@ -232,7 +234,7 @@ impl<'a> ClientConnection<'a> {
     }
 
     /// Forwards a call to one node. Reuses the previous connection while its node is ready.
-    async fn forward(&self, call: ProxyRequest) -> Result<ProxyResponse, ForwardError> {
+    async fn forward(&self, call: ProxyRequest, is_after_loss: bool) -> Result<ProxyResponse, ForwardError> {
         let is_work =
             matches!(Route::of(call.uri().path()), Route::Api(_) | Route::Webhook(_) | Route::Respond(_));
         let mut last = self.backend.lock().await;
@@ -244,6 +246,9 @@ impl<'a> ClientConnection<'a> {
             None => self.dial(BalancePolicy::RoundRobin).await.ok_or(ForwardError::NoBackend)?,
         };
         let (is_buffered, backend) = (matches!(call.body(), Said::Left(_)), line.open.backend);
+        if is_after_loss && !is_alive(self.balancer, backend).await {
+            return Err(ForwardError::NoBackend);
+        }
         let forwarded = async {
             line.sender.ready().await?;
             buffer_response(line.sender.send_request(call).await?).await
@@ -283,24 +288,34 @@ impl<'a> ClientConnection<'a> {
         Some(BackendConnection { open, sender, upgraded: over })
     }
 
-    /// Forwards an upgrade request on a dedicated connection.
+    /// Forwards an upgrade request on a dedicated connection, and tries another node if that one dies. A node that was
+    /// just killed has the fewest connections, so its own clients are sent to it first.
     async fn upgrade(&self, request: Request<Incoming>) -> ProxyResponse {
-        let unavailable = || refusal(StatusCode::SERVICE_UNAVAILABLE, "service_unavailable");
-        let Some(mut line) = self.dial(BalancePolicy::LeastConnections).await else { return unavailable() };
-        let forwarded = line.sender.send_request(request.map(Said::Right));
-        let Either::Left((answer, _)) =
-            select(pin!(forwarded), pin!(self.balancer.wait_until_unresponsive(line.open.backend))).await
-        else {
-            return unavailable();
-        };
-        match answer {
-            Ok(answer) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
-                *self.upgraded.lock().await = line.upgraded.await.ok().map(|beyond| (beyond, line.open));
-                answer.map(|_| Said::Left(Full::default()))
-            }
-            Ok(answer) => answer.map(Said::Right),
-            Err(_) => unavailable(),
+        let (mut head, mut lost) = (request.into_parts().0, 0);
+        // An upgrade has no body.
+        for name in [header::CONTENT_LENGTH, header::TRANSFER_ENCODING] {
+            head.headers.remove(name);
         }
+        for _ in 0..RETRIES_MAX {
+            let Some(mut line) = self.dial(BalancePolicy::LeastConnections).await else { break };
+            if lost > 0 && !is_alive(self.balancer, line.open.backend).await {
+                continue;
+            }
+            let forwarded =
+                line.sender.send_request(Request::from_parts(head.clone(), Said::Left(Full::default())));
+            match select(pin!(forwarded), pin!(self.balancer.wait_until_unresponsive(line.open.backend)))
+                .await
+            {
+                Either::Left((Ok(answer), _)) if answer.status() == StatusCode::SWITCHING_PROTOCOLS => {
+                    *self.upgraded.lock().await = line.upgraded.await.ok().map(|beyond| (beyond, line.open));
+                    return answer.map(|_| Said::Left(Full::default()));
+                }
+                Either::Left((Ok(answer), _)) => return answer.map(Said::Right),
+                _ if lost + 1 == NODE_LOSSES_MAX => break,
+                _ => lost += 1,
+            }
+        }
+        failure_response(false)
     }
 }
 
@@ -317,15 +332,27 @@ fn may_write(head: &request::Parts) -> bool {
     head.method == Method::POST || matches!(Route::of(head.uri.path()), Route::Api(_))
 }
 
-/// Passes on the response to a retry, unless it says that nothing was applied. The lost attempt may have been.
-async fn after_lost_attempt(answer: ProxyResponse) -> ProxyResponse {
-    let Said::Left(body) = answer.body() else { return answer };
+/// Probes a node before a retry. A killed process accepts connections until the kernel has closed its listener, so
+/// nodes that died together would otherwise count as several losses.
+async fn is_alive(balancer: &LoadBalancer, backend: &Backend) -> bool {
+    let probe = balancer.host.timeout(PROBE_TIMEOUT, request_readiness(&backend.address)).await;
+    let has_died = matches!(probe, Ok(Err(_)));
+    if has_died {
+        backend.set_ready(false);
+    }
+    !has_died
+}
+
+/// Returns a replacement for the response to a retry that says that nothing was applied. The lost attempt may have
+/// been.
+async fn after_lost_attempt(answer: &ProxyResponse) -> Option<ProxyResponse> {
+    let Said::Left(body) = answer.body() else { return None };
     let Ok(body) = body.clone().collect().await;
     let body: serde_json::Value = serde_json::from_slice(&body.to_bytes()).unwrap_or_default();
     match answer.status() {
-        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => failure_response(true),
-        status if body["error"] == "service_unavailable" => refusal(status, "internal_error"),
-        _ => answer,
+        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => Some(failure_response(true)),
+        status if body["error"] == "service_unavailable" => Some(refusal(status, "internal_error")),
+        _ => None,
     }
 }
 
@@ -348,6 +375,9 @@ fn refusal(status: StatusCode, error: &str) -> ProxyResponse {
 }
 
 #[cfg(test)]
+mod dying_node_tests;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -359,7 +389,8 @@ mod tests {
             ((429, "ratelimited"), (500, "internal_error")),
             ((200, "is_archived"), (200, "is_archived")),
         ] {
-            let answer = after_lost_attempt(refusal(StatusCode::from_u16(given.0).unwrap(), given.1)).await;
+            let answer = refusal(StatusCode::from_u16(given.0).unwrap(), given.1);
+            let answer = after_lost_attempt(&answer).await.unwrap_or(answer);
             let status = answer.status().as_u16();
             let body = answer.into_body().collect().await.unwrap().to_bytes();
             let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
