@@ -5,7 +5,7 @@
 
 use crate::{close::Close, v1};
 use bytes::Bytes;
-use prost::Message;
+use prost::{Message, encoding};
 use serde::{Serialize, de::DeserializeOwned};
 
 /// Maximum payload of a client message, in bytes (256 KiB).
@@ -121,6 +121,23 @@ pub fn encode_server(message: &v1::ServerFrame, form: WireForm) -> Bytes {
         }
         WireForm::Rtm => Bytes::new(),
     }
+}
+
+/// Encodes the `deliver` frame of one event in protobuf, without the copy that a [`v1::ServerFrame`] would own.
+pub fn encode_delivery(channel: String, event: &v1::Event) -> Bytes {
+    /// The field numbers of `ServerFrame.deliver` and `Deliver.events`.
+    const DELIVER: u32 = 5;
+    const EVENTS: u32 = 2;
+    let start = v1::Deliver { channel, events: Vec::new() };
+    let len = start.encoded_len() + encoding::message::encoded_len(EVENTS, event);
+    let prefix_len = encoding::key_len(DELIVER) + prost::length_delimiter_len(len);
+    let mut buffer = Vec::with_capacity(HEADER_BYTES_MAX + prefix_len + len);
+    buffer.resize(HEADER_BYTES_MAX, 0);
+    encoding::encode_key(DELIVER, encoding::WireType::LengthDelimited, &mut buffer);
+    encoding::encode_varint(len as u64, &mut buffer);
+    start.encode_raw(&mut buffer);
+    encoding::message::encode(EVENTS, event, &mut buffer);
+    finish(BINARY, buffer)
 }
 
 /// Encodes a client message as a bare payload. The client's WebSocket library masks and frames it.

@@ -18,7 +18,7 @@ use std::time::Duration;
 #[global_allocator]
 static ALLOCATOR: dhat::Alloc = dhat::Alloc;
 
-const ALLOCATIONS_PER_POST_MAX: f64 = 160.0;
+const ALLOCATIONS_PER_POST_MAX: f64 = 96.0;
 const ALLOCATIONS_PER_DELIVERY_MAX: f64 = 0.1;
 const BYTES_KEPT_PER_POST_MAX: f64 = 640.0;
 /// Leaves 256 bytes of 4 KiB for the growth of the node's tables, which the median omits.

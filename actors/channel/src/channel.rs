@@ -35,7 +35,7 @@ use crate::router::Router;
 use crate::slot::SlotMessage;
 use actors_model::aggregate::{Aggregate, MissingRow};
 use actors_model::command::Command;
-use actors_store::{BUCKET_ROWS, LogId, StoreError};
+use actors_store::{Append, BUCKET_ROWS, LogId, StoreError};
 use append::{AppendOutcome, Appender};
 use cluster::host::FaultPoint;
 use cluster::ownership::slots::Slot;
@@ -119,6 +119,8 @@ pub(crate) struct HotState {
     pub(crate) log: LogWriter,
     pub(crate) aggregate: Aggregate,
     marks: Option<Box<held_marks::MarkRun>>,
+    /// The batch in flight, shared with the store. Its events then go on to the replies and the consumers.
+    sent: Option<Arc<Append>>,
 }
 
 /// The state of a channel actor.
@@ -303,7 +305,8 @@ impl ChannelState {
                 self.loads = 1;
                 let tail = channel.log.durable();
                 self.outbox.extend(channel.follow);
-                self.hot = Some(HotState { log: channel.log, aggregate: channel.subject, marks: None });
+                self.hot =
+                    Some(HotState { log: channel.log, aggregate: channel.subject, marks: None, sent: None });
                 self.fallback = None;
                 self.args.pilot.host.fault(FaultPoint::Loaded);
                 self.args.audience.announce_tail(&self.args.id, tail);

@@ -16,7 +16,8 @@ pub fn frames_of(delivery: &Delivery, form: WireForm) -> Vec<Bytes> {
         WireForm::Rtm => {
             crate::rtm::events(delivery).iter().map(|text| frame::text(text.as_bytes())).collect()
         }
-        WireForm::Proto | WireForm::Json => {
+        WireForm::Proto => vec![frame::encode_delivery(delivery.log.channel.to_string(), &delivery.event)],
+        WireForm::Json => {
             vec![deliver(&delivery.log.channel, vec![delivery.event.clone()], form)]
         }
     }

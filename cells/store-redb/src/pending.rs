@@ -16,7 +16,8 @@ use cluster::FastMap;
 use cluster::ownership::slots::Slot;
 use prost::Message;
 use proto::v1::Head;
-use redb::{ReadTransaction, ReadableTable};
+use redb::{Database, ReadableDatabase, ReadableTable};
+use std::cell::OnceCell;
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 
@@ -64,14 +65,24 @@ pub struct CheckedTables<'a, T> {
     active: &'a T,
 }
 
-/// Runs `check` on the tables of a snapshot.
-pub fn check_snapshot<R>(
-    snapshot: &ReadTransaction,
-    check: impl FnOnce(&CheckedTables<'_, ReadTable>) -> Result<R, EngineError>,
-) -> Result<R, EngineError> {
-    let [head, log, message, active] =
-        [defs::head, defs::log, defs::message, defs::active].map(|table| read_table(snapshot, table));
-    check(&CheckedTables { head: &head?, log: &log?, message: &message?, active: &active? })
+/// The same tables in a snapshot. It is opened only on demand, because a log with deferred appends needs none of them.
+#[derive(Default)]
+pub struct LazySnapshot(OnceCell<[ReadTable; 4]>);
+
+impl LazySnapshot {
+    /// Returns the tables as they were at the first call.
+    pub fn checked(&self, database: &Database) -> Result<CheckedTables<'_, ReadTable>, EngineError> {
+        let [head, log, message, active] = match self.0.get() {
+            Some(tables) => tables,
+            None => {
+                let snapshot = database.begin_read()?;
+                let open = |table| read_table(&snapshot, table);
+                let tables = [open(defs::head)?, open(defs::log)?, open(defs::message)?, open(defs::active)?];
+                self.0.get_or_init(|| tables)
+            }
+        };
+        Ok(CheckedTables { head, log, message, active })
+    }
 }
 
 impl<'t> Tables<'t> {
@@ -183,9 +194,9 @@ impl Pending {
 
     /// Checks that an append's condition holds and that it can be deferred. If so, returns the minute of its `active`
     /// row. An append that starts a bucket or a new minute of its slot is not deferred.
-    pub fn admit(
+    pub fn admit<'a, T: ReadableTable<&'static [u8], &'static [u8]> + 'a>(
         &mut self,
-        tables: &CheckedTables<'_, impl ReadableTable<&'static [u8], &'static [u8]>>,
+        tables: impl Fn() -> Result<CheckedTables<'a, T>, EngineError>,
         append: &Append,
     ) -> Result<Option<u64>, EngineError> {
         if !only_posts(append) || self.bytes(&append.log) >= LOG_BYTES_MAX {
@@ -193,7 +204,7 @@ impl Pending {
         }
         let newest = match self.head(&append.log) {
             Some(head) => Some(head),
-            None => tables.head_if_free(append)?,
+            None => tables()?.head_if_free(append)?,
         };
         if fence::check_condition(append, newest, || Ok::<_, EngineError>(None))?
             != Ok(BucketAction::Continues)
@@ -202,7 +213,7 @@ impl Pending {
         }
         let minute = match self.minutes.entry(append.slot) {
             Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(unknown) => *unknown.insert(newest_minute(tables.active, append.slot)?),
+            Entry::Vacant(unknown) => *unknown.insert(newest_minute(tables()?.active, append.slot)?),
         };
         Ok(minute.filter(|newest| fence::minutes(append).iter().all(|minute| minute <= newest)))
     }

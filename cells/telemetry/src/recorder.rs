@@ -3,8 +3,10 @@
 //! A distribution is exported as a Prometheus histogram with the labels `cell` and `region`, unless the catalogue lists
 //! it as a summary. Summaries cannot be combined across nodes, and exist only because they were released.
 
+use cluster::FastMap;
 use metrics::{Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit};
 use metrics_exporter_prometheus::{Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
+use parking_lot::RwLock;
 
 /// One line per metric: its name, its type and its description.
 const CATALOGUE: &str = include_str!("../../config/monitoring/metrics.txt");
@@ -39,12 +41,22 @@ pub fn render_once(record: impl FnOnce()) -> String {
     recorder.handle().render()
 }
 
+/// The handles of an exporter's series, which it never removes. The exporter allocates a new handle for each sample.
+type Handles<H> = RwLock<FastMap<Key, H>>;
+
+fn reused<H: Clone>(handles: &Handles<H>, key: &Key, register: impl FnOnce() -> H) -> H {
+    let known = handles.read().get(key).cloned();
+    known.unwrap_or_else(|| handles.write().entry(key.clone()).or_insert_with(register).clone())
+}
+
 /// Passes each metric to one of two exporters.
 pub(super) struct SplitRecorder {
     /// Counters, gauges and summaries, which have only their own labels.
     plain: PrometheusRecorder,
     histograms: PrometheusRecorder,
     summaries: Vec<&'static str>,
+    counters: Handles<Counter>,
+    distributions: Handles<Histogram>,
 }
 
 impl SplitRecorder {
@@ -58,7 +70,14 @@ impl SplitRecorder {
             .expect("there are buckets");
         let summaries =
             catalogue().filter(|(_, kind, _)| *kind == "summary").map(|(name, ..)| name).collect();
-        Self { plain: described(plain), histograms: described(histograms), summaries }
+        let (counters, distributions) = Default::default();
+        Self {
+            plain: described(plain),
+            histograms: described(histograms),
+            summaries,
+            counters,
+            distributions,
+        }
     }
 
     pub(super) fn handles(&self) -> [PrometheusHandle; 2] {
@@ -72,14 +91,16 @@ impl Recorder for SplitRecorder {
     fn describe_gauge(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn describe_histogram(&self, _: KeyName, _: Option<Unit>, _: SharedString) {}
     fn register_counter(&self, key: &Key, metadata: &Metadata<'_>) -> Counter {
-        self.plain.register_counter(key, metadata)
+        reused(&self.counters, key, || self.plain.register_counter(key, metadata))
     }
     fn register_gauge(&self, key: &Key, metadata: &Metadata<'_>) -> Gauge {
         self.plain.register_gauge(key, metadata)
     }
     fn register_histogram(&self, key: &Key, metadata: &Metadata<'_>) -> Histogram {
-        let is_summary = self.summaries.iter().any(|name| *name == key.name());
-        let exporter = if is_summary { &self.plain } else { &self.histograms };
-        exporter.register_histogram(key, metadata)
+        reused(&self.distributions, key, || {
+            let is_summary = self.summaries.iter().any(|name| *name == key.name());
+            let exporter = if is_summary { &self.plain } else { &self.histograms };
+            exporter.register_histogram(key, metadata)
+        })
     }
 }

@@ -157,3 +157,14 @@ fn the_clients_first_known_subprotocol_is_chosen() {
     assert_eq!(WireForm::negotiate("waggle.v2.proto"), None);
     assert_eq!(WireForm::negotiate(""), None);
 }
+
+#[test]
+fn a_borrowed_event_has_the_frame_of_an_owned_one() {
+    for size in [0, 200, 70_000] {
+        let event = v1::Event { key: "k".repeat(size), ..v1::Event::default() };
+        let borrowed = encode_delivery("C1".into(), &event);
+        let frame =
+            Some(v1::server_frame::Frame::Deliver(v1::Deliver { channel: "C1".into(), events: vec![event] }));
+        assert_eq!(borrowed, encode_server(&v1::ServerFrame { re: 0, frame }, WireForm::Proto));
+    }
+}

@@ -66,7 +66,7 @@ pub struct Appender {
 impl ChannelState {
     /// Starts an append in its own task. The channel always receives an outcome. If the task panics or the actor has
     /// ended, the router watches the log for the orphaned append.
-    pub(super) fn spawn_append(&self, mut append: Append) {
+    pub(super) fn spawn_append(&self, mut append: Arc<Append>) {
         let (appender, router, myself) =
             (self.args.pilot.clone(), self.args.router.clone(), self.myself.clone());
         // If the task fails, the outcome is unknown, so the channel reloads from the store.
@@ -81,12 +81,12 @@ impl ChannelState {
                 return;
             }
             if file_names::has_deletion(&append)
-                && let Err(error) = Box::pin(file_names::add_redactions(&*appender.store, &mut append)).await
+                && let Err(error) =
+                    Box::pin(file_names::add_redactions(&*appender.store, Arc::make_mut(&mut append))).await
             {
                 guard.send(ChannelMessage::Landed(AppendOutcome::NotWritten(error)));
                 return;
             }
-            let append = Arc::new(append);
             let (log, tail) = (append.log.clone(), append.tail);
             let turn = router.fairness().commits.enter(&append).await;
             // The turn ends with the append, or earlier if the append stalls.
@@ -99,6 +99,8 @@ impl ChannelState {
                     if outcome == AppendOutcome::Applied {
                         router.history().record(&append);
                     }
+                    // The channel can take the events only from the last reference.
+                    drop(append);
                     if !guard.send(ChannelMessage::Landed(outcome)) {
                         router.watch_orphaned_append(log, tail);
                     }

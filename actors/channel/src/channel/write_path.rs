@@ -23,6 +23,7 @@ use cluster::host::FaultPoint;
 use proto::key::KeyError;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
+use proto::v1::Event;
 use proto::v1::event::Body;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -289,6 +290,7 @@ impl ChannelState {
         self.args.pilot.host.entropy().fill(&mut batch);
         let Some(append) = hot.log.take_batch(BatchId(batch)) else { return };
         self.args.router.changes().before_append(&append);
+        let append = hot.sent.insert(Arc::new(append)).clone();
         self.spawn_append(append);
     }
 
@@ -319,7 +321,7 @@ impl ChannelState {
     /// Handles a durable batch: replies to the callers, fans out the events, and then starts the follow-ups.
     fn on_applied(&mut self) {
         let Some(hot) = &mut self.hot else { return };
-        let staged = hot.log.mark_applied();
+        let (staged, mut stored) = (hot.log.mark_applied(), hot.take_sent_events().into_iter());
         self.args.router.fairness().limiter.record_audience(&self.args.id, hot.aggregate.size());
         report_events(&self.args, &staged);
         let durable = hot.log.durable();
@@ -346,7 +348,7 @@ impl ChannelState {
                 follow_ups::derive(&self.args.id, &event, |user| hot.aggregate.is_visible_to(user));
             self.outbox.extend(follow_ups.into_iter().map(|(log, up)| (event.seq, log, up)));
             let message = aside.message.clone();
-            let event_for_reply = Arc::new(event.clone());
+            let event_for_reply = Arc::new(stored.next().unwrap_or_else(|| event.clone()));
             self.args.router.changes().record_event(&self.args.id, &event_for_reply, has_only_posts);
             let done = CommandResult {
                 seq: event.seq,
@@ -388,6 +390,11 @@ impl ChannelState {
 }
 
 impl HotState {
+    /// Returns the events of the batch that was in flight, or none if the store still holds them.
+    fn take_sent_events(&mut self) -> Vec<Event> {
+        self.sent.take().and_then(Arc::into_inner).map(|append| append.events).unwrap_or_default()
+    }
+
     fn append(
         &mut self,
         command: Command,

@@ -6,6 +6,7 @@ use crate::router::Router;
 use actors_store::{LogId, READ_ROWS_MAX};
 use proto::v1::Event;
 use proto::v1::event::Body;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -31,10 +32,8 @@ pub(super) async fn read(
         return None;
     }
     let (events, tail): (Vec<Event>, u64) = if router.is_local(Router::slot(log)) {
-        (
-            posts.iter().filter(|post| post.seq > after).map(|post| (**post).clone()).collect(),
-            posts.last()?.seq,
-        )
+        let tail = posts.last()?.seq;
+        (posts.into_iter().filter(|post| post.seq > after).map(Arc::unwrap_or_clone).collect(), tail)
     } else if consumer.0.scope == Scope::All
         && router.is_in_own_cell(Router::slot(log))
         && asks_owners.load(Ordering::Relaxed)

@@ -3,7 +3,7 @@
 use super::checkpoint::{Progress, commit_durably};
 use super::{Engine, EngineError, State, TransactionFailure, catch_panic};
 use crate::format;
-use crate::pending::{Needs, check_snapshot};
+use crate::pending::{LazySnapshot, Needs};
 use crate::tables::Tables;
 use crate::wal::{self, Position, Wal};
 use actors_store::{Append, Appended, LogId, StoreError};
@@ -44,14 +44,15 @@ impl<'a> Group<'a> {
         counts.reserve(self.appends.len());
         self.appends.iter().for_each(|append| *counts.entry(&append.log).or_default() += 1);
         let mut pending = state.pending();
-        let minutes: Vec<Option<u64>> = check_snapshot(&database.begin_read()?, |tables| {
+        let minutes: Vec<Option<u64>> = {
+            let snapshot = LazySnapshot::default();
             // Several appends to one log depend on each other, so only a transaction can check them.
             let admit = |append: &&Append| match counts[&append.log] {
-                1 => pending.admit(tables, append),
+                1 => pending.admit(|| snapshot.checked(database), append),
                 _ => Ok(None),
             };
-            self.appends.iter().map(admit).collect()
-        })?;
+            self.appends.iter().map(admit).collect::<Result<_, _>>()?
+        };
         let mut logs = Vec::new();
         for (append, _) in self.appends.iter().zip(&minutes).filter(|(_, minute)| minute.is_none()) {
             pending.forget_minute(Some(append.slot));

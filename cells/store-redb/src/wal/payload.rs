@@ -54,7 +54,7 @@ pub(super) fn replay<'a>(
     for mut rest in payloads {
         while !rest.is_empty() {
             let (start, append) = (rest, decode_next(&mut rest)?);
-            if let Some(minute) = pending.admit(&tables.checked(), &append)? {
+            if let Some(minute) = pending.admit(|| Ok(tables.checked()), &append)? {
                 pending.insert(&append, minute, &start[..start.len() - rest.len()]);
                 continue;
             }
