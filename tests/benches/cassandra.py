@@ -58,7 +58,7 @@ def post_cost(server: Cassandra, town: Town, posts: int) -> dict[str, float]:
 
 
 def writes(repeats: int, scale: float) -> Samples:
-    """Posts per CPU second of the database, in turn with $WAGGLE_BEFORE if that is set, and then for bare CQL."""
+    """Posts per CPU second of the database, in turn with $WAGGLE_BEFORE if that is set, and then for the engine."""
     samples, bench, posts = Samples("cassandra-writes"), programs.path("CASSANDRA_BENCH"), int(POSTS * scale)
     builds = {"before": os.environ.get("WAGGLE_BEFORE"), "now": machine.WAGGLE}
     with Cassandra() as server:

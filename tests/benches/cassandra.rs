@@ -241,11 +241,21 @@ fn resident_kib() -> Result<f64> {
     Ok(line.trim_end_matches("kB").trim().parse()?)
 }
 
-/// Returns a process's user and system time, which Linux reports in hundredths of a second.
+/// Returns a JVM's user and system time, without that of its compilers.
 fn cpu_seconds(pid: &str) -> Result<f64> {
-    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let fields: Vec<&str> = stat.rsplit_once(')').context("a process name")?.1.split_whitespace().collect();
-    Ok((fields[11].parse::<f64>()? + fields[12].parse::<f64>()?) / 100.0)
+    let seconds = |stat: &str| {
+        let fields: Vec<&str> = stat.rsplit_once(')').context("a name")?.1.split_whitespace().collect();
+        // Linux reports hundredths of a second.
+        anyhow::Ok((fields[11].parse::<f64>()? + fields[12].parse::<f64>()?) / 100.0)
+    };
+    let mut total = seconds(&std::fs::read_to_string(format!("/proc/{pid}/stat"))?)?;
+    for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
+        let stat = std::fs::read_to_string(thread?.path().join("stat")).unwrap_or_default();
+        if stat.contains("CompilerThre") {
+            total -= seconds(&stat)?;
+        }
+    }
+    Ok(total)
 }
 
 async fn run(host: Host, url: String, repeats: usize, scale: f64, pid: Option<String>) -> Result<()> {
