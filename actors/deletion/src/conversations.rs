@@ -1,7 +1,7 @@
 //! Empties deleted conversations, and removes an erased person from the others.
 
 use crate::messages::Messages;
-use crate::{StepResult, Subject, Task, logs};
+use crate::{StepResult, Subject, Task, homes, logs};
 use actors_context::Context;
 use actors_model::command::Operation;
 use actors_model::item_table::CONVERSATION_KINDS;
@@ -38,6 +38,7 @@ impl Task<'_> {
             }
             _ => {
                 self.close_conversation(channel, row.kind()).await?;
+                Box::pin(homes::forget_lost_members(context, &log)).await?;
                 self.empty_conversation(channel).await
             }
         }

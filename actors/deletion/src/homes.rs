@@ -3,17 +3,18 @@
 //! The records are regional. With peer regions, each deletion also has a request in a log of its workspace. That log's
 //! timer fires only in the home, and starts the deletion from its first step unless it is running there.
 
-use crate::{StepResult, Subject, logs, records, runner, steps};
+use crate::{StepResult, Subject, Task, logs, records, runner, steps};
+use actors_channel::channel::load::all_pages;
+use actors_channel::home::Standing;
 use actors_context::Context;
 use actors_model::command::Operation;
 use actors_model::deletion::unfinished;
-use actors_store::LogId;
 use actors_store::live::with_deleted;
-use actors_store::row_keys::kind_of;
+use actors_store::{LogId, READ_ROWS_MAX};
+use futures::FutureExt;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use proto::v1::event::Body;
-use proto::v1::{Deletion, Event, ItemKind};
+use proto::v1::{Deletion, ItemKind};
 
 /// Returns the log of a workspace's requests.
 pub(crate) fn log(workspace: &WorkspaceId) -> LogId {
@@ -75,19 +76,31 @@ pub async fn repeat_in_new_home(
     Ok(())
 }
 
-/// Removes the credentials and addresses of an account that a failover has lost. Part of its own log may have arrived,
-/// which no later deletion could find.
+/// Removes the files and private data of an account that a failover has lost. Part of its own logs may have arrived,
+/// and no list of users leads to them. The logs stay open, because a repeated import adds the same id again.
 pub async fn forget_lost_account(context: &Context, workspace: &WorkspaceId, user: &UserId) -> StepResult {
-    let log = Context::user(workspace, user);
-    if context.store.user(workspace, user).await?.is_some() || context.store.head(&log).await?.is_none() {
+    if context.store.user(workspace, user).await?.is_some() {
         return Ok(());
     }
-    logs::drop_items(context, &log, &[ItemKind::Credential], &|_, _| true).await?;
-    let is_credential = |event: &Event| {
-        let Some(Body::ItemKept(kept)) = &event.body else { return false };
-        kept.item.as_ref().map(kind_of) == Some(ItemKind::Credential)
-    };
-    logs::redact(context, &log, &is_credential).await
+    let subject = &Subject::User { user: user.clone(), messages: false, files: true };
+    let record = &Deletion { subject: user.to_string(), ..Deletion::default() };
+    let task = Task { context, workspace, subject, record };
+    Box::pin(task.delete_files_of(user)).await?;
+    Box::pin(task.erase_in_logs_of(user)).await
+}
+
+/// Forgets the lost accounts among a conversation's members. Their old home may never return to name them.
+pub(crate) async fn forget_lost_members(context: &Context, conversation: &LogId) -> StepResult {
+    let workspace = &conversation.workspace;
+    if matches!(context.router.home_standing(workspace).await?, Standing::Served { generation: 0 }) {
+        return Ok(());
+    }
+    let members = all_pages(|after| context.store.members(conversation, after, READ_ROWS_MAX)).await?;
+    let mut checks = Vec::new();
+    for (user, _) in &members {
+        checks.push(async move { Box::pin(forget_lost_account(context, workspace, user)).await }.boxed());
+    }
+    logs::run_all(checks).await
 }
 
 async fn running(context: &Context, log: &LogId, prefix: &str) -> Result<Vec<Deletion>, Refusal> {

@@ -2,6 +2,7 @@
 
 mod decisions;
 mod erasure;
+mod lost_accounts;
 mod reused_seqs;
 mod revocations;
 

@@ -82,12 +82,11 @@ impl Tail<'_> {
             _ if lacks_log && self.is_deleted(&self.log.channel.text()).await? => DELETED,
             _ if lacks_log => report("channel_not_found"),
             Action::Restrict(ref restriction) => self.restrict(event, restriction).boxed().await?,
-            _ if self.is_moot(event).await? => DELETED,
             Action::AddUser { user, handle } => {
                 actors_deletion::forget_lost_account(context, workspace, &UserId::parse(user)?)
                     .boxed()
                     .await?;
-                if self.is_deleted(user).await? {
+                if self.is_moot(event).await? || self.is_deleted(user).await? {
                     return Ok(DELETED);
                 }
                 let (source, text) = (unrecovered::Source::handle(user), handle.to_owned());
@@ -96,6 +95,7 @@ impl Tail<'_> {
                     .await?;
                 GRANT
             }
+            _ if self.is_moot(event).await? => DELETED,
             Action::AddConversation { channel, name, kind, members } => {
                 self.add_conversation(event, channel, name, kind, members).boxed().await?
             }

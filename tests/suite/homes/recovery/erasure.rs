@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-fn open_files(world: &World) -> [MemoryBlobs; 2] {
+pub(super) fn open_files(world: &World) -> [MemoryBlobs; 2] {
     ["a", "b"].map(|region| {
         let (context, blobs) = (world.context(region), MemoryBlobs::default());
         let attached = actors_regions::files::attach(&context, Arc::new(blobs.clone()));
@@ -29,11 +29,11 @@ fn open_files(world: &World) -> [MemoryBlobs; 2] {
     })
 }
 
-fn names_in(blobs: &MemoryBlobs, folder: &str) -> Vec<String> {
+pub(super) fn names_in(blobs: &MemoryBlobs, folder: &str) -> Vec<String> {
     blobs.names().into_iter().filter(|name| name.starts_with(folder)).collect()
 }
 
-async fn send(world: &World, team: &Team, content: &str) -> String {
+pub(super) async fn send(world: &World, team: &Team, content: &str) -> String {
     let a = world.context("a");
     let mut upload =
         FileUpload::for_owner(&a, &team.id, &team.user, UploadMetadata::default()).await.unwrap();
@@ -48,7 +48,7 @@ async fn upload(world: &World, team: &Team, content: &str) -> String {
     args["file"].as_str().unwrap().to_owned()
 }
 
-async fn delete(world: &World, verb: &str, args: Value) {
+pub(super) async fn delete(world: &World, verb: &str, args: Value) {
     operate(world, "b", verb, args).await;
     let b = world.context("b");
     let is_done = async || actors_deletion::list(&b, None).await.unwrap().iter().all(|it| it.finished_us > 0);
