@@ -36,7 +36,7 @@ const ANNOUNCED_MAX: usize = 4096;
 struct Subscriber {
     scope: Scope,
     backlog: Arc<Backlog>,
-    /// Whether it reads from a broker, and needs to know only of takeovers.
+    /// Whether it reads from a broker, and needs to know only of takeovers and copies.
     has_broker: bool,
 }
 
@@ -129,9 +129,12 @@ impl ChangeFeed {
         }
     }
 
-    /// Records an append that this node has applied to a standby's copy, whichever node owns the log.
+    /// Records an append that this node has applied to a standby's copy, whichever node owns the log. A standby
+    /// publishes nothing, so the consumers that read from a broker need this notice too.
     pub fn record_copied(&self, log: &LogId) {
-        self.record_late(log);
+        if is_consumed(log) {
+            self.subscribers.read().iter().for_each(|own| own.backlog.require(log, self.host.now_us()));
+        }
     }
 
     /// Like [`Self::record_takeover_of`], for all slots.
