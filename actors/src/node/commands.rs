@@ -395,8 +395,8 @@ mod tests {
         assert_eq!(
             verbs(|command| matches!(command.right, Right::Observe | Right::Inspect | Right::Drain)),
             "audit.list channel.list channel.show cluster.drain cluster.health cluster.latency cluster.moves \
-             cluster.placement cluster.slots cluster.status cluster.trace cluster.undrain deletion.list user.list \
-             user.show workspace.list workspace.show"
+             cluster.placement cluster.slots cluster.status cluster.trace cluster.undrain deletion.list \
+             region.workspaces user.list user.show workspace.list workspace.show"
         );
     }
 }

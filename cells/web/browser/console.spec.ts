@@ -160,6 +160,11 @@ test("a standby region is shown with its lag, and then as lost", async ({ visit 
     await expect(standby).toHaveText(["region-2", "reachable", /\d m?s$/, "1 workspace", "0", "0"], {
       timeout: 60_000,
     });
+    const home = ["demo", "region-1", "region-2", "async", "ready", /\d m?s$/];
+    await expect(region(page, "Homes and standbys").getByRole("cell")).toHaveText(home);
+    const other = await visit(await on.inRegion(1, "console", "link"), { on });
+    await expect(region(other, "Homes and standbys").getByRole("cell")).toHaveText(home);
+    await other.close();
     // Neither the store node nor the only member can be drained.
     await expect(region(page, "cell-1").getByRole("listitem")).toHaveText([/node-1/]);
     await expect(region(page, "region-1")).toContainText("store");

@@ -23,6 +23,7 @@ export interface Person {
 interface Ready {
   base_url: string;
   operator: string;
+  regions?: { nodes: string[] }[];
   nodes?: { node: string; cell: string; pid: number; base_url?: string; operator: string }[];
 }
 
@@ -56,6 +57,13 @@ export class Server {
   /** Runs an operator's command and returns its output. */
   async run(group: "admin" | "cluster", ...words: string[]): Promise<string> {
     const args = [group, "--node", this.ready.operator, ...words];
+    return (await promisify(execFile)(BINARY, args, { timeout: COMMAND_TIMEOUT_MS })).stdout.trim();
+  }
+
+  /** Runs `waggle admin` in a storing region. The first has the index 0. */
+  async inRegion(index: number, ...words: string[]): Promise<string> {
+    const first = this.ready.nodes?.find(({ node }) => node === this.ready.regions?.[index]?.nodes[0]);
+    const args = ["admin", "--node", first?.operator ?? "", ...words];
     return (await promisify(execFile)(BINARY, args, { timeout: COMMAND_TIMEOUT_MS })).stdout.trim();
   }
 
@@ -96,6 +104,11 @@ export class Server {
   async texts(reader: Person, channel: string): Promise<string[]> {
     const { messages } = await this.api(reader, "conversations.history", { channel, limit: 999 });
     return messages.flatMap((message: Untyped) => (message.subtype ? [] : message.text)).reverse();
+  }
+
+  /** Signals this process, and none of a cluster's nodes. */
+  signal(name: "SIGSTOP" | "SIGCONT"): void {
+    this.child.kill(name);
   }
 
   async stop(): Promise<void> {

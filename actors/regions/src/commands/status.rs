@@ -53,6 +53,8 @@ struct Peer {
     unfinished: usize,
     /// Its workspaces whose standby is this region.
     copies_here: usize,
+    /// An upper bound of the lag of those copies. It compares the two regions' clocks.
+    copies_lag_ms: Option<u64>,
 }
 
 impl Peer {
@@ -94,6 +96,12 @@ impl Region {
         let mut peers = join_all(probes).await;
         self.scan(&mut |_, home| peers.iter_mut().for_each(|peer| peer.count(self.id(), &home))).await?;
         peers.iter_mut().filter(|peer| peer.standby_for == 0).for_each(|peer| peer.lag_ms = None);
+        for (peer, id) in peers.iter_mut().zip(self.replication.peers()) {
+            if peer.copies_here > 0 {
+                let until_us = Box::pin(self.replication.complete_until(id)).await?;
+                peer.copies_lag_ms = until_us.map(|us| self.context.host.now_us().saturating_sub(us) / 1000);
+            }
+        }
         Ok(peers)
     }
 
@@ -165,8 +173,8 @@ impl Command for Status {
 impl Command for List {
     const VERB: &'static str = "region.workspaces";
     const WORDS: &'static str = "region workspaces";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
+    const RIGHT: Right = Right::Observe;
+    const EFFECT: Effect = Effect::FrequentRead;
     type Target = Context;
     type Output = Value;
 

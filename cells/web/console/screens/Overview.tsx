@@ -12,6 +12,7 @@ import { count, duration, plural } from "../state/format";
 import { issuesOf } from "../state/remedies";
 import { link } from "../state/router";
 import { ClusterMap } from "./ClusterMap";
+import { Homes } from "./Homes";
 import { Panel, Pill, Table } from "./parts";
 
 function Verdict({ status }: { status: Status }) {
@@ -106,6 +107,7 @@ export function Overview() {
           />
         </Panel>
       </div>
+      {health.value?.storing_regions && <Homes peers={health.value.storing_regions} />}
     </>
   );
 }

@@ -85,6 +85,7 @@ export interface Health {
     standby_for: number;
     unfinished: number;
     copies_here: number;
+    copies_lag_ms: number | null;
   }[];
   hot_spots: HotSpots;
 }
