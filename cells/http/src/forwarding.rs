@@ -6,6 +6,7 @@
 //! May lose: forwarded sockets when a link ends or this node drains; clients reconnect.
 //! Never does: store anything, or forward a request that was forwarded to it.
 
+mod awaiting;
 mod connections;
 mod locator;
 pub(crate) mod questions;
@@ -36,6 +37,7 @@ use routing_key::RoutingKey;
 use std::net::{IpAddr, Ipv4Addr};
 use std::{io, sync::Arc, time::Duration};
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 /// The workspace for which a request was forwarded. Like the next header, it is read only from other regions.
@@ -86,6 +88,8 @@ pub(crate) struct Forwarding {
     regions: Vec<RegionId>,
     connections: Connections,
     places: PlaceCache,
+    /// One permit for each call that waits for a new home.
+    awaiting: Semaphore,
 }
 
 /// Serves a request in this region.
@@ -104,7 +108,8 @@ impl Gateway {
     /// Forwards requests for the workspaces of these regions. A second call is ignored.
     pub fn forward_to(&self, regions: Vec<RegionId>, transport: Arc<dyn PeerRegions>) {
         let connections = Connections::new(&self.0.host, &self.0.config, transport);
-        self.0.forwarding.get_or_init(|| Forwarding { regions, connections, places: PlaceCache::default() });
+        let (places, awaiting) = (PlaceCache::default(), Semaphore::new(self.0.config.calls_max));
+        self.0.forwarding.get_or_init(|| Forwarding { regions, connections, places, awaiting });
     }
 
     /// Serves a connection on which a gateway of another region forwards its clients.
@@ -169,11 +174,13 @@ fn failure(head: &Parts, may_have_applied: bool) -> HttpResponse {
         true => (StatusCode::INTERNAL_SERVER_ERROR, "internal_error"),
         false => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
     };
-    match Route::of(head.uri.path()) {
+    let mut response = match Route::of(head.uri.path()) {
         Route::Api(_) => page::refusal(StatusCode::OK, error, None),
         Route::Web(_) => crate::web::failure(&Failure::named(error)),
         _ => page::refusal(status, error, Some(1)),
-    }
+    };
+    response.extensions_mut().insert(awaiting::NoHome);
+    response
 }
 
 impl Forwarder<'_> {
@@ -203,6 +210,9 @@ impl Forwarder<'_> {
         drop(permit);
         let Some(key) = key else { return local(Request::from_parts(head, body)).await };
         self.prepare(&mut head, address);
+        if body.rest.is_none() && awaiting::is_requested(&head) {
+            return Box::pin(self.deliver_or_await(&key, &head, body, local)).await;
+        }
         Box::pin(self.deliver(&key, &head, body, local)).await
     }
 

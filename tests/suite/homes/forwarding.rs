@@ -84,10 +84,14 @@ impl Network {
     }
 
     async fn request(&self, at: &str, target: &str, form: &str) -> Value {
+        self.request_with(at, target, "", form).await
+    }
+
+    async fn request_with(&self, at: &str, target: &str, headers: &str, form: &str) -> Value {
         let ((mut client, server), gateway) = (duplex(BUFFER_BYTES), self.gateways[&region(at)].clone());
         self.host.spawn("client", gateway.serve(Box::new(server) as RegionStream, [192, 0, 2, 7].into()));
         let request = format!(
-            "{target} HTTP/1.1\r\nconnection: close\r\nwaggle-forwarded-for: 192.0.2.99\r\n\
+            "{target} HTTP/1.1\r\n{headers}connection: close\r\nwaggle-forwarded-for: 192.0.2.99\r\n\
              content-type: application/x-www-form-urlencoded\r\ncontent-length: {}\r\n\r\n{form}",
             form.len()
         );
@@ -183,4 +187,28 @@ async fn a_restarted_home_opens_no_public_link_until_its_standby_answers() {
     world.heal("a", "b");
     let is_served = async || network.request("a", &link, "").await["error"] == "file_not_found";
     world.until("the standby's answer", is_served).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_a_balancer_repeats_waits_for_the_failover_and_takes_effect_once() {
+    let world = World::start(2).await;
+    let (team, network) = (world.team("a", "acme").await, Network::of(&world, &["a", "b"]));
+    world.add_standby("a", &team, "b", "sync").await;
+    let form = format!("token={}&channel={}&text=once", team.token, team.channel);
+    let headers = "waggle-await-home: 1\r\nidempotency-key: first\r\n";
+    let call = async |at: &str, method: &str| {
+        network.request_with(at, &format!("POST /api/{method}"), headers, &form).await
+    };
+    let first = call("a", "chat.postMessage").await;
+    world.cut("a", "b");
+    network.cut.cancel();
+    assert_eq!(call("b", "chat.postMessage").await["error"], "internal_error");
+    assert_eq!(call("b", "auth.revoke").await["error"], "service_unavailable");
+    let failover = async {
+        world.sleep(Duration::from_secs(15)).await;
+        world.operate("b", "region.failover", json!({ "from": "a" })).await
+    };
+    let (repeated, _) = Box::pin(join(call("b", "chat.postMessage"), failover)).await;
+    assert!(repeated["ok"] == true && repeated["ts"] == first["ts"], "{repeated}");
+    assert_eq!(world.texts("b", &team).await, ["once"]);
 }
