@@ -4,7 +4,11 @@ const WHOLE_BROWSER = /notifications\.spec/;
 
 const launch = (program: string): LaunchOptions => ({
   executablePath: process.env.CHROMIUM ?? `/usr/lib/chromium/${program}`,
-  args: ["--no-sandbox", "--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+  args: [
+    "--no-sandbox",
+    "--disable-gpu",
+    "--host-resolver-rules=MAP *.localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+  ],
 });
 
 export default defineConfig({

@@ -13,6 +13,7 @@ mod gateway_drain;
 mod gray_cell;
 mod joining;
 mod link_failure;
+mod lost_region;
 pub(crate) mod multi_cell;
 mod no_majority;
 mod operators;

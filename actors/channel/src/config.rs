@@ -16,6 +16,9 @@ pub struct Config {
     ///
     /// A node that listens on 0.0.0.0 needs an explicit URL.
     pub gateway_url: String,
+    /// URL of each storing region, at most 8. Native clients and browsers learn this list, and try these URLs
+    /// when their own fails. Use the same list on all nodes of all regions.
+    pub region_urls: Vec<String>,
     /// Number of preferred gateways per workspace. If clients connect to their preferred gateway, a channel's
     /// events are copied to at most this many nodes.
     pub gateways_per_workspace: usize,
@@ -163,6 +166,7 @@ impl Default for Config {
         Self {
             public_url: String::new(),
             gateway_url: String::new(),
+            region_urls: Vec::new(),
             gateways_per_workspace: 4,
             channel_pending_max: 4096,
             slot_pending_max: 4096,

@@ -136,6 +136,11 @@ impl Placement {
         socket_url(&self.config.public_url, path).unwrap_or_default()
     }
 
+    /// Returns the WebSocket URL of a path in each storing region.
+    pub fn region_urls(&self, path: &str) -> Vec<String> {
+        self.config.region_urls.iter().filter_map(|base| socket_url(base, path)).collect()
+    }
+
     /// Returns the URL for a client that is being drained. Empty if the public URL reaches only this node of a cluster;
     /// the client then reconnects to its original address.
     pub fn drain_url(&self, path: &str) -> String {

@@ -29,6 +29,7 @@ pub struct ClientBuilder {
     tls: Option<Arc<ClientConfig>>,
     profiles: bool,
     generation: Option<u32>,
+    region_urls: Vec<String>,
 }
 
 impl ClientBuilder {
@@ -39,6 +40,7 @@ impl ClientBuilder {
             tls: None,
             profiles: false,
             generation: None,
+            region_urls: Vec::new(),
         }
     }
 
@@ -59,12 +61,19 @@ impl ClientBuilder {
         Self { generation: Some(generation), ..self }
     }
 
+    /// Names the WebSocket URLs of other storing regions. The client also learns them from each `welcome`, so this is
+    /// needed only to start while the region of [`ClientOptions::url`] is lost.
+    pub fn region_urls(self, region_urls: Vec<String>) -> Self {
+        Self { region_urls, ..self }
+    }
+
     /// Connects, and returns the client and its events. From then on, the client reconnects by itself.
     ///
     /// # Errors
-    /// The first attempt failed. It is not repeated, so that a wrong URL or certificate is reported at once.
+    /// The first attempt at each URL failed. None is repeated, so that a wrong URL or certificate is reported at once.
     pub async fn connect(self) -> Result<(Client, Events), ConnectError> {
-        let client = Client::spawn(self.options, self.tls, true, self.profiles, self.generation);
+        let client =
+            Client::spawn(self.options, self.tls, true, self.profiles, self.generation, self.region_urls);
         let first_attempt = client.until(|state| match &state.last_failure {
             _ if state.stats.welcomes > 0 => Some(Ok(())),
             failure => failure.clone().map(Err),

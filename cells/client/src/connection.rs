@@ -31,6 +31,8 @@ const READ_BYTES: usize = 4096;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest `Retry-After` that is honoured, in seconds.
 const RETRY_AFTER_MAX_S: u32 = 60;
+/// While a command waits and another region may take over, the backoff stays at that of this attempt.
+const FAILOVER_ATTEMPT_MAX: u32 = 2;
 
 type Socket = WebSocketStream<Box<dyn Stream>>;
 
@@ -48,14 +50,20 @@ pub(super) async fn run(shared: Arc<Shared>) {
     while shared.state().ended.is_none() {
         let Some(outcome) = watchdog::unless_frozen(&shared, Box::pin(connect_and_run(&shared))).await else {
             // The watchdog's time limits already space these attempts, so there is no backoff.
+            let welcomed = shared.state().online;
             offline(&shared);
+            choose_region(&shared, welcomed);
             shared.state().redirect = None;
             attempt = 0;
             continue;
         };
-        let mut named = 0;
+        let (mut named, is_other_region) = (0, shared.state().regions.current.is_some());
         let (ending, failure) = match outcome {
             Ok(ending) => (ending, "the server sent no welcome".to_owned()),
+            // A wrong entry in the list of regions must not end the client.
+            Err(OpenError::Refused(status)) if is_other_region && status != 401 => {
+                (ConnectionEnd::default(), ClientError::Handshake(status).to_string())
+            }
             Err(OpenError::Refused(status)) => return end(&shared, ClientError::Handshake(status)),
             Err(OpenError::Failed(why)) => (ConnectionEnd::default(), why),
             Err(OpenError::RetryAfter(seconds, why)) => {
@@ -64,7 +72,6 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
         };
         offline(&shared);
-        attempt = if ending.welcomed { 1 } else { attempt + 1 };
         // A gateway that is over its budget has not failed, and has said when and where to try again.
         let is_deferred =
             ending.close.as_ref().is_some_and(|close| close.code == CloseCode::TooManyConnections);
@@ -75,16 +82,34 @@ pub(super) async fn run(shared: Arc<Shared>) {
             }
             redirect(&shared, &close.address.unwrap_or_default());
         }
-        if !ending.welcomed && !is_deferred {
-            let mut state = shared.state();
-            state.last_failure = Some(failure);
-            // The gateway that the server named may be gone. The program's own URL may lead to another one.
-            state.redirect = None;
+        let is_in_round = !is_deferred && choose_region(&shared, ending.welcomed);
+        if !ending.welcomed && !is_deferred && !is_in_round {
+            shared.state().last_failure = Some(failure);
             shared.changed.notify_waiters();
         }
-        let delay = backoff::delay(shared.options.backoff_base_ms, attempt, u64::from(named), jitter_seed);
-        tokio::time::sleep(delay).await;
+        attempt = if ending.welcomed { 1 } else { attempt + u32::from(!is_in_round) };
+        let base_ms = if is_in_round { 0 } else { shared.options.backoff_base_ms };
+        let delay = |attempt| backoff::delay(base_ms, attempt, u64::from(named), jitter_seed);
+        let shortened = async {
+            tokio::time::sleep(delay(attempt.min(FAILOVER_ATTEMPT_MAX))).await;
+            while is_deferred || !shared.state().has_other_regions() || shared.state().outbox.len() == 0 {
+                shared.commanded.notified().await;
+            }
+        };
+        let _ = tokio::time::timeout(delay(attempt), shortened).await;
     }
+}
+
+/// Selects the URL that follows a connection. Returns whether it is another region's, which needs no backoff.
+fn choose_region(shared: &Shared, welcomed: bool) -> bool {
+    let mut state = shared.state();
+    if welcomed && !state.regions.is_stalled() {
+        state.regions.current = None;
+        return false;
+    }
+    // The gateway that the server named may be gone. The program's own URL may lead to another one.
+    let was_redirected = state.redirect.take().is_some();
+    (welcomed || !was_redirected) && state.change_region()
 }
 
 /// Opens one connection and runs it until it ends.
@@ -140,7 +165,7 @@ fn failed(why: impl ToString) -> OpenError {
 /// Uses an address from the server for the next connections, unless that would send the token without TLS.
 fn redirect(shared: &Shared, address: &str) {
     let mut state = shared.state();
-    if !address.is_empty() && (transport::is_secure(address) || !transport::is_secure(&state.url)) {
+    if !address.is_empty() && transport::keeps_tls(&state.url, address) {
         state.redirect = Some(address.to_owned());
     }
 }

@@ -19,6 +19,7 @@ mod directory;
 mod key;
 mod outbox;
 mod receiver;
+mod regions;
 mod state;
 mod transport;
 mod watchdog;
@@ -167,7 +168,7 @@ pub struct Client {
 impl Client {
     /// Starts a client that connects and reconnects automatically. Must be called inside a tokio runtime.
     pub fn start(options: ClientOptions) -> Self {
-        Self::spawn(options, None, false, false, None)
+        Self::spawn(options, None, false, false, None, Vec::new())
     }
 
     #[allow(clippy::disallowed_methods, reason = "a client runs outside the server and has no Host")]
@@ -177,9 +178,11 @@ impl Client {
         has_queue: bool,
         profiles: bool,
         generation: Option<u32>,
+        region_urls: Vec<String>,
     ) -> Self {
         let mut state = ClientState::new(&options);
         state.generation = generation;
+        state.regions.given = region_urls;
         state.users = profiles.then(Default::default);
         state.queue = has_queue.then(Default::default);
         let shared = Arc::new(Shared {
@@ -288,7 +291,7 @@ impl Client {
     /// Uses another URL for future connections, for example because a restarted server has a new port.
     pub fn move_to(&self, url: impl Into<String>) {
         let mut state = self.shared.state();
-        (state.url, state.redirect) = (url.into(), None);
+        (state.url, state.redirect, state.regions.current) = (url.into(), None, None);
     }
     /// Ends the client. The outcome of pending commands stays unknown.
     pub fn close(&self) {

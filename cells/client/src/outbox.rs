@@ -94,6 +94,10 @@ impl<W> Outbox<W> {
     pub(super) fn is_waiting(&self, re: u64) -> bool {
         self.waiting.contains_key(&re)
     }
+    /// Returns whether a command with a key is waiting for its response.
+    pub(super) fn has_keyed(&self) -> bool {
+        self.waiting.values().any(|waiting| has_key(&waiting.command))
+    }
     /// Returns whether the client issued this command itself.
     pub(super) fn is_internal(&self, re: u64) -> bool {
         self.waiting.get(&re).is_some_and(|waiting| waiting.waiter.is_none())

@@ -4,6 +4,7 @@ use super::activity::ActivityState;
 use super::directory::Users;
 use super::outbox::{Outbox, PROBE_ID};
 use super::receiver::{Receiver, ReceiverStep};
+use super::regions::Regions;
 use super::watchdog::Watchdog;
 use super::{ClientError, ClientOptions, ClientStats, QUEUED_EVENTS_MAX};
 use proto::v1;
@@ -35,6 +36,8 @@ pub(super) struct ClientState {
     pub(super) url: String,
     /// The URL that the server named. It takes precedence until an attempt to connect there fails.
     pub(super) redirect: Option<String>,
+    /// The alternatives to `url`.
+    pub(super) regions: Regions,
     /// The position in each channel.
     pub(super) receiver: Receiver,
     /// The generation to which the positions belong, if it is known.
@@ -82,6 +85,7 @@ impl ClientState {
         Self {
             url: options.url.clone(),
             redirect: None,
+            regions: Regions::default(),
             receiver,
             generation: None,
             outbox: Outbox::default(),
@@ -105,7 +109,17 @@ impl ClientState {
 
     /// Returns the URL for the next connection.
     pub(super) fn next_url(&self) -> String {
-        self.redirect.as_ref().unwrap_or(&self.url).clone()
+        self.redirect.as_ref().or(self.regions.current.as_ref()).unwrap_or(&self.url).clone()
+    }
+
+    /// Selects the next storing region. Returns false if all have been tried.
+    pub(super) fn change_region(&mut self) -> bool {
+        self.regions.advance(&self.url)
+    }
+
+    /// Returns whether the client knows an alternative to its URL.
+    pub(super) fn has_other_regions(&self) -> bool {
+        !self.regions.others(&self.url).is_empty()
     }
 
     /// Returns whether the client should stop reading, because the program is behind and awaits no response.
@@ -117,6 +131,7 @@ impl ClientState {
     pub(super) fn handle_frame(&mut self, frame: v1::ServerFrame) -> Option<Effect> {
         let re = frame.re;
         self.watchdog.heard(self.outbox.is_waiting(re));
+        frame.frame.iter().for_each(|answer| self.regions.heard(answer));
         if let (Some(users), Some(answer)) = (&mut self.users, &frame.frame) {
             users.learn(answer);
         }
@@ -168,6 +183,7 @@ impl ClientState {
         self.stats.welcomes += 1;
         self.watchdog.welcomed();
         self.online = true;
+        self.regions.learn(&welcome.region_urls);
         self.user.clone_from(&welcome.user);
         self.preferred_gateway.clone_from(&welcome.home);
         self.limits = welcome.limits.unwrap_or_default();

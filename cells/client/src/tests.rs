@@ -288,7 +288,7 @@ async fn the_client_ends_with_its_last_handle() {
 #[tokio::test]
 async fn a_rewind_drops_queued_events_and_the_next_hello_has_the_new_generation() {
     let (listener, options) = setup().await;
-    let client = Client::spawn(options, None, true, false, Some(3));
+    let client = Client::spawn(options, None, true, false, Some(3), Vec::new());
     let cut = v1::Cursor { channel: CHANNEL.to_owned(), seq: 1 };
     for (sent, generation, rewound, seqs) in
         [(3, 3, vec![], vec![1, 2, 3]), (3, 4, vec![cut], vec![2, 3, 4]), (4, 4, vec![], vec![5])]
@@ -302,4 +302,40 @@ async fn a_rewind_drops_queued_events_and_the_next_hello_has_the_new_generation(
     }
     let queued: Vec<_> = client.shared.state().queue.iter().flatten().map(|(_, event)| event.seq).collect();
     assert_eq!((queued, client.stats().applied), (vec![1, 2, 3, 4, 5], 7));
+}
+
+#[tokio::test]
+async fn a_region_that_writes_nothing_is_left_and_is_tried_first_after_a_disconnection() {
+    let ((own, options), (other, ClientOptions { url, .. })) = (setup().await, setup().await);
+    let client = Client::start(options);
+    let mut peer = ScriptedServer::accept(&own).await;
+    peer.next().await;
+    peer.send(0, Answer::Welcome(v1::Welcome { region_urls: vec![url], ..Default::default() })).await;
+    let serve = async {
+        peer.post().await;
+        client.shared.state().regions.stalled = regions::STALL_MAX;
+        let mut peer = ScriptedServer::accept(&other).await;
+        peer.welcome(&[]).await;
+        let (id, key) = peer.post().await;
+        peer.ack(id, 1).await;
+        (peer, key)
+    };
+    let (ack, (peer, key)) = futures::join!(client.post(CHANNEL, "hi", "k1"), serve);
+    assert_eq!((ack.map(|ack| ack.seq), key.as_str()), (Ok(1), "k1"));
+    drop(peer);
+    ScriptedServer::accept(&own).await.welcome(&[]).await;
+}
+
+#[tokio::test]
+async fn a_program_starts_in_a_region_that_it_names_while_its_own_is_lost() {
+    let ((own, options), (other, ClientOptions { url, .. })) = (setup().await, setup().await);
+    let serve = async {
+        drop(own.accept().await);
+        let mut peer = ScriptedServer::accept(&other).await;
+        peer.welcome(&[]).await;
+        peer
+    };
+    let (connected, _peer) =
+        futures::join!(ClientBuilder::new(options).region_urls(vec![url]).connect(), serve);
+    assert!(connected.is_ok());
 }

@@ -14,8 +14,13 @@ pub(super) trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
 impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 
 /// Returns whether a URL asks for TLS.
-pub(super) fn is_secure(url: &str) -> bool {
+fn is_secure(url: &str) -> bool {
     url.get(..4).is_some_and(|scheme| scheme.eq_ignore_ascii_case("wss:"))
+}
+
+/// Returns whether a client with the URL `own` can go to `other` without giving up TLS.
+pub(super) fn keeps_tls(own: &str, other: &str) -> bool {
+    is_secure(other) || !is_secure(own)
 }
 
 /// Connects to a URL's host. Without a configuration in `tls`, it stores one that trusts the system's roots.

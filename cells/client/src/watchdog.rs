@@ -94,7 +94,8 @@ impl Watchdog {
     }
 }
 
-/// Runs one connection, from its first packet on. Drops it and returns `None` if the gateway seems frozen.
+/// Runs one connection, from its first packet on. Drops it and returns `None` if the gateway seems frozen, or its
+/// storing region writes nothing.
 pub(super) async fn unless_frozen<T>(shared: &Shared, connection: impl Future<Output = T>) -> Option<T> {
     shared.state().watchdog.enter(Stage::Opening);
     tokio::select! {
@@ -113,6 +114,12 @@ async fn frozen(shared: &Shared) {
         }
         tokio::time::sleep(TICK).await;
         let mut state = shared.state();
+        if state.online && state.outbox.has_keyed() && state.has_other_regions() {
+            state.regions.stalled += TICK;
+            if state.regions.is_stalled() {
+                return;
+            }
+        }
         match state.watchdog.tick() {
             Action::Wait => {}
             Action::Probe => {

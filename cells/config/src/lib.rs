@@ -364,6 +364,7 @@ impl Config {
         if self.cassandra.is_enabled() {
             self.cassandra.check().map_err(|error| ConfigError::Senseless(error.to_string()))?;
         }
+        self.check_region_urls().map_err(ConfigError::Senseless)?;
         self.bus.check().map_err(ConfigError::Senseless)?;
         self.network.check().map_err(ConfigError::Senseless)?;
         self.traces.check().map_err(ConfigError::Senseless)?;

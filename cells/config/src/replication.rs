@@ -2,12 +2,16 @@
 
 use super::Config;
 use super::addresses::{LOOPBACK, complete, resolve};
+use ::cluster::charm::peer_report::is_url;
 use ::cluster::region::RegionId;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
+use url::Url;
 
 /// The maximum number of entries in `replication.peers`. A node keeps a connection to each.
 const PEERS_MAX: usize = 64;
+/// The maximum number of entries in `actors.region_urls`. A client tries all of them between two backoffs.
+const REGION_URLS_MAX: usize = 8;
 
 /// The links to other storing regions. Unknown keys are errors.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -49,6 +53,37 @@ impl Config {
         if own.as_os_str().is_empty() { &self.cluster.credentials } else { own }
     }
 
+    /// Validates the addresses at which clients find the storing regions. The error names the setting.
+    pub(super) fn check_region_urls(&self) -> Result<(), String> {
+        let (public, urls) = (&self.actors.public_url, &self.actors.region_urls);
+        if urls.len() > REGION_URLS_MAX {
+            return Err(format!("actors.region_urls: at most {REGION_URLS_MAX} URLs may be listed"));
+        }
+        for url in urls {
+            if !is_url(url) || !Url::parse(url).is_ok_and(|url| url.path() == "/") {
+                return Err(format!(
+                    "actors.region_urls: {url:?} is not an http(s) URL without a path, such as \
+                     https://dublin.chat.example.com"
+                ));
+            }
+            if public.starts_with("https:") && !url.starts_with("https:") {
+                return Err(format!("actors.region_urls: {url:?} must use https, as actors.public_url does"));
+            }
+        }
+        let domain = &self.gateway.cookie_domain;
+        let is_inside = |url: &str| {
+            let name = Url::parse(url).ok().and_then(|url| url.domain().map(|name| format!(".{name}")));
+            name.is_some_and(|name| name.ends_with(&format!(".{domain}")))
+        };
+        match urls.iter().chain([public]).find(|url| !domain.is_empty() && !is_inside(url)) {
+            Some(url) => Err(format!(
+                "gateway.cookie_domain: {url:?} is outside {domain}, so a browser would have no session there; \
+                 actors.public_url and all actors.region_urls must be in that domain"
+            )),
+            None => Ok(()),
+        }
+    }
+
     /// Validates the section, and completes its listen address. The error names the setting.
     pub(super) fn complete_replication(&mut self) -> Result<(), String> {
         let Replication { peers, listen, .. } = &self.replication;
@@ -81,5 +116,33 @@ impl Config {
             return Err("replication.listen: a standalone node needs an address for the other regions".into());
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn region_urls_are_secure_roots_inside_the_cookies_domain() {
+        let check = |url: &str, count: usize, domain: &str| {
+            let mut config = Config::default();
+            "https://chat.example/".clone_into(&mut config.actors.public_url);
+            (config.actors.region_urls, config.gateway.cookie_domain) =
+                (vec![url.into(); count], domain.into());
+            config.check_region_urls()
+        };
+        assert_eq!(check("https://a.chat.example/", 8, "chat.example"), Ok(()));
+        assert_eq!(check("https://other.example/", 1, ""), Ok(()));
+        for (url, count, domain, error) in [
+            ("https://a.chat.example/", 9, "", "at most 8"),
+            ("a.chat.example", 1, "", "not an http(s) URL"),
+            ("https://chat.example/a/", 1, "", "without a path"),
+            ("http://a.chat.example/", 1, "", "must use https"),
+            ("https://a-chat.example/", 1, "chat.example", "is outside"),
+            ("https://a.chat.example/", 1, "a.chat.example", "is outside"),
+        ] {
+            assert!(check(url, count, domain).is_err_and(|text| text.contains(error)), "{url} in {domain}");
+        }
     }
 }

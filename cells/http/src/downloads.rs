@@ -50,7 +50,14 @@ pub(super) async fn download<B>(gateway: &Gateway, route: Route<'_>, request: &R
     };
     match file.signed_url(gateway.0.host.now_us()).filter(|_| may_redirect(route, request.headers())) {
         Some(url) => redirect(url),
-        None => respond(route, request.method(), request.headers(), &file, permit).await,
+        None => {
+            let mut answer = respond(route, request.method(), request.headers(), &file, permit).await;
+            if matches!(route, Route::WebFile(_)) {
+                let scope = HeaderValue::from_static(Site::of(gateway).embedding_scope());
+                answer.headers_mut().insert("cross-origin-resource-policy", scope);
+            }
+            answer
+        }
     }
 }
 
@@ -133,7 +140,6 @@ fn allow_caching(headers: &mut HeaderMap, route: Route<'_>) {
     match route {
         Route::WebFile(_) => {
             headers.insert(header::VARY, HeaderValue::from_static("cookie"));
-            headers.insert("cross-origin-resource-policy", HeaderValue::from_static("same-origin"));
         }
         Route::PublicFile(address) if address.starts_with(photos::PATH_PREFIX) => {}
         _ => return,

@@ -182,9 +182,9 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
     let label = if is_scim { "scim" } else { route.label() };
     let span = tracing::info_span!("request", %id, method = %request.method(), route = label);
     let since = gateway.0.host.monotonic();
-    let is_cross_origin = cors::is_shared(route) && request.headers().contains_key(header::ORIGIN);
+    let origin = cors::allowed_origin(gateway, route, request.headers());
     let mut answer = match http_conn.promote_to_http() {
-        Ok(()) if is_cross_origin && request.method() == Method::OPTIONS => cors::preflight(),
+        Ok(()) if origin.is_some() && request.method() == Method::OPTIONS => cors::preflight(),
         Ok(()) => match gateway.forwarder() {
             Some(forwarder) => {
                 Box::pin(serve_at_home(forwarder, http_conn, route, request, &id)).instrument(span).await
@@ -196,8 +196,8 @@ async fn handle_request(http_conn: &Arc<HttpConnection>, request: Request<Reques
             page::refusal(StatusCode::SERVICE_UNAVAILABLE, "too_many_connections", Some(1)).closing()
         }
     };
-    if is_cross_origin {
-        cors::share(&mut answer);
+    if let Some(origin) = origin {
+        cors::share(&mut answer, origin);
     }
     if gateway.phase() == Phase::Draining && answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         answer = answer.closing();

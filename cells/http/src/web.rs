@@ -34,7 +34,7 @@ pub(super) async fn call(
         return failure(&Failure::named("service_unavailable"));
     }
     let site = Site::of(gateway);
-    if !site.is_own_origin(request.headers()) {
+    if !site.is_own_page(request.headers()) {
         return failure(&Failure::named("bad_origin"));
     }
     let headers = request.headers().clone();
@@ -67,6 +67,9 @@ pub(super) async fn call(
         };
         if action == "info" && has_other_workspaces(gateway).await {
             body.insert("workspace".into(), serde_json::Value::Null);
+        }
+        if matches!(action, "boot" | "token") && !site.region_origins.is_empty() {
+            body.insert("region_origins".into(), site.regions_with_session(&headers).into());
         }
         let workspace = body.get("team").and_then(|team| team["id"].as_str()).unwrap_or_default();
         let session = (request.key.as_ref(), workspace);

@@ -17,6 +17,10 @@ pub struct Config {
     /// Private IP address and port at which `/metrics` is served, over plain http. The address for clients
     /// then no longer serves it. Empty: `/metrics` is on the address for clients.
     pub metrics_listen: String,
+    /// Domain whose hosts all receive a browser's session cookie, so that the session is valid at each of
+    /// `actors.region_urls`. It must contain only Waggle's hosts. Setting or removing it makes everyone sign in
+    /// again. Empty: only the host of the sign-in receives the cookie.
+    pub cookie_domain: String,
     /// Maximum number of connections that have not sent their first request. Further ones are refused.
     pub handshakes_max: usize,
     /// The same limit per IP address. 0: no limit. Loopback and `trusted` addresses are exempt.
@@ -63,6 +67,7 @@ impl Default for Config {
             tls_cert: String::new(),
             tls_key: String::new(),
             metrics_listen: String::new(),
+            cookie_domain: String::new(),
             handshakes_max: 1024,
             handshakes_per_ip_max: 64,
             trusted: Vec::new(),

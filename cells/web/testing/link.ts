@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
 export class Link {
   /** While `deaf`, requests reach the server and its responses are lost. */
-  private state: "up" | "deaf" | "down" = "up";
+  private state: "up" | "deaf" | "frozen" | "down" = "up";
   private readonly sockets = new Set<Socket>();
   private readonly server = createServer((client) => this.relay(client));
 
@@ -22,8 +22,18 @@ export class Link {
     return `http://127.0.0.1:${(this.server.address() as AddressInfo).port}`;
   }
 
+  /** Adds a server whose settings had to name this link before it started. */
+  add(url: string): void {
+    this.ports.push(Number(new URL(url).port));
+  }
+
   loseResponses(): void {
     this.state = "deaf";
+  }
+
+  /** Keeps all connections open and silent, even if the server ends. */
+  freeze(): void {
+    this.state = "frozen";
   }
 
   cut(): void {
@@ -53,7 +63,7 @@ export class Link {
       socket.on("error", () => socket.destroy());
       socket.on("close", () => {
         this.sockets.delete(socket);
-        client.end();
+        if (this.state !== "frozen") client.end();
         upstream.end();
       });
     }

@@ -20,7 +20,7 @@ fn at(base_url: &str, url: &str) -> String {
     format!("{base_url}{}", url.splitn(4, '/').last().unwrap_or_default())
 }
 
-async fn admin(region: &Value, words: &str) -> Result<String> {
+pub(super) async fn admin(region: &Value, words: &str) -> Result<String> {
     let operator = region["operator"].as_str().context("an operator socket")?;
     let output =
         waggle(&Vec::from_iter(["admin", "--node", operator].into_iter().chain(words.split(' '))), &[])

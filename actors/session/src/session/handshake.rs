@@ -426,6 +426,7 @@ impl Session {
             home: self.context().placement.preferred_url(workspace, user, "connect").unwrap_or_default(),
             generation: rewind.generation,
             rewound: rewind.rewound,
+            region_urls: self.context().placement.region_urls("connect"),
         };
         self.out.push(native::server_frame(re, Say::Welcome(welcome), self.form));
         self.out.extend(skips);

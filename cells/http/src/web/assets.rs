@@ -37,19 +37,16 @@ const MEDIA_TYPES: [(&str, &str); 10] = [
 
 /// Builds the Content-Security-Policy. Images may come from anywhere, because apps post their URLs. Sockets may go
 /// anywhere, because a draining node can name a gateway that did not exist when the page was loaded.
-macro_rules! policy {
-    ($images:literal, $sockets:literal) => {
-        concat!(
-            "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob: ",
-            $images,
-            "; media-src 'self' blob:; font-src 'self'; connect-src 'self' ",
-            $sockets,
-            "; manifest-src 'self'; worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
-        )
-    };
+fn policy(site: &Site) -> HeaderValue {
+    let (images, sockets) = if site.is_secure { ("https:", "wss:") } else { ("https: http:", "ws: wss:") };
+    let own = site.region_origins.iter().fold("'self'".to_owned(), |sources, origin| sources + " " + origin);
+    let policy = format!(
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data: blob: {images}; \
+         media-src {own} blob:; font-src 'self'; connect-src {own} {sockets}; manifest-src 'self'; \
+         worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
+    );
+    HeaderValue::try_from(policy).expect("origins are visible ASCII")
 }
-const POLICY: &str = policy!("https: http:", "ws: wss:");
-const SECURE_POLICY: &str = policy!("https:", "wss:");
 
 /// Returns the media type of a path that may name a file of the bundle. Such a path cannot leave its folder.
 pub(crate) fn media_type(name: &str) -> Option<&'static str> {
@@ -117,11 +114,10 @@ pub(crate) async fn serve(gateway: &Gateway, name: &str, request: &HeaderMap) ->
     };
     let headers = answer.headers_mut();
     headers.extend(HeaderValue::try_from(&asset.etag).ok().map(|etag| (header::ETAG, etag)));
-    let policy = if Site::of(gateway).is_secure { SECURE_POLICY } else { POLICY };
+    headers.insert(header::CONTENT_SECURITY_POLICY, policy(&Site::of(gateway)));
     for (name, value) in [
         (header::CACHE_CONTROL, "no-cache"),
         (header::VARY, "accept-encoding"),
-        (header::CONTENT_SECURITY_POLICY, policy),
         // The address of a page may contain a sign-in link's secret.
         (header::REFERRER_POLICY, "same-origin"),
     ] {

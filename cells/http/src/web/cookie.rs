@@ -10,6 +10,9 @@ use url::Url;
 const NAME: &str = "waggle_session";
 /// Browsers accept a cookie with this prefix only over https and from the host itself, not from a sibling domain.
 const SECURE_NAME: &str = "__Host-waggle_session";
+/// The names with `gateway.cookie_domain`, which an earlier cookie of one host cannot hide.
+const SHARED_NAME: &str = "waggle_shared_session";
+const SECURE_SHARED_NAME: &str = "__Secure-waggle_shared_session";
 /// Maximum number of workspaces to which a browser is signed in. A further sign-in ends one of the other sessions.
 pub(super) const WORKSPACES_MAX: usize = 20;
 
@@ -24,18 +27,56 @@ pub(crate) struct Site {
     public_origin: Option<String>,
     /// Whether browsers connect by https, to this node or to a load balancer.
     pub(crate) is_secure: bool,
+    /// The origins of `actors.region_urls`.
+    pub(super) region_origins: Vec<String>,
+    /// The value of `gateway.cookie_domain`.
+    cookie_domain: String,
 }
 
 impl Site {
     pub(crate) fn of(gateway: &Gateway) -> Self {
         let public_url = gateway.node().map_or("", |node| &node.context.config.public_url);
-        Self::new(public_url, gateway.0.tls.get().is_some())
+        let regions = gateway.node().into_iter().flat_map(|node| &node.context.config.region_urls);
+        Self {
+            region_origins: regions
+                .filter_map(|url| Some(Url::parse(url).ok()?.origin().ascii_serialization()))
+                .collect(),
+            cookie_domain: gateway.0.config.cookie_domain.clone(),
+            ..Self::new(public_url, gateway.0.tls.get().is_some())
+        }
     }
 
     fn new(public_url: &str, has_tls: bool) -> Self {
         let url = Url::parse(public_url).ok().filter(|url| url.origin().is_tuple());
         let is_secure = has_tls || url.as_ref().is_some_and(|url| url.scheme() == "https");
-        Self { public_origin: url.map(|url| url.origin().ascii_serialization()), is_secure }
+        let public_origin = url.map(|url| url.origin().ascii_serialization());
+        Self { public_origin, is_secure, region_origins: Vec::new(), cookie_domain: String::new() }
+    }
+
+    /// Returns a request's `Origin`, if the pages of that origin may use their session in every storing region.
+    pub(crate) fn listed_origin<'a>(&self, headers: &'a HeaderMap) -> Option<&'a HeaderValue> {
+        let origin = headers.get(header::ORIGIN).filter(|_| !self.region_origins.is_empty())?;
+        self.region_origins.iter().chain(&self.public_origin).any(|listed| origin == listed).then_some(origin)
+    }
+
+    /// Returns the origins of the storing regions to which the browser of a request also sends its session cookie.
+    pub(super) fn regions_with_session(&self, headers: &HeaderMap) -> Vec<String> {
+        let host = |origin: &str| Url::parse(origin).ok()?.host_str().map(str::to_owned);
+        let Some(page) = self.listed_origin(headers).and_then(|origin| origin.to_str().ok()) else {
+            return Vec::new();
+        };
+        let gets_cookie = |origin: &&String| !self.cookie_domain.is_empty() || host(origin) == host(page);
+        self.region_origins.iter().filter(gets_cookie).cloned().collect()
+    }
+
+    /// Like [`Self::is_own_origin`], but also true for a page that another storing region has served.
+    pub(crate) fn is_own_page(&self, headers: &HeaderMap) -> bool {
+        self.is_own_origin(headers) || self.listed_origin(headers).is_some()
+    }
+
+    /// Returns which pages may embed a session's files. A request for an image does not name the region of its page.
+    pub(crate) fn embedding_scope(&self) -> &'static str {
+        if self.region_origins.is_empty() { "same-origin" } else { "same-site" }
     }
 
     /// Returns whether a request's `Origin` is the public URL's, or the host to which the browser sent the request.
@@ -51,12 +92,18 @@ impl Site {
     /// `Origin` for an image or a link, but they send `Sec-Fetch-Site`, except over plain http to another machine.
     pub(crate) fn is_own_fetch(&self, headers: &HeaderMap) -> bool {
         let site = headers.get("sec-fetch-site");
-        let is_own_site = site.is_none_or(|site| site == "same-origin" || site == "none");
-        is_own_site && (!headers.contains_key(header::ORIGIN) || self.is_own_origin(headers))
+        let is_own_site =
+            site.is_none_or(|site| site == "same-origin" || site == "none" || site == self.embedding_scope());
+        is_own_site && (!headers.contains_key(header::ORIGIN) || self.is_own_page(headers))
     }
 
     fn cookie_name(&self) -> &'static str {
-        if self.is_secure { SECURE_NAME } else { NAME }
+        match (self.cookie_domain.is_empty(), self.is_secure) {
+            (true, false) => NAME,
+            (true, true) => SECURE_NAME,
+            (false, false) => SHARED_NAME,
+            (false, true) => SECURE_SHARED_NAME,
+        }
     }
 
     /// Like [`Self::session_key_for`], for the workspace in the request's `Waggle-Workspace` header.
@@ -106,7 +153,49 @@ impl Site {
             .same_site(SameSite::Lax)
             .secure(self.is_secure)
             .max_age(Duration::seconds(seconds));
+        let cookie = if self.cookie_domain.is_empty() { cookie } else { cookie.domain(&self.cookie_domain) };
         let value = HeaderValue::try_from(cookie.to_string()).expect("the cookie's value is base64");
         headers.append(header::SET_COOKIE, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PUBLIC: &str = "https://chat.example";
+    const REGIONS: [&str; 2] = ["https://chat.example:8443", "https://b.chat.example"];
+
+    fn site(domain: &str) -> Site {
+        Site {
+            region_origins: REGIONS.map(String::from).into(),
+            cookie_domain: domain.into(),
+            ..Site::new(PUBLIC, false)
+        }
+    }
+
+    fn from(origin: &'static str) -> HeaderMap {
+        HeaderMap::from_iter([(header::ORIGIN, HeaderValue::from_static(origin))])
+    }
+
+    #[test]
+    fn a_page_learns_only_the_regions_that_get_its_cookie() {
+        assert_eq!(site("").regions_with_session(&from(PUBLIC)), REGIONS[..1]);
+        assert_eq!(site("chat.example").regions_with_session(&from(PUBLIC)), REGIONS);
+        let mut set = HeaderMap::new();
+        site("chat.example").set_cookie(&mut set, "", None);
+        let set = set[header::SET_COOKIE].to_str().expect("ASCII");
+        assert!(set.starts_with("__Secure-") && set.contains("Domain=chat.example"), "{set}");
+    }
+
+    #[test]
+    fn only_listed_origins_may_use_the_session() {
+        let site = site("chat.example");
+        assert!(site.is_own_page(&from(REGIONS[1])) && !site.is_own_origin(&from(REGIONS[1])));
+        for other in ["https://c.chat.example", "http://b.chat.example", "null"].map(from) {
+            assert!(!site.is_own_page(&other) && !site.is_own_fetch(&other), "{other:?}");
+            assert!(site.regions_with_session(&other).is_empty());
+        }
+        assert_eq!(Site::new(PUBLIC, false).listed_origin(&from(PUBLIC)), None);
     }
 }

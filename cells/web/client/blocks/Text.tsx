@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { api } from "../state/http";
 import { filePath } from "../state/message";
+import { inRegion } from "../state/regions";
 import { Mrkdwn, WithEmoji } from "../text/Mrkdwn";
 import { safeImageUrl, unescaped } from "../text/markup";
 import { useLoaded } from "../ui/states";
@@ -28,7 +29,11 @@ function StoredImage({ of, look }: { of: Json; look: string }): JSX.Element {
   const file = string(id) || string(url).match(/[/-](F[A-Z\d]+)(?:\/|$)/)?.[1];
   const { value } = useLoaded(() => api<{ file: { url_private?: string } }>("files.info", { file }), [file]);
   const path = filePath(value?.file.url_private);
-  return path ? <img class={look} src={path} alt={string(of.alt_text)} /> : <span>{string(of.alt_text)}</span>;
+  return path ? (
+    <img class={look} src={inRegion(path)} alt={string(of.alt_text)} />
+  ) : (
+    <span>{string(of.alt_text)}</span>
+  );
 }
 
 /** Renders an image block or element, which has an address or names one of the workspace's files. */

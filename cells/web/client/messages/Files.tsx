@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 import { RequestError } from "../state/http";
 import type { FileInfo } from "../state/message";
+import { inRegion } from "../state/regions";
 import { timelines } from "../state/timeline";
 import { withoutBidiControls } from "../state/users";
 import { IconButton } from "../ui/controls";
@@ -33,11 +34,11 @@ const nameOf = (file: FileInfo): string => withoutBidiControls(file.name);
 const isAvailable = ({ path, scan = "clean" }: FileInfo): boolean => Boolean(path) && scan === "clean";
 
 /** Returns the path of a thumbnail or of the decoded text. */
-const variant = ({ path }: FileInfo, name: string): string => path.replace(/\/([^/]+)$/, `/${name}/$1`);
+const variant = ({ path }: FileInfo, name: string): string => inRegion(path).replace(/\/([^/]+)$/, `/${name}/$1`);
 
 /** Browsers cannot show HEIC and TIFF. */
 const fullImage = (file: FileInfo): string =>
-  /^image\/(hei[cf]|tiff)$/.test(file.mimetype) ? variant(file, "thumb_1024") : file.path;
+  /^image\/(hei[cf]|tiff)$/.test(file.mimetype) ? variant(file, "thumb_1024") : inRegion(file.path);
 const smallImage = (file: FileInfo): string => (file.thumb ? variant(file, `thumb_${file.thumb}`) : fullImage(file));
 
 function viewerKind({ width, height, mimetype, size }: FileInfo): "image" | "pdf" | "text" | undefined {
@@ -47,7 +48,10 @@ function viewerKind({ width, height, mimetype, size }: FileInfo): "image" | "pdf
 }
 
 async function readText(file: FileInfo, bytes: number): Promise<string> {
-  const response = await fetch(variant(file, "text"), { headers: { range: `bytes=0-${bytes - 1}` } });
+  const response = await fetch(variant(file, "text"), {
+    credentials: "include",
+    headers: { range: `bytes=0-${bytes - 1}` },
+  });
   // An empty text has no range.
   if (response.status === 416) return "";
   if (!response.ok) throw new RequestError(response.status === 404 ? "file_not_found" : "service_unavailable");
@@ -70,7 +74,7 @@ function TextViewer({ file }: { file: FileInfo }): JSX.Element {
 
 function DownloadButton({ file }: { file: FileInfo }): JSX.Element {
   return (
-    <a class="button" href={file.path} download={nameOf(file)}>
+    <a class="button" href={inRegion(file.path)} download={nameOf(file)}>
       <Icon of={Download} size={16} /> {t("Download ({size})", { size: fileSize(file.size) })}
     </a>
   );
@@ -117,7 +121,7 @@ function DocumentViewer({ file }: { file: FileInfo }): JSX.Element {
   return (
     <Dialog label={nameOf(file)} look="document-viewer">
       {viewerKind(file) === "pdf" ? (
-        <PdfViewer path={file.path}>{download}</PdfViewer>
+        <PdfViewer path={inRegion(file.path)}>{download}</PdfViewer>
       ) : (
         <>
           <TextViewer file={file} />
@@ -145,7 +149,7 @@ function Picture({ file }: { file: FileInfo }): JSX.Element {
   return (
     <button type="button" class="picture" onClick={() => showViewer(file)}>
       <img
-        src={file.mimetype === "image/gif" ? file.path : smallImage(file)}
+        src={file.mimetype === "image/gif" ? inRegion(file.path) : smallImage(file)}
         alt={file.alt || nameOf(file)}
         loading="lazy"
         {...size}
@@ -203,7 +207,7 @@ export function FileSummary({ file, details = [] }: { file: FileInfo; details?: 
           {summary}
         </button>
       )}
-      <a href={file.path} download={name} aria-label={kind && t("Download {name}", { name })}>
+      <a href={inRegion(file.path)} download={name} aria-label={kind && t("Download {name}", { name })}>
         {!kind && summary}
         <span class="icon-button">
           <Icon of={Download} />
@@ -229,7 +233,13 @@ function SharedFile({ file }: { file: FileInfo }): JSX.Element {
       <FileSummary file={file} />
       {viewerKind(file) === "text" && <TextPreview file={file} />}
       {Player && (
-        <Player src={file.path} aria-label={nameOf(file)} controls preload="none" onError={() => setFailed(true)} />
+        <Player
+          src={inRegion(file.path)}
+          aria-label={nameOf(file)}
+          controls
+          preload="none"
+          onError={() => setFailed(true)}
+        />
       )}
       {hasFailed && <p class="note">{t("This browser could not play the file. Download it instead.")}</p>}
     </div>

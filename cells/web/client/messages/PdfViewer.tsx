@@ -137,6 +137,7 @@ export function PdfViewer({ path, children }: { path: string; children: Componen
     // sandbox, which is not in the bundle.
     const task = pdfjs.getDocument({
       url: path,
+      withCredentials: true,
       isEvalSupported: false,
       useWasm: false,
       wasmUrl: PDFJS_FOLDER,

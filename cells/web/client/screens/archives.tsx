@@ -4,6 +4,7 @@ import { Download } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { retrying, web } from "../state/http";
+import { inRegion } from "../state/regions";
 import { Button, Form } from "../ui/controls";
 import { dateAndTime, fileSize } from "../ui/format";
 import { Icon } from "../ui/Icon";
@@ -117,7 +118,7 @@ export function JobCard(props: { job: Job; title: string; reload(): void; childr
           </small>
         </div>
         {job.url && (
-          <a class="button small primary" href={job.url} download>
+          <a class="button small primary" href={inRegion(job.url)} download>
             <Icon of={Download} size={16} /> {t("Download")}
           </a>
         )}

@@ -3,6 +3,7 @@
 import { signal } from "@preact/signals";
 import { Client } from "@waggle/client";
 import { token } from "./http";
+import { checkRegion, followSocket, otherRegions, socketUrl } from "./regions";
 
 /** A shorter interruption is not shown. */
 const NOTICE_AFTER_MS = 2000;
@@ -21,8 +22,8 @@ export function client(): Client {
 export const onlineClient = () => (current?.state === "online" ? current : undefined);
 
 export function connect(): Client {
-  const url = `${location.origin.replace(/^http/, "ws")}/connect`;
-  const created = new Client({ url, token, name: "waggle-web", profiles: true, backoff: BACKOFF });
+  const [url, regionUrls] = [socketUrl(location.origin), otherRegions().map(socketUrl)];
+  const created = new Client({ url, regionUrls, token, name: "waggle-web", profiles: true, backoff: BACKOFF });
   const noticeLater = () =>
     setTimeout(() => {
       notice.value = "reconnecting";
@@ -30,6 +31,8 @@ export function connect(): Client {
   let timer = noticeLater();
   created.on("state", (state) => {
     clearTimeout(timer);
+    if (state === "online") followSocket(created.regionUrl);
+    else checkRegion();
     if (state === "connecting") timer = noticeLater();
     else notice.value = state === "closed" ? "closed" : undefined;
   });

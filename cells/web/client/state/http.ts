@@ -1,8 +1,9 @@
-// Requests to the page's own server: the cookie routes under /web/, and the Web API with a short-lived token.
+// Requests to the server: the cookie routes under /web/, and the Web API with a short-lived token.
 
-import { signal } from "@preact/signals";
+import { signal, untracked } from "@preact/signals";
 import { Backoff, newKey } from "@waggle/client";
 import { forgetCopy } from "./copies";
+import { checkRegion, inRegion, learnRegions, requestSignal } from "./regions";
 import { chooseWorkspace, tabWorkspace } from "./tab";
 import type { SlackUser } from "./users";
 
@@ -18,6 +19,7 @@ export interface Session {
   should_set_password?: boolean;
   has_mail?: boolean;
   has_calls?: boolean;
+  region_origins?: string[];
   team: { id: string; name: string; domain: string };
   user: SlackUser;
 }
@@ -50,9 +52,13 @@ export class RequestError extends Error {
 }
 
 async function post<Result>(path: string, init: RequestInit): Promise<Result> {
-  const body = await fetch(path, { method: "POST", signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS), ...init })
+  const body = await fetch(
+    untracked(() => inRegion(path)),
+    { method: "POST", signal: requestSignal(REQUEST_TIMEOUT_MS), ...init },
+  )
     .then((response) => response.json())
     .catch(() => ({ error: "unreachable" }));
+  if (["unreachable", "service_unavailable"].includes(body.error)) checkRegion();
   if (!body.ok)
     throw new RequestError(body.error, body.message ?? (body.error === "invalid_query" ? body.errors?.[0] : undefined));
   return body;
@@ -87,12 +93,15 @@ export function web<Result>(route: string, body: object = {}): Promise<Result> {
   return post(`/web/${route}`, {
     headers: { "content-type": "application/json", ...workspaceHeader() },
     body: JSON.stringify(body),
+    credentials: "include",
   });
 }
 
 export function adoptSession(answer: Session): void {
   const { token, expires_in, has_password, needs_current_password, should_set_password, has_mail, team, user } = answer;
   if (!session.peek()) chooseWorkspace(team.id);
+  // The offline copy has no token, and does not name the regions.
+  if (token) learnRegions(answer.region_origins);
   tokenUntilMs = Date.now() + Math.max(expires_in - TOKEN_MARGIN_S, expires_in / 2) * 1000;
   session.value = {
     token,
@@ -160,7 +169,7 @@ export async function apiList<Entry>(method: string, field: string, args: object
   return entries;
 }
 
-/** Returns the path of one of the server's URLs, whose host may differ from the one that the page came from. */
+/** Returns the address at which this page reaches one of the server's URLs, which may name another host. */
 export function pathOf(url: string): string {
-  return url.replace(/^https?:\/\/[^/]+\/*/, "/");
+  return inRegion(url.replace(/^https?:\/\/[^/]+\/*/, "/"));
 }

@@ -34,6 +34,7 @@ import { presenceChanged, reportActivity, startedTyping, stoppedTyping } from ".
 import { applyToPreviews, linkedMessages } from "./previews";
 import { renewPush } from "./push";
 import { isPassing } from "./refresher";
+import { checkRegion, reloadThrough } from "./regions";
 import { ensureSettings, refreshSettings } from "./rights";
 import { applyToScheduled, ensureScheduled } from "./scheduled";
 import { applyToThreads } from "./threads";
@@ -129,7 +130,7 @@ function workspaceEvent(event: LogEvent): void {
 
 function reset(channel: string): void {
   // The user's and the workspace's log are the source of everything else. Drafts and pending messages are stored.
-  if (channel.includes(":")) location.reload();
+  if (channel.includes(":")) reloadThrough(client().regionUrl);
   else reloadTimelines(channel);
 }
 
@@ -162,6 +163,7 @@ async function replaceCopy(copied: Boot): Promise<void> {
 
 /** Loads the signed-in user's workspace and connects. Rejects with `not_signed_in` if there is no session or copy. */
 export async function start(): Promise<void> {
+  checkRegion();
   const copied = restoreCopy();
   if (copied) {
     bootWith(() => replaceCopy(copied));
@@ -184,7 +186,7 @@ function listen(client: Client): void {
   startCalls(client);
   client.on("reset", reset);
   // Lost messages may also be in threads, pins, previews, the inbox and the unread counts.
-  client.on("rewound", () => location.reload());
+  client.on("rewound", () => reloadThrough(client.regionUrl));
   client.on("profiles", addPushedUsers);
   client.on("typing", (channel, user) => user === myId() || startedTyping(channel, user));
   client.on("presence", presenceChanged);

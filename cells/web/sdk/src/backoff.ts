@@ -13,8 +13,13 @@ export class Backoff {
 
   /** Returns the next delay in milliseconds. */
   next(): number {
+    return this.after(this.failures++);
+  }
+
+  /** Returns the delay that follows this many earlier ones. */
+  after(failures: number): number {
     const { initialMs = 1000, maxMs = 30_000 } = this.options;
-    return Math.min(initialMs * 2 ** this.failures++, maxMs) * (1 + Math.random() / 2);
+    return Math.min(initialMs * 2 ** failures, maxMs) * (1 + Math.random() / 2);
   }
 
   reset(): void {

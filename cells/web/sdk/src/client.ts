@@ -7,6 +7,7 @@ import { newKey } from "./keys.js";
 import { Outbox } from "./outbox.js";
 import { Reads } from "./reads.js";
 import { RefusedError } from "./refused.js";
+import { Regions } from "./regions.js";
 import { readClose, type Socket, type SocketConstructor } from "./socket.js";
 import { Streams } from "./streams.js";
 import { Watchdog } from "./watchdog.js";
@@ -20,6 +21,8 @@ const WATCHED_MAX = 1000;
 export interface ClientOptions {
   /** The WebSocket URL, such as `wss://chat.example.org/connect`. */
   url: string;
+  /** The same URL in other storing regions. Each welcome names them too, so they matter only before the first one. */
+  regionUrls?: string[];
   /** A token, or a function that is called before each connection. `renew` means that the last one was refused. */
   token: string | ((renew: boolean) => Promise<string>);
   /** The positions to resume from. Other channels start at their tail. */
@@ -70,7 +73,9 @@ export class Client {
     presence: new Set(),
   };
   private readonly replies = new Map<string, (reply: ServerFrame) => void>();
-  private readonly outbox = new Outbox();
+  private readonly outbox = new Outbox(() => {
+    if (this.regions.hasOthers()) this.retry(this.regions.advance() ? 0 : this.backoff.next());
+  });
   private readonly reads = new Reads();
   private readonly userActivity = new Activity();
   private readonly watchdog = new Watchdog({
@@ -79,11 +84,13 @@ export class Client {
     // The watchdog's time limits already space the attempts, so there is no backoff.
     leave: () => {
       this.socket?.terminate?.();
+      this.chooseRegion();
       this.retry(0);
     },
   });
   private readonly streams: Streams;
   private readonly backoff: Backoff;
+  private readonly regions: Regions;
   private socket?: Socket;
   /** Counts connection attempts, so that callbacks of an abandoned one do nothing. */
   private attempt = 0;
@@ -101,6 +108,7 @@ export class Client {
       throw new TypeError("this runtime has no WebSocket; pass one in the option `WebSocket`");
     }
     this.generation = options.generation;
+    this.regions = new Regions(options.url, options.regionUrls);
     this.backoff = new Backoff(options.backoff);
     this.streams = new Streams(options.cursors ?? {}, {
       apply: (channel, event) => this.emit("event", channel, event),
@@ -109,6 +117,11 @@ export class Client {
         this.request({ range: { channel, after, limit } }, (reply) => this.streams.page(channel, reply.page)),
     });
     void this.connect();
+  }
+
+  /** The URL through which the client connects: the option `url`, or that of another storing region. */
+  get regionUrl(): string {
+    return this.regions.current;
   }
 
   /** Adds a listener. Returns a function that removes it. */
@@ -180,6 +193,7 @@ export class Client {
 
   /** Replaces the connection without waiting, for example when the network has changed. */
   reconnect(): void {
+    this.regions.restart();
     if (this.state !== "closed") this.retry(0);
   }
 
@@ -228,7 +242,7 @@ export class Client {
 
   private async connect(address?: string): Promise<void> {
     const attempt = ++this.attempt;
-    const { url, token: source, WebSocket: Constructor = globalThis.WebSocket } = this.options;
+    const { token: source, WebSocket: Constructor = globalThis.WebSocket } = this.options;
     this.isRedirected = Boolean(address);
     this.watchdog.enter("opening");
     this.schedule(WELCOME_TIMEOUT_MS, () => this.failed());
@@ -236,7 +250,7 @@ export class Client {
       const token = typeof source === "string" ? source : await source(this.mustRenew);
       if (attempt !== this.attempt) return;
       if (address) this.schedule(REDIRECT_TIMEOUT_MS, () => this.failed());
-      const socket: Socket = new Constructor(address || url, "waggle.v1.json");
+      const socket: Socket = new Constructor(address || this.regionUrl, "waggle.v1.json");
       this.socket = socket;
       const isCurrent = () => attempt === this.attempt;
       socket.addEventListener("open", () => isCurrent() && this.hello(token));
@@ -260,6 +274,7 @@ export class Client {
     this.request({ hello: { token, cursors, activity, client, profiles, ...known } }, ({ welcome }) => {
       if (!welcome) return;
       this.welcome = welcome;
+      this.regions.learn(welcome.regionUrls);
       this.isRedirected = false;
       this.mustRenew = false;
       this.backoff.reset();
@@ -329,12 +344,31 @@ export class Client {
 
   /** Retries with backoff. If a go-away's address has failed, the original URL is tried at once. */
   private failed(delayMinMs = 0, address?: string): void {
-    this.retry(this.isRedirected ? 0 : Math.max(delayMinMs, this.backoff.next()), this.isRedirected ? "" : address);
+    if (this.isRedirected) this.retry(0);
+    else if (!address && this.chooseRegion()) this.retry(delayMinMs);
+    else {
+      const delayMs = Math.max(delayMinMs, this.backoff.next());
+      // Another region may take over at any moment, so a waiting command shortens the backoff.
+      this.retry(delayMs, address, this.regions.hasOthers() ? Math.max(delayMinMs, this.backoff.after(1)) : delayMs);
+    }
   }
 
-  private retry(delayMs: number, address?: string): void {
+  /** Selects the URL that follows a failure. Returns whether it is another region's, which needs no backoff. */
+  private chooseRegion(): boolean {
+    if (this.state !== "online") return !this.isRedirected && this.regions.advance();
+    this.regions.restart();
+    return false;
+  }
+
+  /** Connects after `delayMs`, or after any multiple of `stepMs` at which a command waits. */
+  private retry(delayMs: number, address?: string, stepMs = delayMs): void {
     this.disconnect();
-    this.schedule(delayMs, () => void this.connect(address));
+    const wait = (leftMs: number): void =>
+      this.schedule(Math.min(leftMs, stepMs), () => {
+        if (leftMs > stepMs && this.outbox.isEmpty()) wait(leftMs - stepMs);
+        else void this.connect(address);
+      });
+    wait(delayMs);
     this.setState("connecting");
   }
 

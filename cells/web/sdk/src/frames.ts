@@ -109,6 +109,8 @@ export interface Welcome {
   /** Rises whenever another region becomes the workspace's home. */
   generation?: number;
   rewound?: Cursor[];
+  /** The WebSocket URL of each storing region. */
+  regionUrls?: string[];
 }
 
 /** The durable position of a command. `seq` is absent if there was nothing to do. */

@@ -6,6 +6,10 @@ import { RefusedError } from "./refused.js";
 const QUEUED_MAX = 1000;
 /** Room in a frame for its id. */
 const ID_BYTES = 32;
+/** A connection that decides no command for this time is stalled. The failover of a node is shorter. */
+const STALL_MAX_MS = 8000;
+/** The refusals of a region that cannot write. */
+const UNDECIDED = ["service_unavailable", "internal_error"];
 
 interface Entry {
   frame: object;
@@ -24,6 +28,9 @@ export class Outbox {
   private readonly entries = new Set<Entry>();
   private connection?: { request: Request; limits: Limits };
   private pause?: ReturnType<typeof setTimeout>;
+  private stall?: ReturnType<typeof setTimeout>;
+
+  constructor(private readonly onStalled: () => void) {}
 
   add(frame: object, onAccepted?: () => void): Promise<Ack> {
     return new Promise((resolve, reject) => {
@@ -48,6 +55,7 @@ export class Outbox {
 
   disconnected(): void {
     this.connection = undefined;
+    this.endStall();
     for (const entry of this.entries) entry.stage = "queued";
   }
 
@@ -60,12 +68,17 @@ export class Outbox {
     this.entries.clear();
   }
 
+  private endStall(): void {
+    clearTimeout(this.stall);
+    this.stall = undefined;
+  }
+
   private flush(): void {
     if (!this.connection || this.pause) return;
     const { request, limits } = this.connection;
     let inFlight = [...this.entries].filter((entry) => entry.stage === "sent").length;
     for (const entry of this.entries) {
-      if (inFlight >= limits.postsInFlightMax) return;
+      if (inFlight >= limits.postsInFlightMax) break;
       if (entry.stage !== "queued") continue;
       if (entry.bytes > limits.frameBytesMax) {
         // The server would close the connection.
@@ -80,9 +93,11 @@ export class Outbox {
       entry.wasSent = true;
       request(entry.frame, (reply) => this.replied(entry, reply));
     }
+    if (inFlight > 0) this.stall ??= setTimeout(this.onStalled, STALL_MAX_MS);
   }
 
   private replied(entry: Entry, { accepted, ack, refused }: ServerFrame): void {
+    if (!refused?.retryAfterMs || !UNDECIDED.includes(refused.code)) this.endStall();
     if (accepted) {
       entry.stage = "accepted";
       entry.onAccepted?.();

@@ -37,10 +37,10 @@ function scripted(t: TestContext, options: Partial<ClientOptions> = {}) {
     frames(kind: string) {
       return this.sent.filter((frame) => frame[kind]);
     }
-    welcome(following?: object[]) {
+    welcome(following?: object[], regionUrls?: string[]) {
       this.fire("open");
       const [{ id, hello }] = this.sent;
-      this.say({ re: id, welcome: { limits: LIMITS, following: following ?? hello.cursors } });
+      this.say({ re: id, welcome: { limits: LIMITS, following: following ?? hello.cursors, regionUrls } });
       return this;
     }
   }
@@ -355,4 +355,49 @@ test("a key is a UUIDv7 of the current time", () => {
   assert.match(key, /^[\da-f]{8}-[\da-f]{4}-7[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
   const time = Number.parseInt(key.slice(0, 13).replace("-", ""), 16);
   assert.ok(before <= time && time <= Date.now());
+});
+
+test("tries each region once between two backoffs, which a waiting command shortens", (t) => {
+  t.mock.method(Math, "random", () => 0);
+  const { sockets, last, post, tick } = scripted(t);
+  const fail = (thenMs: number): void => {
+    last().fire("close", { code: 1006, reason: "" });
+    for (let left = thenMs; left > 0; left -= 1000) tick(Math.min(left, 1000));
+  };
+  last().welcome(undefined, [URL, OTHER_URL]);
+  for (const ms of [1000, 1, 2000, 1, 4000, 1, 3000]) fail(ms);
+  assert.deepEqual(
+    sockets.map(({ url }) => url),
+    [URL, URL, OTHER_URL, URL, OTHER_URL, URL, OTHER_URL],
+  );
+  post("hi").catch(() => {});
+  tick(1000);
+  assert.equal(sockets.length, 8);
+});
+
+test("leaves a region that writes nothing for 8 s, and tries it first after a disconnection", (t) => {
+  const { sockets, last, post, tick } = scripted(t);
+  const first = last().welcome(undefined, [OTHER_URL]);
+  post("hi").catch(() => {});
+  for (const code of ["ratelimited", "internal_error", "service_unavailable"].flatMap((one, at) =>
+    Array(at ? 4 : 10).fill(one),
+  )) {
+    assert.equal(sockets.length, 1);
+    first.say({ re: first.frames("post").at(-1).id, refused: { code, retryAfterMs: 1000 } });
+    tick(1000);
+  }
+  tick(1);
+  assert.equal(last().url, OTHER_URL);
+  assert.equal(last().welcome().frames("post")[0].post.key, first.frames("post")[0].post.key);
+  last().fire("close", { code: 1006, reason: "" });
+  tick(1500);
+  assert.equal(last().url, URL);
+});
+
+test("starts in a region that the program names, but in none without TLS", (t) => {
+  const secure = OTHER_URL.replace("ws", "wss");
+  const { last, tick } = scripted(t, { url: URL.replace("ws", "wss"), regionUrls: [OTHER_URL, secure] });
+  last().fire("close", { code: 1006, reason: "" });
+  tick(1);
+  assert.equal(last().url, secure);
 });
