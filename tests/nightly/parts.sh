@@ -62,6 +62,26 @@ nightly_replicas() {
   fi
 }
 
+nightly_regions() {
+  have_python regions || return 0
+  local classes=(Restores)
+  if have balancers nginx haproxy; then classes+=(Balancer); else skip region-balancer 'needs HAProxy'; fi
+  find_s3_server
+  find_search_servers
+  [[ ${unavailable[*]} =~ stored_data::s3|search::servers ]] || classes+=(OutsideServers)
+  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  PYTHONPATH=tests/sdk counted region-servers python_counts \
+    "$venv/bin/python" -m unittest -v "${classes[@]/#/region_servers.}"
+  have_node region-browsers || return 0
+  if have browsers chromium chromium-headless-shell fonts-inter fonts-noto-color-emoji; then
+    required web-packages npm ci --no-audit --no-fund --prefix cells/web
+    WAGGLE_ALL_FAILOVERS=1 FORCE_COLOR=0 counted region-browsers browser_counts \
+      npm run test:browser --prefix cells/web -- regions.spec --grep-invert 'falls silent'
+  else
+    skip region-browsers 'needs Chromium'
+  fi
+}
+
 nightly_restores() {
   have_cassandra restore-matrix || return 0
   counted restore-matrix cargo_counts on_cassandra \

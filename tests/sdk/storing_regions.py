@@ -234,9 +234,10 @@ class Regions(unittest.TestCase):
                 holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 holder.bind(("127.0.0.1", urllib.parse.urlsplit(url).port))
 
-    def restart(self, region: Region) -> None:
+    def restart(self, region: Region, *flags: str) -> None:
         for node in region.processes:
-            process, _ = self.up.spawn("serve", "--config", f"{region.data}/{node['node']}/waggle.toml", *SETTINGS)
+            config = f"{region.data}/{node['node']}/waggle.toml"
+            process, _ = self.up.spawn("serve", "--config", config, *SETTINGS, *flags)
             node["pid"] = process.pid
             self.addCleanup(end, process)
 
