@@ -1,6 +1,7 @@
 //! Deletes files, profile photos, emoji images, unfinished uploads and export archives.
 
 use crate::{StepResult, Subject, Task, logs};
+use actors_channel::channel::load::all_pages;
 use actors_context::Context;
 use actors_files::{BlobNames, access, content};
 use actors_files_contract::names::{FILES_FOLDER, UPLOADS_FOLDER};
@@ -14,6 +15,26 @@ use proto::v1::{ItemKind, KeptFile};
 
 fn channels(file: &KeptFile) -> Vec<ConversationId> {
     file.channels.iter().filter_map(|channel| ConversationId::parse(channel).ok()).collect()
+}
+
+/// Returns whether a message shows one of this user's files.
+pub(crate) async fn has_shared_any(
+    context: &Context,
+    workspace: &WorkspaceId,
+    user: &UserId,
+) -> Result<bool, StoreError> {
+    let log = Context::user(workspace, user);
+    for (id, row) in
+        all_pages(|after| context.store.items(&log, ItemKind::File, after, logs::PAGE_ITEMS)).await?
+    {
+        let (Ok(id), Some(What::KeptFile(file))) = (FileId::parse(&id), row.what) else { continue };
+        for channel in channels(&file) {
+            if !access::sharing_messages(context, workspace, &channel, &id).await?.is_empty() {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
 }
 
 /// Returns whether a file was shared in this channel, and in no other conversation that exists.

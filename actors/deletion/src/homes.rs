@@ -82,7 +82,10 @@ pub async fn forget_lost_account(context: &Context, workspace: &WorkspaceId, use
     if context.store.user(workspace, user).await?.is_some() {
         return Ok(());
     }
-    let subject = &Subject::User { user: user.clone(), messages: false, files: true };
+    // Files that others can see stay until the workspace is deleted.
+    let files = context.store.workspace(workspace).await?.is_none()
+        || !Box::pin(crate::files::has_shared_any(context, workspace, user)).await?;
+    let subject = &Subject::User { user: user.clone(), messages: false, files };
     let record = &Deletion { subject: user.to_string(), ..Deletion::default() };
     let task = Task { context, workspace, subject, record };
     Box::pin(task.delete_files_of(user)).await?;

@@ -91,3 +91,15 @@ async fn a_deletion_finds_a_lost_member_whose_old_home_never_returns() {
     assert_eq!(stored(&world, "b", &kim).await, [""; 0]);
     assert_eq!(names_in(&blobs[1], "kept/"), [""; 0]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_file_that_a_message_shows_stays_until_the_workspace_is_deleted() {
+    let (world, kim, blobs) = Box::pin(lose_account(true)).await;
+    promote(&world).await;
+    report_after_return(&world, &kim).await;
+    assert_eq!(stored(&world, "b", &kim).await, TEXTS[..1]);
+    assert!(!names_in(&blobs[1], "kept/").is_empty());
+    delete(&world, "workspace.delete", json!({ "confirm": "acme" })).await;
+    assert_eq!(stored(&world, "b", &kim).await, [""; 0]);
+    assert_eq!(names_in(&blobs[1], "kept/"), [""; 0]);
+}
