@@ -225,7 +225,7 @@ impl Conversation {
             return Decision::refuse("invalid_name");
         }
         let Some(user) = &command.sender else { return Decision::refuse("no_permission") };
-        match self.rows.find(target_us) {
+        let is_new = match self.rows.find(target_us) {
             message_cache::MessageLookup::Unknown => return Decision::Need(MissingRow::Message(target_us)),
             message_cache::MessageLookup::Absent => return Decision::refuse("message_not_found"),
             message_cache::MessageLookup::Row(row) if row.kind() == v1::MessageKind::Tombstone => {
@@ -236,9 +236,11 @@ impl Conversation {
                 if add && is_new && row.emoji.len() >= EMOJI_MAX {
                     return Decision::refuse("too_many_emoji");
                 }
+                is_new
             }
-        }
-        match (self.rows.reacted(target_us, &name, user), add) {
+        };
+        // The message lists every emoji that it has ever had, so a first reaction needs no read.
+        match (self.rows.reacted(target_us, &name, user).or(is_new.then_some(false)), add) {
             (None, _) => Decision::Need(MissingRow::Reaction(target_us, name, user.clone())),
             (Some(true), true) => Decision::refuse("already_reacted"),
             (Some(false), false) => Decision::refuse("no_reaction"),
