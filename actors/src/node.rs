@@ -365,6 +365,7 @@ fn new_context(
     actors_deletion::install(&router);
     actors_context::identity_cache::IdentityCache::install(&router, rpc.as_ref());
     actors_channel::history::HistoryCache::install(&router, store, rpc.as_ref());
+    actors_channel::views::ViewCache::install(&router, appender, &config, rpc.as_ref());
     let is_url_for_all = handles.is_none_or(|handles| handles.shares_url);
     Context {
         feeds: AppsHandle::new(AppDispatchers::new(rpc.clone())),

@@ -19,6 +19,7 @@ nightly_kills() {
   WAGGLE_KILLS=30 WAGGLE_SOCKETS=5000 suite cluster-kills "${SERIAL_MODULES[@]}" --skip="$UPGRADE_MODULE" \
     --test-threads=1 --nocapture "${unavailable[@]}"
   WAGGLE_ALL_POWER_CUTS=1 suite power-cuts store_contract::power_loss::
+  WAGGLE_AWAIT_CURSORS=1 suite stored-cursors notifications::inbox::
 }
 
 # build_release COMMIT BINARY: builds a release from the repository's history, without optimisation.

@@ -1,6 +1,7 @@
 //! Token creation, hashing and lookup. A token's text is shown once and never stored; the store holds only its SHA-256.
 
 use crate::session_key;
+use actors_channel::views::STALE_MAX;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
 use actors_context::identity_cache::IdentityCache;
@@ -77,16 +78,28 @@ const SOCKET_SCOPE: &str = "rtm:stream";
 /// `token_expired`, `account_inactive`. A valid token may come from the [`IdentityCache`].
 pub async fn identify(context: &Context, token: &str) -> Result<Identity, Refusal> {
     let hash = hash_of(context, token)?;
-    let (cache, read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
+    let (cache, mut read_at) = (IdentityCache::of(&context.router), context.host.monotonic());
     if let Some((row, user)) = cache.as_ref().and_then(|cache| cache.find(&hash)) {
         return identity(hash, row, Some(user))
             .inspect(|me| Dormancy::of(context).record_use(&me.login.workspace));
     }
-    let row = context.store.token(&hash).await.map_err(refusal)?.ok_or(INVALID_AUTH)?;
+    let (mut row, mut found) = (None, None);
+    if let Some((workspace, user)) = cache.as_ref().and_then(|cache| cache.bearer(&hash)) {
+        (row, found) = Box::pin(context.views().identity(&workspace, &user, &hash)).await.map_err(refusal)?;
+    }
+    if row.is_some() || found.is_some() {
+        read_at = read_at.saturating_sub(STALE_MAX);
+    }
+    if row.is_none() {
+        row = context.store.token(&hash).await.map_err(refusal)?;
+    }
+    let row = row.ok_or(INVALID_AUTH)?;
     check_home(context, &row.workspace).await?;
     let (workspace, user) = bearer(&row)?;
     Dormancy::of(context).record_use(&workspace);
-    let found = context.store.user(&workspace, &user).await.map_err(refusal)?;
+    if found.is_none() {
+        found = context.store.user(&workspace, &user).await.map_err(refusal)?;
+    }
     let me = identity(hash.clone(), row.clone(), found)?;
     if let Some(cache) = cache {
         cache.offer(hash, Context::user(&workspace, &user), (row, me.user.clone()), read_at);

@@ -1,5 +1,6 @@
 //! Reads the facts about a conversation that the access policy needs, and asks it.
 
+use actors_channel::views::{Membership, Views};
 use actors_context::Context;
 use actors_model::access::InConversation;
 use actors_model::login::Login;
@@ -21,6 +22,21 @@ pub async fn visible(
     let row = context.store.conversation(&login.workspace, &id);
     let (row, member) = futures::future::try_join(row, context.store.member(&log, &login.user)).await?;
     Ok(row.and_then(|row| VisibleConversation::seen_by(login.actor(), member.is_some(), id, row)))
+}
+
+/// Like [`visible`], from these views. A caller that shows content names the stored tail in them.
+pub async fn visible_in(
+    views: Views<'_>,
+    login: &Login,
+    id: ConversationId,
+) -> Result<Option<VisibleConversation>, StoreError> {
+    let membership = views.membership(&Context::conversation(&login.workspace, &id), &login.user).await?;
+    Ok(seen(login, id, membership))
+}
+
+/// Like [`visible`], for a caller that has read the facts.
+pub fn seen(login: &Login, id: ConversationId, membership: Membership) -> Option<VisibleConversation> {
+    VisibleConversation::seen_by(login.actor(), membership.is_member, id, membership.conversation?)
 }
 
 /// Returns the conversation if this login may do the action there.

@@ -1,7 +1,8 @@
 //! Resolves the arguments that name conversations, checks scopes, and asks the access policy.
 
 use crate::{Call, args};
-use actors_access::settings;
+use actors_access::{settings, visibility};
+use actors_channel::views::Views;
 use actors_conversations::create_conversation;
 use actors_edge::edge_cache;
 use actors_model::access::posting::{Requirements, Rights};
@@ -27,6 +28,21 @@ pub fn id(text: &str) -> Result<ConversationId, Failure> {
 pub async fn visible_with_scope(call: &Call, right: &str) -> Result<VisibleConversation, Failure> {
     let conversation = visible_channel(call).await?;
     call.require_scope(&scope(conversation.row.kind(), right))?;
+    Ok(conversation)
+}
+
+/// Returns the id in the `channel` argument.
+pub(crate) fn channel_id(call: &Call) -> Result<ConversationId, Failure> {
+    id(&args::required(&call.args, "channel")?)
+}
+
+/// Like [`visible_with_scope`] for `history`, from these views. Only the store decides that the caller is no member.
+pub(crate) async fn history_in(call: &Call, views: Views<'_>) -> Result<VisibleConversation, Failure> {
+    let found = visibility::visible_in(views, &call.me.login, channel_id(call)?).await?;
+    let Some(conversation) = found.filter(|found| found.member) else {
+        return visible_with_scope(call, "history").await;
+    };
+    call.require_scope(&scope(conversation.row.kind(), "history"))?;
     Ok(conversation)
 }
 

@@ -80,13 +80,18 @@ pub async fn history(call: &Call) -> ApiResult {
     let bounds = TimeBounds::read(call)?;
     let cursor = args::Cursor(&call.args).cursor().map(|token| MessageCursor::read(&token)).transpose()?;
     let limit = args::limit(&call.args, HISTORY_DEFAULT, PAGE_MAX)?;
-    let conversation = readable(call).await?;
-    let log = call.log(&conversation.id);
+    let (context, log) = (&call.context, call.log(&access::channel_id(call)?));
     let bounds = bounds.after(cursor);
     let range = bounds.range(!bounds.from_oldest, limit);
+    let tail = context.router.history_tail(&*context.store, &log, range).await?;
+    let conversation = match tail {
+        Some(tail @ 1..) => access::history_in(call, context.views().as_of(tail)).await?,
+        _ => access::visible_with_scope(call, "history").await?,
+    };
+    access::require_readable(call, &conversation)?;
     let (mut rows, next_us) = match bounds.is_empty() {
         true => (Vec::new(), None),
-        false => Box::pin(call.context.router.read_history(&*call.context.store, &log, range)).await?,
+        false => Box::pin(context.router.read_history_at(&*context.store, &log, range, tail)).await?,
     };
     let next = next_us.map(if bounds.from_oldest { MessageCursor::Newer } else { MessageCursor::Older });
     if bounds.from_oldest {

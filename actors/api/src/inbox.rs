@@ -96,7 +96,7 @@ impl Page {
 pub async fn counts(call: &Call) -> ApiResult {
     let named = |one: &Reference| json!({ "channel": one.channel, "ts": ts::format(one.target_us) });
     let (mut inbox, mut threads, mut items) =
-        (Inbox::open(&call.context, &call.me.login).await?, Vec::new(), Vec::new());
+        (Inbox::open_cached(&call.context, &call.me.login).await?, Vec::new(), Vec::new());
     let (channel, mut candidates) = (args::text(&call.args, "channel"), inbox.threads_with_news());
     candidates.retain(|one| channel.as_ref().is_none_or(|channel| one.channel == *channel));
     let threads_max = if channel.is_some() { CHANNEL_COUNT_MAX } else { COUNT_MAX };
@@ -113,10 +113,7 @@ pub async fn counts(call: &Call) -> ApiResult {
     let mut activity = Activity::open(inbox).await?;
     for one in activity.references(true).await?.into_iter().take(CHECKS_MAX) {
         if items.len() < COUNT_MAX
-            && activity
-                .item(&one)
-                .await?
-                .is_some_and(|item| item.is_unread && has_scope(call, &item.conversation))
+            && activity.unread_item(&one).await?.is_some_and(|item| has_scope(call, &item.conversation))
         {
             items.push(named(&one));
         }

@@ -4,6 +4,7 @@ use crate::access::ChangeKind;
 use crate::conversations::conversation_json;
 use crate::items::ItemErrors;
 use crate::{ApiResult, Call, access, args};
+use actors_access::visibility;
 use actors_context::Context;
 use actors_conversations::create_conversation::NewConversation;
 use actors_conversations::{create_conversation, read_marks};
@@ -210,12 +211,13 @@ pub async fn leave(call: &Call) -> ApiResult {
 /// `conversations.mark`: moves the read position to the last message at or before `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
     let us = args::time(&call.args, "ts", "invalid_timestamp")?.unwrap_or(0).min(call.context.host.now_us());
-    let conversation = access::visible_for_change(call, ChangeKind::Whole).await?;
+    let (id, login) = (access::channel_id(call)?, &call.me.login);
+    let target = read_marks::Target::read(&call.context, login, &id, us).await?;
+    let conversation =
+        visibility::seen(login, id, target.membership().clone()).ok_or_else(Failure::channel_not_found)?;
+    access::may_change(call, conversation.row.kind(), ChangeKind::Whole)?;
     call.require_in(&conversation, InConversation::Attend)?;
-    let last = last_us(call, &conversation, us).await?;
-    if last != 0 {
-        read_marks::mark(&call.context, &call.me.login, &conversation.id, String::new(), last).await?;
-    }
+    target.mark_last(&call.context, login).await?;
     Ok(json::Object::new())
 }
 

@@ -100,9 +100,10 @@ pub async fn mark_unread(call: &Call) -> ApiResult {
 
 /// `conversations.receipts`: the read marks of the other people in a small conversation.
 pub async fn receipts(call: &Call) -> ApiResult {
-    let conversation = access::visible_with_scope(call, "history").await?;
+    let conversation = access::history_in(call, call.context.views()).await?;
     call.require_in(&conversation, InConversation::Attend)?;
-    let receipts = Receipts::of(&call.context, &call.me.login, &conversation.id).await?;
+    let receipts =
+        Receipts::with_row(&call.context, &call.me.login, &conversation.id, Some(&conversation.row)).await?;
     let marks = if let Some(receipts) = &receipts { receipts.list().await? } else { Vec::new() };
     let marks: Value =
         marks.iter().map(|(user, us)| json!({ "user": user.as_str(), "ts": ts::format(*us) })).collect();

@@ -39,13 +39,15 @@ pub async fn remove(call: &Call) -> ApiResult {
 
 async fn record_step(call: &Call, step: ThreadStep) -> ApiResult {
     let missing = || Failure::named(MISSING);
-    let conversation = access::visible_with_scope(call, "history").await?;
+    // A subscription depends on the thread's exact number of replies.
+    let views = if step == ThreadStep::Read { call.context.views() } else { call.context.views().uncached() };
+    let conversation = access::history_in(call, views).await?;
     access::require_readable(call, &conversation)?;
     let thread_us = Parent(&call.args).thread_ts()?.ok_or_else(missing)?;
     let given = if step == ThreadStep::Read { Mark(&call.args).ts() } else { Follow(&call.args).last_read() };
     let read_us = given?.unwrap_or(thread_us);
     let read_us = read_us.min(call.context.host.now_us());
-    let parent = call.context.store.message(&call.log(&conversation.id), thread_us).await?;
+    let parent = views.outline(&call.log(&conversation.id), thread_us).await?;
     let parent = parent.filter(|row| row.thread_us == 0).ok_or_else(missing)?;
     let log = call.log(&conversation.id);
     call.mark_applied();

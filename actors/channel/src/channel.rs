@@ -33,6 +33,7 @@ use crate::home;
 use crate::mailbox_limiter::{PendingReply, Permit};
 use crate::router::Router;
 use crate::slot::SlotMessage;
+use crate::views::ViewCache;
 use actors_model::aggregate::{Aggregate, MissingRow};
 use actors_model::command::Command;
 use actors_store::{Append, BUCKET_ROWS, LogId, StoreError};
@@ -60,6 +61,8 @@ use write_path::UnconfirmedReply;
 
 /// Number of a log's newest buckets that are retained regardless of their age.
 const BUCKETS_KEPT_MIN: usize = 2;
+/// The log of a connected user who marks messages as read stays loaded for this many times `channel_idle_ms`.
+const READER_IDLE_FACTOR: u128 = 5;
 
 /// A message to a channel actor.
 #[derive(RactorMessage)]
@@ -256,7 +259,18 @@ impl ChannelState {
             let begun = host.monotonic();
             let generation = router.require_home(&id.workspace).await;
             let loaded = match generation.map(|generation| home::epoch(generation, epoch)) {
-                Ok(epoch) => load::load_lists(store, id, slot, epoch, limits, load::Lists::FirstPage).await,
+                Ok(epoch) => {
+                    load::load_lists(
+                        store,
+                        id,
+                        slot,
+                        epoch,
+                        limits,
+                        load::Lists::FirstPage,
+                        ViewCache::of(&router),
+                    )
+                    .await
+                }
                 Err(error) => Err(error),
             };
             let took = host.monotonic().saturating_sub(begun);
@@ -281,7 +295,10 @@ impl ChannelState {
 
     fn check_idle(&mut self) {
         self.flush_due_marks();
-        let idle_ms = u128::from(self.args.config.channel_idle_ms);
+        let is_reader =
+            self.hot.as_ref().is_some_and(|hot| hot.marks.is_some()) && !self.args.audience.is_empty();
+        let idle_ms =
+            u128::from(self.args.config.channel_idle_ms) * if is_reader { READER_IDLE_FACTOR } else { 1 };
         let quiet = self.args.pilot.host.monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
         let idle =
             self.hot.as_ref().is_some_and(|hot| hot.log.is_idle() && !hot.aggregate.must_stay_active());

@@ -2,6 +2,7 @@
 
 use crate::bus::Bus;
 use crate::router::homes::HomeState;
+use crate::views::ViewCache;
 use parking_lot::RwLock;
 use std::any::Any;
 use std::sync::{Arc, OnceLock};
@@ -13,6 +14,7 @@ pub struct Extensions {
     /// Every append asks for the bus, so it is found without a lock.
     bus: OnceLock<Arc<Bus>>,
     pub(crate) homes: OnceLock<HomeState>,
+    pub(crate) views: OnceLock<ViewCache>,
 }
 
 impl Extensions {

@@ -188,15 +188,38 @@ impl Router {
         log: &LogId,
         range: MessageRange,
     ) -> Result<(Vec<MessageRow>, Option<Micros>), StoreError> {
-        if range.to_us == Micros::MAX && !self.history().is_far_from_owners() {
+        let tail = self.history_tail(store, log, range).await?;
+        self.read_history_at(store, log, range, tail).await
+    }
+
+    /// Reads the log's stored tail if the owner may serve the range.
+    pub async fn history_tail(
+        &self,
+        store: &dyn Store,
+        log: &LogId,
+        range: MessageRange,
+    ) -> Result<Option<u64>, StoreError> {
+        if range.to_us != Micros::MAX || self.history().is_far_from_owners() {
+            return Ok(None);
+        }
+        match load::tail(store, log).await {
+            // The messages may still be readable.
+            Err(StoreError::Damaged(_)) => Ok(None),
+            tail => tail.map(Some),
+        }
+    }
+
+    /// Like [`Self::read_history`], for a caller that has the result of [`Self::history_tail`].
+    pub async fn read_history_at(
+        &self,
+        store: &dyn Store,
+        log: &LogId,
+        range: MessageRange,
+        tail: Option<u64>,
+    ) -> Result<(Vec<MessageRow>, Option<Micros>), StoreError> {
+        if let Some(tail) = tail {
             let range = message_pages::with_next(range);
-            let rows = match load::tail(store, log).await {
-                Ok(tail) => self.page_of_owner(store, &Query { log: log.clone(), tail, range }).await?,
-                // The messages may still be readable.
-                Err(StoreError::Damaged(_)) => None,
-                Err(error) => return Err(error),
-            };
-            if let Some(rows) = rows {
+            if let Some(rows) = self.page_of_owner(store, &Query { log: log.clone(), tail, range }).await? {
                 return Ok(message_pages::split_next(rows, range));
             }
         }

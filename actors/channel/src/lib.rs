@@ -25,3 +25,4 @@ pub mod router;
 pub mod slot;
 pub mod timers;
 pub mod trace_buffer;
+pub mod views;

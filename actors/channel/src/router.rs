@@ -428,6 +428,7 @@ impl Router {
     }
     /// Reports the stored tail of a local log.
     pub fn tail_seen_local(&self, log: &LogId, tail: u64) {
+        crate::views::ViewCache::of(self).inspect(|views| views.tail_seen(log, tail));
         self.notify_slot(log, |log| SlotMessage::TailSeen(log, tail));
     }
     /// Reports that a user is typing in a local channel.

@@ -20,7 +20,7 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
-use proto::id::{UserId, WorkspaceId};
+use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::v1::event::Body;
 use proto::v1::{IdentityAnswer, IdentityCall, IdentityStep, TokenRow, UserRow};
 use std::collections::BTreeMap;
@@ -29,6 +29,8 @@ use std::time::Duration;
 
 /// Lifetime of an entry, from the start of its read. The documented bound of 5 s leaves room for a slow clock.
 pub const IDENTITY_TTL: Duration = Duration::from_secs(4);
+/// Interval between sweeps of the tokens' users. Each is remembered for one to two intervals after its last read.
+const BEARER_INTERVAL: Duration = Duration::from_secs(300);
 /// Maximum size of each table. Further tokens are read from the store.
 const ENTRIES_MAX: usize = 65_536;
 /// The RPC service number.
@@ -89,6 +91,8 @@ struct Shared {
     host: Host,
     rpc: Option<Rpc>,
     tables: Mutex<Tables>,
+    /// The user of each token hash, and whether it was read in this interval. It grants nothing.
+    bearers: Mutex<BTreeMap<String, (WorkspaceId, UserId, bool)>>,
 }
 
 /// A node's cache of tokens and users. Cheap to clone.
@@ -101,8 +105,12 @@ pub struct IdentityCache {
 impl IdentityCache {
     /// Gives a node its cache. A standalone node has no `rpc`.
     pub fn install(router: &Router, rpc: Option<&Rpc>) {
-        let shared =
-            Arc::new(Shared { host: router.host().clone(), rpc: rpc.cloned(), tables: Mutex::default() });
+        let shared = Arc::new(Shared {
+            host: router.host().clone(),
+            rpc: rpc.cloned(),
+            tables: Mutex::default(),
+            bearers: Mutex::default(),
+        });
         router.extensions().insert(shared.clone());
         let cache = Self { shared: shared.clone(), router: router.clone() };
         router.on_home_change(move |workspace, standing| {
@@ -132,6 +140,34 @@ impl IdentityCache {
         entry.map(|entry| entry.rows.clone())
     }
 
+    /// Returns the user of a token that was valid in the last minutes, unless the user has just changed.
+    pub fn bearer(&self, hash: &str) -> Option<(WorkspaceId, UserId)> {
+        let (workspace, user, _) = self.shared.bearers.lock().get(hash)?.clone();
+        let changed = self.shared.tables.lock().changed_at(&LogId::of_user(&workspace, &user));
+        changed.is_none_or(|at| !is_recent(at, self.now())).then_some((workspace, user))
+    }
+
+    fn remember_bearer(&self, hash: &str, log: &LogId) {
+        let ChannelId::User(user) = &log.channel else { return };
+        let mut bearers = self.shared.bearers.lock();
+        if bearers.is_empty() {
+            let shared = self.shared.clone();
+            self.shared.host.spawn("bearer expiry", async move {
+                loop {
+                    shared.host.sleep(BEARER_INTERVAL).await;
+                    let mut bearers = shared.bearers.lock();
+                    bearers.retain(|_, (.., is_used)| std::mem::take(is_used));
+                    if bearers.is_empty() {
+                        return;
+                    }
+                }
+            });
+        }
+        if bearers.len() < ENTRIES_MAX || bearers.contains_key(hash) {
+            bearers.insert(hash.to_owned(), (log.workspace.clone(), user.clone(), true));
+        }
+    }
+
     fn valid_entry(&self, hash: &str) -> Option<Arc<Entry>> {
         let tables = self.shared.tables.lock();
         let entry = tables.entries.get(hash)?;
@@ -141,6 +177,7 @@ impl IdentityCache {
 
     /// Caches rows whose read began at the monotonic time `read_at`, once the owner of the user's `log` agrees.
     pub fn offer(&self, hash: String, log: LogId, rows: (TokenRow, UserRow), read_at: Duration) {
+        self.remember_bearer(&hash, &log);
         let Some(owner) = self.owner(&log) else { return };
         let entry = Arc::new(Entry { rows, log, read_at, owner });
         if self.owns(&entry.log) {

@@ -26,6 +26,7 @@ use crate::resume_cache::ResumeCache;
 use crate::tickets::Tickets;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
+use actors_channel::views::Views;
 use actors_model::command::{Command, CommandResult};
 use actors_model::idempotency::{Args, IdempotencyScope};
 use actors_store::batcher::Batcher;
@@ -112,6 +113,10 @@ impl Context {
             cache.invalidate(user).await;
         }
         result
+    }
+    /// Returns a reader of small rows that asks their logs' owners before the store.
+    pub fn views(&self) -> Views<'_> {
+        Views::cached(&self.router, &*self.store)
     }
     /// Generates an id with this prefix letter (`'C'`, `'U'`, `'B'` …).
     pub fn mint(&self, letter: char) -> String {

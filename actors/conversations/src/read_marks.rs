@@ -3,6 +3,7 @@
 
 use crate::receipts::Receipts;
 use actors_channel::overload::{OVERLOADED, Shed};
+use actors_channel::views::Membership;
 use actors_context::Context;
 use actors_model::command::{Command, CommandResult, Operation};
 use actors_model::login::Login;
@@ -17,8 +18,9 @@ use proto::v1::{MarkRow, MessageKind, MessageRow};
 /// as unread.
 const COUNTED_MAX: u64 = 10_000;
 
-/// Moves a user's read mark in a conversation to a message, forwards or backwards. This takes three bounded reads and
-/// one command to the user's log, apart from read receipts. Refusals: `not_in_channel`, `message_not_found`.
+/// Moves a user's read mark in a conversation to a message, forwards or backwards. For a recent message, this takes
+/// one call to the conversation's owner and one command to the user's log, apart from read receipts. Refusals:
+/// `not_in_channel`, `message_not_found`.
 ///
 /// If retention has removed the message's event, the counts are those of the oldest retained event, minus the channel's
 /// messages between the two. At most `COUNTED_MAX` messages are counted, with one read per thousand. Deleted messages
@@ -33,16 +35,80 @@ pub async fn mark(
     if context.router.overload().sheds(Shed::Unread) {
         return Err(OVERLOADED);
     }
-    let unavailable = |error: StoreError| Refusal::Unavailable(error.to_string());
-    let log = Context::conversation(&login.workspace, channel);
-    if context.store.member(&log, &login.user).await.map_err(unavailable)?.is_none() {
-        return Err(Refusal::Named("not_in_channel"));
+    let target = Box::pin(Target::read(context, login, channel, us)).await.map_err(unavailable)?;
+    Box::pin(target.store(context, login, key)).await
+}
+
+fn unavailable(error: StoreError) -> Refusal {
+    Refusal::Unavailable(error.to_string())
+}
+
+/// The place to which a user is about to move a read mark.
+pub struct Target {
+    channel: ConversationId,
+    us: Micros,
+    membership: Membership,
+    /// `None` for a reply, for a message whose event is gone, and for a time that is no message's.
+    mark: Option<MarkRow>,
+}
+
+impl Target {
+    /// Asks the conversation's owner. Only the store decides that the user is not a member.
+    pub async fn read(
+        context: &Context,
+        login: &Login,
+        channel: &ConversationId,
+        us: Micros,
+    ) -> Result<Self, StoreError> {
+        let (views, log) = (context.views(), Context::conversation(&login.workspace, channel));
+        let (mut membership, mark) = views.membership_and_mark(&log, &login.user, us).await?;
+        if !membership.is_member {
+            membership = views.uncached().membership(&log, &login.user).await?;
+        }
+        Ok(Self { channel: channel.clone(), us, membership, mark })
     }
-    let row = context.store.message(&log, us).await.map_err(unavailable)?;
-    let row = row.ok_or(Refusal::Named("message_not_found"))?;
-    let (countable, broadcast) = counts_at(&*context.store, &log, &row).await.map_err(unavailable)?;
-    Box::pin(store_mark(context, login, channel, key, MarkRow { us, seq: row.seq, countable, broadcast }))
-        .await
+
+    /// Returns the user's relation to the conversation.
+    pub fn membership(&self) -> &Membership {
+        &self.membership
+    }
+
+    /// Like [`mark`], for the last message that is shown at or before the target, if there is one.
+    pub async fn mark_last(mut self, context: &Context, login: &Login) -> Result<(), Refusal> {
+        if self.mark.is_none() {
+            let log = Context::conversation(&login.workspace, &self.channel);
+            let range = MessageRange { from_us: 0, to_us: self.us, newest_first: true, limit: 1 };
+            let Some(row) = context.store.messages(&log, range).await?.pop() else { return Ok(()) };
+            self.mark = Some(mark_at(&*context.store, &log, &row).await.map_err(unavailable)?);
+        }
+        if context.router.overload().sheds(Shed::Unread) {
+            return Err(OVERLOADED);
+        }
+        Box::pin(self.store(context, login, String::new())).await.map(drop)
+    }
+
+    async fn store(self, context: &Context, login: &Login, key: String) -> Result<CommandResult, Refusal> {
+        let Self { channel, us, membership, mark } = self;
+        if !membership.is_member {
+            return Err(Refusal::Named("not_in_channel"));
+        }
+        let mark = match mark {
+            Some(mark) => mark,
+            None => {
+                let log = Context::conversation(&login.workspace, &channel);
+                let row = context.store.message(&log, us).await.map_err(unavailable)?;
+                let row = row.ok_or(Refusal::Named("message_not_found"))?;
+                mark_at(&*context.store, &log, &row).await.map_err(unavailable)?
+            }
+        };
+        let receipts = Receipts::with_row(context, login, &channel, membership.conversation.as_ref()).await?;
+        Box::pin(store_mark(context, login, &channel, key, mark, receipts)).await
+    }
+}
+
+async fn mark_at(store: &dyn Store, log: &LogId, row: &MessageRow) -> Result<MarkRow, StoreError> {
+    let (countable, broadcast) = counts_at(store, log, row).await?;
+    Ok(MarkRow { us: row.us, seq: row.seq, countable, broadcast })
 }
 
 /// Moves a user's read mark to just before a message that is shown in the conversation.
@@ -59,7 +125,8 @@ pub async fn mark_before(
     let (countable, broadcast) = counts_at(&*context.store, &log, &before).await?;
     // A lower seq than the join's would mean a mark from an earlier membership.
     let mark = MarkRow { us: before.us, seq: before.seq.max(member.seq), countable, broadcast };
-    Box::pin(store_mark(context, login, channel, String::new(), mark)).await
+    let receipts = Receipts::of(context, login, channel).await?;
+    Box::pin(store_mark(context, login, channel, String::new(), mark, receipts)).await
 }
 
 async fn store_mark(
@@ -68,9 +135,9 @@ async fn store_mark(
     channel: &ConversationId,
     key: String,
     mark: MarkRow,
+    receipts: Option<Receipts<'_>>,
 ) -> Result<CommandResult, Refusal> {
     let MarkRow { us, seq, countable, broadcast } = mark;
-    let receipts = Receipts::of(context, login, channel).await?;
     let authors = if let Some(receipts) = &receipts { receipts.authors_up_to(us).await? } else { Vec::new() };
     let verb = Operation::Mark { channel: channel.clone(), target_us: us, seq, countable, broadcast };
     let user = Context::user(&login.workspace, &login.user);

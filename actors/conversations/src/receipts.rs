@@ -6,14 +6,13 @@ use actors_context::Context;
 use actors_model::command::Command;
 use actors_model::login::Login;
 use actors_model::user_log::reference::{Reference, Role};
-use actors_store::{MessageRange, StoreError};
+use actors_store::StoreError;
 use futures::future::try_join_all;
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::item_row::What;
-use proto::v1::{ItemKind, MessageKind};
-use std::collections::BTreeSet;
+use proto::v1::{ConversationRow, ItemKind};
 
 /// Maximum number of members of a conversation that has receipts.
 pub const MEMBERS_MAX: usize = 10;
@@ -24,14 +23,15 @@ const PASSED_MAX: usize = 50;
 
 /// Returns whether a user is an active person who has not turned receipts off.
 async fn takes_part(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<bool, StoreError> {
-    let setting = context.store.item(&Context::user(workspace, user), ItemKind::Preference, SETTING).await?;
+    let setting =
+        context.views().item(&Context::user(workspace, user), ItemKind::Preference, SETTING).await?;
     // A client that posts a form sends the value as a string.
     if let Some(What::Preference(set)) = setting.and_then(|item| item.what)
         && matches!(set.value.trim_matches('"'), "false" | "0")
     {
         return Ok(false);
     }
-    Ok(context.store.user(workspace, user).await?.is_some_and(|row| !row.bot && !row.deactivated))
+    Ok(context.views().user(workspace, user).await?.is_some_and(|row| !row.bot && !row.deactivated))
 }
 
 async fn read_us(
@@ -40,8 +40,7 @@ async fn read_us(
     user: &UserId,
     channel: &ConversationId,
 ) -> Result<Micros, StoreError> {
-    let marks = context.store.marks(workspace, user).await?;
-    Ok(marks.into_iter().find(|(id, _)| id == channel).map_or(0, |(_, mark)| mark.us))
+    Ok(context.views().mark(&Context::user(workspace, user), channel).await?.map_or(0, |mark| mark.us))
 }
 
 /// The receipts of one conversation, as one of its members gives and sees them.
@@ -59,16 +58,26 @@ impl<'a> Receipts<'a> {
         login: &'a Login,
         channel: &'a ConversationId,
     ) -> Result<Option<Self>, StoreError> {
-        let members = context
-            .store
-            .members(&Context::conversation(&login.workspace, channel), None, MEMBERS_MAX + 1)
-            .await?
-            .rows;
-        let is_offered = members.len() <= MEMBERS_MAX && members.iter().any(|(user, _)| *user == login.user);
+        let row = context.views().conversation(&Context::conversation(&login.workspace, channel)).await?;
+        Self::with_row(context, login, channel, row.as_ref()).await
+    }
+
+    /// Like [`Self::of`], given the conversation's row. It reads nothing for a conversation that is too large.
+    pub async fn with_row(
+        context: &'a Context,
+        login: &'a Login,
+        channel: &'a ConversationId,
+        row: Option<&ConversationRow>,
+    ) -> Result<Option<Self>, StoreError> {
+        if row.is_none_or(|row| row.members as usize > MEMBERS_MAX) {
+            return Ok(None);
+        }
+        let members = context.views().members(&Context::conversation(&login.workspace, channel)).await?;
+        let is_offered = members.len() <= MEMBERS_MAX && members.contains(&login.user);
         if !is_offered || !takes_part(context, &login.workspace, &login.user).await? {
             return Ok(None);
         }
-        let others = members.into_iter().map(|(user, _)| user).filter(|user| *user != login.user).collect();
+        let others = members.into_iter().filter(|user| *user != login.user).collect();
         Ok(Some(Self { context, login, channel, others }))
     }
 
@@ -91,19 +100,9 @@ impl<'a> Receipts<'a> {
         if before_us == us {
             return Ok(Vec::new());
         }
-        let range = MessageRange {
-            from_us: before_us.min(us) + 1,
-            to_us: before_us.max(us),
-            newest_first: true,
-            limit: PASSED_MAX,
-        };
-        let rows = self
-            .context
-            .store
-            .message_page(&Context::conversation(workspace, self.channel), 0, range)
-            .await?;
-        let senders: BTreeSet<String> =
-            rows.into_iter().filter(|row| row.kind() == MessageKind::Plain).map(|row| row.sender).collect();
+        let log = Context::conversation(workspace, self.channel);
+        let senders =
+            self.context.views().authors(&log, before_us.min(us), before_us.max(us), PASSED_MAX).await?;
         Ok(self.others.iter().filter(|other| senders.contains(other.as_str())).cloned().collect())
     }
 

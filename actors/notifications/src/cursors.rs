@@ -3,6 +3,8 @@
 //! Cursors move in memory, and are stored at intervals. After a failover, the next owner repeats the events since then,
 //! which the queues recognise by their idempotency keys. Unused entries are freed.
 
+mod slot_item;
+
 use super::directory::Directory;
 use super::{logs, run_all};
 use actors_channel::channel::replay::NO_EVENTS;
@@ -11,6 +13,7 @@ use actors_channel::home::{self, Position};
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{BUCKET_ROWS, LogId, StoreError};
+use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::join_all;
 use parking_lot::{Mutex, MutexGuard};
@@ -21,9 +24,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Minimum interval between writes of a log's cursor.
+/// Minimum interval between writes of a slot's cursors.
 const SAVE_INTERVAL: Duration = Duration::from_secs(30);
-/// Number of those intervals for which an unused cursor stays in memory. It covers the consumer's next checkpoint.
+/// All cursors that have moved are stored once in this many intervals, so that those of a workspace share appends.
+const INTERVALS_PER_SAVE: u8 = 4;
+/// A cursor is stored after the present interval if it has passed this many events. This bounds the repeats.
+const UNSAVED_EVENTS_MAX: usize = 128;
+/// Number of intervals for which an unused cursor stays in memory. It covers the consumer's next checkpoint.
 const IDLE_INTERVALS_MAX: u8 = 20;
 /// Time after which a directory's tail is read from the store instead of its owner's memory.
 const OWNER_TIMEOUT: Duration = Duration::from_millis(250);
@@ -39,10 +46,14 @@ struct Cursor {
     generation: u32,
     /// The seq that this node has stored last.
     saved: u64,
+    unsaved_events: usize,
     idle_intervals: u8,
     /// Whether the conversation is a direct one, once that is known.
     is_direct: Option<bool>,
 }
+
+/// The cursors that are to be stored, by workspace and slot.
+type Moved = BTreeMap<(WorkspaceId, Slot), Vec<(LogId, Position)>>;
 
 #[derive(Default)]
 struct State {
@@ -87,8 +98,7 @@ impl Cursors {
 
     /// Reads a log's cursor. In a long log, it skips the buckets that ended before `floor_us`.
     pub(super) async fn read(&self, log: &LogId, tail: u64, floor_us: Micros) -> Result<u64, StoreError> {
-        let stored =
-            logs::number(&self.context, &logs::cursors(&log.workspace), &log.channel.to_string()).await?;
+        let stored = slot_item::read(&self.context, log).await?;
         let current = self.context.router.home_standing(&log.workspace).await?.generation();
         let stored = Position::decode(stored).seq_in(current, &*self.context.store, log).await?;
         if tail.saturating_sub(stored) <= BUCKET_ROWS {
@@ -107,6 +117,7 @@ impl Cursors {
         }
         let cursor = state.cursors.entry(batch.log.clone()).or_default();
         cursor.seq = if batch.has_gap { batch.end() } else { cursor.seq.max(batch.end()) };
+        cursor.unsaved_events += batch.events.len();
         cursor.is_direct = is_direct.or(cursor.is_direct);
         (cursor.generation, cursor.idle_intervals) = (generation, 0);
         self.start_saver(&mut state);
@@ -169,12 +180,12 @@ impl Cursors {
     }
 
     async fn save_until_idle(self) {
-        loop {
+        for interval in (1..=INTERVALS_PER_SAVE).cycle() {
             self.context.host.sleep(SAVE_INTERVAL).await;
-            let Some(moved) = self.end_interval() else { return };
+            let Some(moved) = self.end_interval(interval == INTERVALS_PER_SAVE) else { return };
             let mut saves = Vec::new();
-            for (log, position) in moved {
-                saves.push(self.save(log, position).boxed());
+            for ((workspace, slot), cursors) in moved {
+                saves.push(self.save(workspace, slot, cursors).boxed());
             }
             if let Err(refusal) = run_all(saves).await {
                 tracing::debug!(%refusal, "failed to store a notification cursor; retrying");
@@ -183,7 +194,7 @@ impl Cursors {
     }
 
     /// Frees the unused entries, and returns the cursors to store. Returns `None` if nothing is left.
-    fn end_interval(&self) -> Option<Vec<(LogId, Position)>> {
+    fn end_interval(&self, saves_all: bool) -> Option<Moved> {
         let mut state = self.lock();
         // With many cursors, the stored ones make room, so that no other one is evicted.
         let idle_max = if state.cursors.len() < ENTRIES_MAX / 2 { IDLE_INTERVALS_MAX } else { 0 };
@@ -194,24 +205,33 @@ impl Cursors {
         });
         state.directories.retain(|_, (_, is_used)| std::mem::take(is_used));
         state.is_saver_running = !state.cursors.is_empty() || !state.directories.is_empty();
-        let moved = state
-            .cursors
-            .iter()
-            .filter(|(_, cursor)| cursor.seq != cursor.saved)
-            .map(|(log, cursor)| (log.clone(), Position::new(cursor.generation, cursor.seq)))
-            .collect();
+        let mut moved = Moved::new();
+        for (log, cursor) in state.cursors.iter().filter(|(_, cursor)| cursor.seq != cursor.saved) {
+            if saves_all || idle_max == 0 || cursor.unsaved_events >= UNSAVED_EVENTS_MAX {
+                let of_slot = moved.entry((log.workspace.clone(), Router::slot(log))).or_default();
+                of_slot.push((log.clone(), Position::new(cursor.generation, cursor.seq)));
+            }
+        }
         state.is_saver_running.then_some(moved)
     }
 
-    async fn save(&self, log: LogId, position: Position) -> Result<(), Refusal> {
-        if self.context.router.home_standing(&log.workspace).await?.generation() != position.generation {
+    async fn save(
+        &self,
+        workspace: WorkspaceId,
+        slot: Slot,
+        mut moved: Vec<(LogId, Position)>,
+    ) -> Result<(), Refusal> {
+        let generation = self.context.router.home_standing(&workspace).await?.generation();
+        for (log, _) in moved.extract_if(.., |(_, position)| position.generation != generation) {
             self.lock().cursors.remove(&log);
-            return Ok(());
         }
-        let (to, id) = (logs::cursors(&log.workspace), log.channel.to_string());
-        logs::set(&self.context, &to, &id, position.encode().to_string()).await?;
-        if let Some(cursor) = self.lock().cursors.get_mut(&log) {
-            cursor.saved = position.seq;
+        if !moved.is_empty() {
+            slot_item::write(&self.context, &workspace, slot, &moved).await?;
+        }
+        for (log, position) in moved {
+            if let Some(cursor) = self.lock().cursors.get_mut(&log) {
+                (cursor.saved, cursor.unsaved_events) = (position.seq, 0);
+            }
         }
         Ok(())
     }

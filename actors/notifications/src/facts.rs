@@ -50,12 +50,18 @@ pub(super) struct FactReader {
     channel: ConversationId,
     is_direct: bool,
     followers: BTreeMap<Micros, Arc<BTreeSet<UserId>>>,
+    tail: Option<u64>,
 }
 
 impl FactReader {
     pub(super) fn new(log: &LogId, channel: &ConversationId, is_direct: bool) -> Self {
         let followers = BTreeMap::from([(0, Arc::default())]);
-        Self { log: log.clone(), channel: channel.clone(), is_direct, followers }
+        Self { log: log.clone(), channel: channel.clone(), is_direct, followers, tail: None }
+    }
+
+    /// Lets the reader use the owner's cache, for messages up to this seq.
+    pub(super) fn as_of(self, tail: u64) -> Self {
+        Self { tail: Some(tail), ..self }
     }
 
     pub(super) async fn read(
@@ -72,9 +78,10 @@ impl FactReader {
                 mentioned.extend(group.users.iter().filter_map(|user| UserId::parse(user).ok()));
             }
         }
+        let views = self.tail.map_or(context.views().uncached(), |tail| context.views().as_of(tail));
         let followers = match self.followers.get(&message.thread_us).cloned() {
             Some(followers) => followers,
-            None => Arc::new(threads::followers(context, &self.log, message.thread_us).await?),
+            None => Arc::new(threads::followers_in(context, views, &self.log, message.thread_us).await?),
         };
         self.followers.insert(message.thread_us, followers.clone());
         let is_in_channel = message.thread_us == 0 || message.reply_broadcast;

@@ -12,13 +12,13 @@ pub use activity::{Activity, ActivityItem};
 pub use followed::FollowedThread;
 
 use actors_access::visibility;
-use actors_channel::channel::load;
+use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::access::InConversation;
 use actors_model::login::Login;
 use actors_model::user_log::reference::Reference;
 use actors_slack::json::conversation::VisibleConversation;
-use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use actors_store::{LogId, StoreError};
 use futures::future::try_join;
 use proto::id::ConversationId;
 use proto::v1::{JoinedRow, MessageRow};
@@ -28,6 +28,7 @@ use std::collections::BTreeMap;
 /// One user's inbox, for the duration of a request.
 pub struct Inbox<'a> {
     context: &'a Context,
+    views: Views<'a>,
     login: &'a Login,
     references: References,
     /// The conversations of which the user is a member, according to the user's log.
@@ -39,18 +40,26 @@ pub struct Inbox<'a> {
 impl<'a> Inbox<'a> {
     /// Reads a user's references and conversations.
     pub async fn open(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
-        let Login { workspace, user, .. } = login;
-        let joined = load::all_pages(|after| context.store.joined(workspace, user, after, READ_ROWS_MAX));
-        let (joined, references) = try_join(joined, References::read(context, workspace, user)).await?;
+        Self::open_in(context, context.views().uncached(), login).await
+    }
+
+    /// Like [`Self::open`], from the owners' caches. It is for callers that show no content.
+    pub async fn open_cached(context: &'a Context, login: &'a Login) -> Result<Self, StoreError> {
+        Self::open_in(context, context.views(), login).await
+    }
+
+    async fn open_in(context: &'a Context, views: Views<'a>, login: &'a Login) -> Result<Self, StoreError> {
+        let own = Context::user(&login.workspace, &login.user);
+        let (joined, references) = try_join(views.joined(&own), References::read_in(views, &own)).await?;
         let joined = joined.into_iter().filter(|(_, row)| !row.left).collect();
-        Ok(Self { context, login, references, joined, checked: BTreeMap::new() })
+        Ok(Self { context, views, login, references, joined, checked: BTreeMap::new() })
     }
 
     fn log(&self, channel: &ConversationId) -> LogId {
         Context::conversation(&self.login.workspace, channel)
     }
 
-    /// Returns a reference's message, if it exists and the user is a member of its conversation.
+    /// Returns the outline of a reference's message, if it exists and the user is a member of its conversation.
     async fn resolve(
         &mut self,
         reference: &Reference,
@@ -58,12 +67,13 @@ impl<'a> Inbox<'a> {
         let id = ConversationId::parse(&reference.channel).ok();
         let Some(id) = id.filter(|id| self.joined.contains_key(id)) else { return Ok(None) };
         if !self.checked.contains_key(&id) {
+            let found = visibility::visible_in(self.views, self.login, id.clone()).await?;
             let found =
-                visibility::allowing(self.context, self.login, id.clone(), InConversation::Attend).await?;
+                found.filter(|found| found.allows(self.login.actor(), InConversation::Attend).is_ok());
             self.checked.insert(id.clone(), found);
         }
         let Some(Some(conversation)) = self.checked.get(&id) else { return Ok(None) };
-        let row = self.context.store.message(&self.log(&id), reference.target_us).await?;
+        let row = self.views.outline(&self.log(&id), reference.target_us).await?;
         Ok(row.map(|row| (conversation.clone(), row)))
     }
 }

@@ -105,11 +105,6 @@ pub(super) async fn get(context: &Context, log: &LogId, id: &str) -> Result<Opti
     Ok(context.store.item(log, ItemKind::Preference, id).await?.and_then(value_of))
 }
 
-/// Reads a named number. A missing one is 0.
-pub(super) async fn number(context: &Context, log: &LogId, id: &str) -> Result<u64, StoreError> {
-    Ok(get(context, log, id).await?.and_then(|value| value.parse().ok()).unwrap_or(0))
-}
-
 /// Returns a value that all nodes share. The first proposal that is stored becomes the value, and never changes.
 pub(super) async fn cluster_value(context: &Context, id: &str, proposal: String) -> Result<String, Refusal> {
     let log = named(&WorkspaceId::parse(CLUSTER).expect("the constant is a valid id"), "CLUSTER");

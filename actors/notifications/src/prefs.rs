@@ -4,11 +4,11 @@
 use super::facts::Facts;
 use super::logs;
 use super::quiet_hours::QuietHours;
-use actors_channel::channel::load;
+use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::time_zone::Zone;
 use actors_model::words::keyword::Keyword;
-use actors_store::{READ_ROWS_MAX, StoreError};
+use actors_store::StoreError;
 use jiff::civil::Time;
 use proto::id::{UserId, WorkspaceId};
 use proto::ts::Micros;
@@ -76,11 +76,17 @@ pub struct Prefs {
 impl Prefs {
     /// Reads a user's settings.
     pub async fn read(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
-        let log = Context::user(workspace, user);
-        let rows =
-            load::all_pages(|after| context.store.items(&log, ItemKind::Preference, after, READ_ROWS_MAX));
+        Self::read_in(context.views().uncached(), workspace, user).await
+    }
+
+    pub(crate) async fn read_in(
+        views: Views<'_>,
+        workspace: &WorkspaceId,
+        user: &UserId,
+    ) -> Result<Self, StoreError> {
+        let rows = views.items(&Context::user(workspace, user), ItemKind::Preference).await?;
         let mut values = Map::new();
-        for (name, item) in rows.await? {
+        for (name, item) in rows {
             if NAMES.contains(&name.as_str()) {
                 let value = logs::value_of(item).and_then(|value| serde_json::from_str(&value).ok());
                 values.insert(name, value.unwrap_or_default());
@@ -88,7 +94,7 @@ impl Prefs {
         }
         let mut prefs = Self::parse(&Value::Object(values));
         if let Some(QuietHours { zone: zone @ None, .. }) = &mut prefs.quiet_hours {
-            *zone = context.store.user(workspace, user).await?.as_ref().map(Zone::of);
+            *zone = views.user(workspace, user).await?.as_ref().map(Zone::of);
         }
         Ok(prefs)
     }

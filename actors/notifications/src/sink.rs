@@ -9,6 +9,7 @@ use super::{MAIL_QUEUE, Notifier, PUSH_QUEUE, logs, medium, run_all};
 use actors_channel::channel::load;
 use actors_channel::consumer::stored::StoredCursors;
 use actors_channel::consumer::{Batch, ConsumerError, Sink, SinkFuture};
+use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::command::Command;
@@ -123,7 +124,7 @@ impl NotificationSink {
         let unknown: Vec<usize> = (0..logs.len()).filter(|at| cursors[*at].is_none()).collect();
         if !unknown.is_empty() {
             let unknown_logs: Vec<LogId> = unknown.iter().map(|at| logs[*at].clone()).collect();
-            let heads = match self.context().store.heads(unknown_logs).await {
+            let heads = match self.context().views().heads(unknown_logs).await {
                 // The consumer then reads each log, and skips the damaged one.
                 Err(StoreError::Damaged(_)) => vec![None; unknown.len()],
                 heads => heads?,
@@ -185,13 +186,13 @@ impl NotificationSink {
         let events: Vec<&Event> = batch.events.iter().filter(is_recent).collect();
         let mut is_direct = self.cursors.is_direct(log);
         if let Some(channel) = log.channel.conversation() {
+            let views = context.views().as_of(batch.end());
             if is_direct.is_none() && events.last().is_some_and(|event| event.us >= floor_us) {
-                is_direct =
-                    context.store.conversation(&log.workspace, channel).await?.as_ref().map(facts::is_direct);
+                is_direct = views.conversation(log).await?.as_ref().map(facts::is_direct);
             }
-            let mut reader = FactReader::new(log, channel, is_direct == Some(true));
+            let mut reader = FactReader::new(log, channel, is_direct == Some(true)).as_of(batch.end());
             let mut round = Round { log, directory, mail_since_us, messages: Vec::new() };
-            let mut inboxes = Recorder::new(context, log);
+            let mut inboxes = Recorder::new(context, log, batch.end());
             for event in events {
                 if let Some(Body::Reacted(reacted)) = &event.body {
                     inboxes.add_reaction(event, reacted.target_us).await?;
@@ -206,7 +207,7 @@ impl NotificationSink {
             // The sender checks a queued reply against the followers, so new followers are stored first.
             let recorded = inboxes.finish().await;
             let mut work = Vec::new();
-            for user in self.candidates(&round).await? {
+            for user in self.candidates(&round, views).await? {
                 work.push(self.notify(&round, user).boxed());
             }
             run_all(work).await.and(recorded)?;
@@ -216,7 +217,7 @@ impl NotificationSink {
     }
 
     /// Returns the members whom any of the messages may notify.
-    async fn candidates(&self, round: &Round<'_>) -> Result<BTreeSet<UserId>, StoreError> {
+    async fn candidates(&self, round: &Round<'_>, views: Views<'_>) -> Result<BTreeSet<UserId>, StoreError> {
         let (store, log) = (&self.context().store, round.log);
         let mut users = round.directory.candidates(&round.messages);
         for facts in &round.messages {
@@ -238,7 +239,7 @@ impl NotificationSink {
             return Ok(members);
         }
         for user in users {
-            if store.member(log, &user).await?.is_some() {
+            if views.is_member(log, &user).await? {
                 members.insert(user);
             }
         }

@@ -6,6 +6,7 @@
 
 use super::inbox::references;
 use super::logs;
+use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::message_text::Mentions;
 use actors_model::user_log::reference::{Reference, Role};
@@ -91,13 +92,14 @@ pub(super) async fn follow(
 
 /// Returns whether a user has left a thread, and has not replied since.
 pub(super) async fn has_left(
-    context: &Context,
+    views: Views<'_>,
     log: &LogId,
     parent: &MessageRow,
     user: &UserId,
 ) -> Result<bool, StoreError> {
-    let value = logs::get(context, &logs::threads(&log.workspace), &follow_id(log, parent.us, user)).await?;
-    Ok(is_left(value, parent, user))
+    let id = follow_id(log, parent.us, user);
+    let item = views.item(&logs::threads(&log.workspace), ItemKind::Preference, &id).await?;
+    Ok(is_left(item.and_then(logs::value_of), parent, user))
 }
 
 /// Returns whether a user has left a thread after this reply was posted.
@@ -124,22 +126,23 @@ pub(super) fn participants(message: &MessageRow) -> BTreeSet<UserId> {
 
 /// Returns the time up to which a user has read a thread. Earlier releases stored it in the workspace's shared log.
 pub(super) async fn read_us(
-    context: &Context,
+    views: Views<'_>,
     log: &LogId,
     thread_us: Micros,
     user: &UserId,
 ) -> Result<Micros, StoreError> {
     let id = Reference::new(Role::Read, &log.channel, thread_us, 0).id();
-    let item = context.store.item(&Context::user(&log.workspace, user), ItemKind::Thread, &id).await?;
+    let item = views.item(&Context::user(&log.workspace, user), ItemKind::Thread, &id).await?;
     if let Some(read) = item.and_then(|item| Reference::of_item((id, item))) {
         return Ok(read.at_us);
     }
-    logs::number(
-        context,
-        &logs::threads(&log.workspace),
-        &format!("{}{user}", prefix("read", log, thread_us)),
-    )
-    .await
+    let shared = logs::threads(&log.workspace);
+    if views.has_no_preference_after(&shared, "read:").await? {
+        return Ok(0);
+    }
+    let id = format!("{}{user}", prefix("read", log, thread_us));
+    let item = views.uncached().item(&shared, ItemKind::Preference, &id).await?;
+    Ok(item.and_then(logs::value_of).and_then(|value| value.parse().ok()).unwrap_or(0))
 }
 
 /// Returns the users who follow a thread. Some may have left the conversation.
@@ -148,7 +151,17 @@ pub async fn followers(
     log: &LogId,
     thread_us: Micros,
 ) -> Result<BTreeSet<UserId>, StoreError> {
-    let parent = context.store.message(log, thread_us).await?.unwrap_or_default();
+    followers_in(context, context.views().uncached(), log, thread_us).await
+}
+
+/// Takes the thread's parent from `views`. Subscriptions come from the store, because the consumer decides only once.
+pub(super) async fn followers_in(
+    context: &Context,
+    views: Views<'_>,
+    log: &LogId,
+    thread_us: Micros,
+) -> Result<BTreeSet<UserId>, StoreError> {
+    let parent = views.outline(log, thread_us).await?.unwrap_or_default();
     let mut users = participants(&parent);
     users.extend(parent.reply_users.iter().filter_map(|replier| UserId::parse(&replier.user).ok()));
     let (threads, prefix) = (logs::threads(&log.workspace), prefix("follow", log, thread_us));
@@ -177,7 +190,7 @@ pub(super) async fn has_read(
     reply: &MessageRow,
     user: &UserId,
 ) -> Result<bool, StoreError> {
-    if read_us(context, log, reply.thread_us, user).await? >= reply.us {
+    if read_us(context.views().uncached(), log, reply.thread_us, user).await? >= reply.us {
         return Ok(true);
     }
     let (from_us, to_us) = (reply.us + 1, Micros::MAX);

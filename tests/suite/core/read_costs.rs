@@ -216,16 +216,17 @@ fn a_new_direct_conversation_costs_the_same_with_ten_times_the_users() {
 }
 
 #[test]
-fn a_token_is_read_once_until_it_expires_or_changes() {
+fn a_token_is_read_once_by_the_gateway_and_once_by_its_owner() {
     simulate(|site| async move {
         let (context, (token, hash)) = (&site.rig.context, site.token().await);
         site.idle().await;
-        for calls in [10, 100] {
+        // The first lookup finds the user. The second fills the owners' caches, which serve the later ones.
+        for (calls, reads) in [(10, 2), (100, 2), (100, 0)] {
             context.host.sleep(IDENTITY_TTL).await;
             for _ in 0..calls {
                 auth::identify(context, &token).await.unwrap();
             }
-            assert_eq!(site.reads(), (2, 2));
+            assert_eq!(site.reads(), (reads, reads));
         }
         let change =
             Operation::ChangeUser { user: user_id("ann"), fields: vec![("role".into(), "guest".into())] };

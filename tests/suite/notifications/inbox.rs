@@ -5,6 +5,7 @@ use crate::native::fixture::{TestUser, WORKSPACE};
 use crate::stored_data::eventually;
 use anyhow::Result;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 /// Waits until a user has these unread counts of threads, and these unread flags of activity.
 async fn expect(office: &Office, user: &TestUser, expected: Value) -> Result<()> {
@@ -54,4 +55,37 @@ async fn a_kill_neither_loses_nor_repeats_nor_undoes_anything() -> Result<()> {
     ]))
     .await?;
     expect(&office, &bob, json!([[], []])).await
+}
+
+/// With `WAGGLE_AWAIT_CURSORS`, the kill follows the write of the slot's cursors, which takes 30 s.
+#[tokio::test]
+async fn a_killed_node_continues_at_the_stored_cursors() -> Result<()> {
+    const POSTS: usize = 130;
+    const WAIT_S_MAX: usize = 120;
+    const EVENTS: &str = "waggle_events_total";
+    const REPEATED: &str = "waggle_consumer_events_total{consumer=\"notifications\",source=\"store\"}";
+    let plain = || options(None, &[("WAGGLE_NOTIFICATIONS__PUSH", "false")]);
+    let (office, awaits) = (Office::open(plain()).await?, std::env::var_os("WAGGLE_AWAIT_CURSORS").is_some());
+    let bob = office.person("bob").await?;
+    let tea = office.channel("tea", &[&bob]).await?;
+    office.say(&tea, &mention(&bob, "one")).await?;
+    expect(&office, &bob, json!([[], [true]])).await?;
+    if awaits {
+        for _ in 0..POSTS {
+            office.say(&tea, "text").await?;
+        }
+        let before = office.metric(EVENTS).await?;
+        for _ in 0..WAIT_S_MAX {
+            if office.metric(EVENTS).await? > before {
+                break;
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    }
+    office.say(&tea, &mention(&bob, "two")).await?;
+    let office = Box::pin(office.restart(plain())).await?;
+    expect(&office, &bob, json!([[], [true, true]])).await?;
+    eventually("the repeated events", async || Ok(office.metric(REPEATED).await? > 0)).await?;
+    assert!(office.metric(REPEATED).await? < 20);
+    Ok(())
 }

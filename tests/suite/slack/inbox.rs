@@ -2,6 +2,7 @@
 
 mod costs;
 mod read_state;
+mod workday;
 
 use super::fixture::{SlackFixture, SlackUser};
 use crate::stored_data::eventually;

@@ -1,7 +1,8 @@
-//! Cached tokens and history follow the writes of other nodes, also after an owner dies.
+//! Cached tokens, history and views follow the writes of other nodes, also after an owner dies.
 
 use super::{owner, processes, wait_until_healthy};
 use crate::native::fixture::{self, NodeFixture, metric};
+use crate::stored_data::eventually;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tests::harness::{LaunchMode, ServeOptions, http, send_signal, step, wait_for_exit};
@@ -69,6 +70,54 @@ async fn caches_follow_revocations_and_deletions_at_other_nodes_across_a_failove
         for (method, expected) in [("chat.update", json!("final")), ("chat.delete", before)] {
             let response = call(writer, &ann, method, args.clone()).await?;
             assert_eq!(newest().await?, expected, "{method}: {response}");
+        }
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn marks_and_removals_hold_at_all_nodes_after_the_owner_is_killed() -> Result<()> {
+    let fixture =
+        NodeFixture::open(ServeOptions { launch: LaunchMode::Up(3), ..fixture::serve_options(&[]) }).await?;
+    wait_until_healthy(&fixture.node).await?;
+    let (ann, bob) = (fixture.person("ann").await?, fixture.person("bob").await?);
+    let created = fixture
+        .node
+        .ok("conversations.create", &ann.token, json!({ "name": "read", "is_private": true }))
+        .await?;
+    let channel = created["channel"]["id"].as_str().context("a channel")?;
+    let log_owner = owner(&fixture.node, channel).await?;
+    let mut nodes = processes(&fixture.node)?;
+    nodes.retain(|(name, ..)| name.starts_with("node-"));
+    nodes.sort_by_key(|(name, ..)| *name == log_owner);
+    let at = async |node: usize, token: &str, method: &str, mut args: Value| {
+        args["channel"] = channel.into();
+        call(&nodes[node].2, token, method, args).await
+    };
+    let has_activity =
+        async || Ok(at(0, &bob.token, "activity.list", json!({})).await?["items"][0]["is_unread"] == true);
+    for round in 0..3 {
+        at(1, &ann.token, "conversations.invite", json!({ "users": bob.id })).await?;
+        let posted =
+            at(1, &ann.token, "chat.postMessage", json!({ "text": format!("<@{}>", bob.id) })).await?;
+        if round == 1 {
+            ensure!(metric(&nodes[2].2, "waggle_view_reads_total{source=\"cache\"}").await? > 0.0);
+            send_signal(nodes[2].1, libc::SIGKILL)?;
+            wait_for_exit(&[nodes[2].1]).await?;
+        }
+        eventually("the mention", has_activity).await?;
+        let mark = json!({ "ts": posted["ts"] });
+        assert_eq!(at(0, &bob.token, "conversations.mark", mark.clone()).await?["ok"], true);
+        let receipts = at(1, &ann.token, "conversations.receipts", json!({})).await?;
+        assert_eq!(receipts["receipts"], json!([{ "user": bob.id, "ts": posted["ts"] }]));
+        assert_eq!(call(&nodes[1].2, &bob.token, "inbox.counts", json!({})).await?["activity"], json!([]));
+        at(1, &ann.token, "conversations.kick", json!({ "user": bob.id })).await?;
+        for method in ["conversations.mark", "conversations.receipts", "conversations.history"] {
+            assert_eq!(
+                at(0, &bob.token, method, mark.clone()).await?["error"],
+                "channel_not_found",
+                "{method}"
+            );
         }
     }
     Ok(())

@@ -121,7 +121,7 @@ fn notifications_survive_failovers() {
 fn cached_tokens_and_history_stay_current_under_faults() {
     let runs = simulate("read-caches", "0.006", "1..1");
     let total = |name: &str| runs.iter().filter_map(|run| run["counts"][name].as_u64()).sum::<u64>();
-    for name in ["identity_hits", "current_tokens", "history_hits", "pages"] {
+    for name in ["identity_hits", "current_tokens", "history_hits", "view_hits", "views", "pages"] {
         assert!(total(&format!("read_caches.{name}")) >= 20, "{name}: {runs:?}");
     }
 }

@@ -5,6 +5,7 @@ use super::reply_guard::ReplyGuard;
 use super::{ChannelMessage, ChannelState, file_names};
 use crate::home;
 use crate::ownership::OwnershipCheck;
+use crate::views::ViewCache;
 use actors_store::{Append, Appended, Store, StoreError};
 use cluster::host::{FaultPoint, Host};
 use cluster::ownership::claims::{ClaimOutcome, Claims};
@@ -98,6 +99,7 @@ impl ChannelState {
                 Ok(outcome) => {
                     if outcome == AppendOutcome::Applied {
                         router.history().record(&append);
+                        ViewCache::of(&router).inspect(|views| views.record(&append));
                     }
                     // The channel can take the events only from the last reference.
                     drop(append);

@@ -5,6 +5,8 @@ use super::log::LogWriter;
 use super::lookups;
 use super::outbox::FollowUp;
 use crate::home;
+use crate::router::Router;
+use crate::views::{ViewCache, Views};
 use actors_model::aggregate::{Aggregate, LoadedRow, MissingRow};
 use actors_model::conversation::{Conversation, ConversationLimits};
 use actors_model::follow_ups;
@@ -48,7 +50,7 @@ pub async fn load(
     epoch: u64,
     limits: ConversationLimits,
 ) -> Result<LoadedChannel, StoreError> {
-    load_lists(store, id, slot, epoch, limits, Lists::Whole).await
+    load_lists(store, id, slot, epoch, limits, Lists::Whole, None).await
 }
 
 /// How much of a conversation's members, or of a workspace's users and conversations, is loaded.
@@ -71,7 +73,7 @@ fn may_stay_partial(about: &AggregateRows) -> bool {
     }
 }
 
-/// Like [`load`], with this much of the lists.
+/// Like [`load`], with this much of the lists. It also brings the cache of views up to the loaded state.
 pub(super) async fn load_lists(
     store: Arc<dyn Store>,
     id: LogId,
@@ -79,12 +81,15 @@ pub(super) async fn load_lists(
     epoch: u64,
     limits: ConversationLimits,
     lists: Lists,
+    views: Option<&ViewCache>,
 ) -> Result<LoadedChannel, StoreError> {
     for _ in 0..LOAD_ATTEMPTS_MAX {
+        let entry = views.map(|views| (views, views.begin_load(&id, epoch)));
         let ActivationSnapshot { head, older_keys, keys, directory, unfollowed, mut about } =
             store.waking(&id).await?;
         let begun = head.as_ref().map(|(_, head)| head);
         let tail = begun.map_or(0, |head| head.tail);
+        entry.inspect(|(views, entry)| views.end_load(&id, *entry, begun, Some(&about)));
         let is_partial = lists == Lists::FirstPage && may_stay_partial(&about);
         let is_single_read =
             !is_partial && read_remaining_rows(&*store, &id, &mut about).await? && ends_at(&unfollowed, tail);
@@ -249,6 +254,24 @@ pub async fn row(store: Arc<dyn Store>, id: LogId, need: MissingRow) -> Result<R
     let loaded = read_row(&*store, &id, need).await?;
     let tail = if is_closed { 0 } else { tail(&*store, &id).await? };
     Ok(RowRead { loaded, tail })
+}
+
+/// Like [`row`], but takes an item from the cache of views if that has reached the channel's durable `tail`.
+pub(super) async fn cached_row(
+    router: Router,
+    store: Arc<dyn Store>,
+    id: LogId,
+    need: MissingRow,
+    tail: u64,
+) -> Result<RowRead, StoreError> {
+    if let MissingRow::Item(kind, name) = &need
+        && router.is_local(Router::slot(&id))
+        && let Some(item) =
+            Views::cached(&router, &*store).as_of(tail).item_at_owner(&id, *kind, name).await?
+    {
+        return Ok(RowRead { loaded: LoadedRow::Item(*kind, name.clone(), item.map(Box::new)), tail });
+    }
+    row(store, id, need).await
 }
 
 fn read_row(

@@ -216,7 +216,8 @@ impl ChannelState {
         }
         metrics::counter!("waggle_rows_loaded_total").increment(1);
         let read = self.parking.begin_read(need.parking_key());
-        let row = load::row(self.args.pilot.store.clone(), self.args.id.clone(), need.clone());
+        let (router, store) = (self.args.router.clone(), self.args.pilot.store.clone());
+        let row = load::cached_row(router, store, self.args.id.clone(), need.clone(), durable);
         let failed = Err(StoreError::Unavailable("the task that reads a row failed".into()));
         let guard =
             ReplyGuard::new(&self.myself, ChannelMessage::RowLoaded(read, need.clone(), Box::new(failed)));

@@ -47,10 +47,10 @@ pub(super) fn mentions_everyone(message: &MessageRow) -> bool {
 impl<'a> Activity<'a> {
     /// Reads the user's marks and keywords.
     pub async fn open(inbox: Inbox<'a>) -> Result<Self, StoreError> {
-        let (context, login) = (inbox.context, inbox.login);
-        let marks = context.store.marks(&login.workspace, &login.user).await?.into_iter().collect();
+        let (views, login) = (inbox.views, inbox.login);
+        let marks = views.marks(&LogId::of_user(&login.workspace, &login.user)).await?.into_iter().collect();
         let (prefs, mut keywords) =
-            (Prefs::read(context, &login.workspace, &login.user).await?, Directory::default());
+            (Prefs::read_in(views, &login.workspace, &login.user).await?, Directory::default());
         keywords.add(login.user.clone(), prefs.listener());
         Ok(Self { position: inbox.references.newest(Role::Activity).pop(), inbox, marks, prefs, keywords })
     }
@@ -76,7 +76,7 @@ impl<'a> Activity<'a> {
         let joined: Vec<_> = inbox.joined.iter().collect();
         for part in joined.chunks(READ_ROWS_MAX) {
             let logs = part.iter().map(|(id, _)| inbox.log(id)).collect();
-            for ((id, row), head) in part.iter().zip(inbox.context.store.heads(logs).await?) {
+            for ((id, row), head) in part.iter().zip(inbox.views.heads(logs).await?) {
                 let read = self.marks.get(*id).filter(|_| is_unread_only).copied().unwrap_or_default();
                 if head.is_some_and(|head| head.broadcast > read.broadcast) {
                     reads.push(self.broadcasts(inbox.log(id), row.seq, read.us).boxed());
@@ -112,25 +112,34 @@ impl<'a> Activity<'a> {
 
     /// Reads an item, unless its message is gone, is out of the user's reach or no longer concerns them.
     pub async fn item(&mut self, reference: &Reference) -> Result<Option<ActivityItem>, StoreError> {
+        self.read_item(reference, false).await
+    }
+
+    /// Like [`Self::item`], but only if the item is unread.
+    pub async fn unread_item(&mut self, reference: &Reference) -> Result<Option<ActivityItem>, StoreError> {
+        self.read_item(reference, true).await
+    }
+
+    async fn read_item(
+        &mut self,
+        reference: &Reference,
+        is_unread_only: bool,
+    ) -> Result<Option<ActivityItem>, StoreError> {
         let found =
             self.inbox.resolve(reference).await?.filter(|(_, row)| row.kind() != MessageKind::Tombstone);
         let Some((conversation, row)) = found else { return Ok(None) };
-        let (is_seen, reason) = match reference.role {
-            Role::Reaction => {
-                (false, self.has_reactions(&conversation.id, row.us).await?.then_some("reaction"))
-            }
-            _ => (self.has_read(&conversation.id, &row), self.reason(&conversation.id, row).await?),
+        let is_seen = reference.role != Role::Reaction && self.has_read(&conversation.id, &row);
+        let is_unread = !is_seen && self.is_new(reference);
+        let reason = match reference.role {
+            _ if is_unread_only && !is_unread => None,
+            Role::Reaction => self.has_reactions(&conversation.id, row.us).await?.then_some("reaction"),
+            _ => self.reason(&conversation.id, &row).await?,
         };
-        Ok(reason.map(|reason| ActivityItem {
-            conversation,
-            reason,
-            is_unread: !is_seen && self.is_new(reference),
-        }))
+        Ok(reason.map(|reason| ActivityItem { conversation, reason, is_unread }))
     }
 
     async fn has_reactions(&self, channel: &ConversationId, us: Micros) -> Result<bool, StoreError> {
-        let reactions = self.inbox.context.store.reactions(&self.inbox.log(channel), us, us).await?;
-        Ok(reactions.iter().flat_map(|reaction| &reaction.users).any(|user| *user != self.inbox.login.user))
+        self.inbox.views.has_other_reactor(&self.inbox.log(channel), us, &self.inbox.login.user).await
     }
 
     fn has_read(&self, channel: &ConversationId, row: &MessageRow) -> bool {
@@ -143,18 +152,22 @@ impl<'a> Activity<'a> {
     async fn reason(
         &self,
         channel: &ConversationId,
-        row: MessageRow,
+        outline: &MessageRow,
     ) -> Result<Option<&'static str>, StoreError> {
         let user = &self.inbox.login.user;
-        if row.sender == user.as_str() {
+        if outline.sender == user.as_str() {
             return Ok(None);
         }
+        if threads::participants(outline).contains(user) {
+            return Ok(Some("mention"));
+        }
+        let row = self.inbox.context.store.message(&self.inbox.log(channel), outline.us).await?;
+        let Some(row) = row else { return Ok(None) };
         // Without its thread, the reader does not look for followers.
         let row = MessageRow { thread_us: 0, ..row };
         let facts =
             FactReader::new(&self.inbox.log(channel), channel, false).read(self.inbox.context, &row).await?;
         let reasons = [
-            ("mention", threads::participants(&row).contains(user)),
             ("usergroup", facts.mentioned.contains(user)),
             ("keyword", !self.keywords.keyword_users(&facts).is_empty()),
             ("broadcast", mentions_everyone(&row)),

@@ -50,7 +50,7 @@ impl Inbox<'_> {
         let Some((conversation, parent)) = self.resolve(thread).await? else { return Ok(None) };
         let is_gone = parent.kind() == MessageKind::Tombstone && parent.reply_count == 0;
         let log = self.log(&conversation.id);
-        let is_shown = !is_gone && !threads::has_left(self.context, &log, &parent, &self.login.user).await?;
+        let is_shown = !is_gone && !threads::has_left(self.views, &log, &parent, &self.login.user).await?;
         Ok(is_shown.then_some((conversation, parent)))
     }
 

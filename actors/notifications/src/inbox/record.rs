@@ -4,6 +4,7 @@ use super::references::{self, BROADCASTS_MAX};
 use crate::directory::Directory;
 use crate::facts::Facts;
 use crate::{logs, run_all, threads};
+use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_model::user_log::reference::{Reference, Role};
@@ -12,7 +13,7 @@ use futures::FutureExt;
 use proto::id::UserId;
 use proto::refusal::Refusal;
 use proto::ts::Micros;
-use proto::v1::{Event, ItemKind, MessageRow};
+use proto::v1::{Event, ItemKind, MessageRow, UserRow};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -37,6 +38,8 @@ struct Changes {
 pub(crate) struct Recorder<'a> {
     context: &'a Context,
     log: &'a LogId,
+    /// The conversation's views, as of the batch's end or later.
+    conversation: Views<'a>,
     users: BTreeMap<UserId, Changes>,
     /// The users who start to follow each thread.
     new_followers: BTreeMap<Micros, BTreeSet<UserId>>,
@@ -47,9 +50,17 @@ pub(crate) struct Recorder<'a> {
 }
 
 impl<'a> Recorder<'a> {
-    pub(crate) fn new(context: &'a Context, log: &'a LogId) -> Self {
+    pub(crate) fn new(context: &'a Context, log: &'a LogId, tail: u64) -> Self {
         let (users, new_followers, broadcasts, authors) = Default::default();
-        Self { context, log, users, new_followers, broadcasts, authors }
+        Self {
+            context,
+            log,
+            conversation: context.views().as_of(tail),
+            users,
+            new_followers,
+            broadcasts,
+            authors,
+        }
     }
 
     pub(crate) fn add_mentions(&mut self, facts: &Facts, directory: &Directory) {
@@ -99,7 +110,7 @@ impl<'a> Recorder<'a> {
         let author = match self.authors.get(&target_us) {
             Some(author) => author.clone(),
             None => {
-                self.context.store.message(self.log, target_us).await?.and_then(|row| row.sender.parse().ok())
+                self.conversation.outline(self.log, target_us).await?.and_then(|row| row.sender.parse().ok())
             }
         };
         self.authors.insert(target_us, author.clone());
@@ -126,21 +137,27 @@ impl<'a> Recorder<'a> {
     }
 
     /// Only members get references, because other users must not learn of a private conversation.
+    async fn is_recipient(&self, user: &UserId) -> Result<bool, StoreError> {
+        let (views, workspace) = (self.context.views(), &self.log.workspace);
+        let may = |row: UserRow| Actor::of(&row).may(InWorkspace::BeNotified).is_ok();
+        // The consumer decides only once, so the store confirms that a user is unknown or deactivated.
+        Ok(self.conversation.is_member(self.log, user).await?
+            && match views.user(workspace, user).await? {
+                Some(row) if !row.deactivated => may(row),
+                _ => views.uncached().user(workspace, user).await?.is_some_and(may),
+            })
+    }
+
     async fn store(&self, user: &UserId, changes: &Changes) -> Result<(), Refusal> {
-        let (store, workspace) = (&self.context.store, &self.log.workspace);
-        if store.member(self.log, user).await?.is_none()
-            || store
-                .user(workspace, user)
-                .await?
-                .is_none_or(|row| Actor::of(&row).may(InWorkspace::BeNotified).is_err())
-        {
+        let (views, workspace) = (self.context.views(), &self.log.workspace);
+        if !self.is_recipient(user).await? {
             return Ok(());
         }
         let (own, mut work) = (Context::user(workspace, user), Vec::new());
         let mut grows = !changes.activity.is_empty();
         for (thread_us, replies) in &changes.threads {
             let id = Reference::new(Role::Reply, &self.log.channel, *thread_us, 0).id();
-            let is_listed = store.item(&own, ItemKind::Thread, &id).await?.is_some();
+            let is_listed = views.item(&own, ItemKind::Thread, &id).await?.is_some();
             grows |= !is_listed;
             work.push(self.store_thread(user, *thread_us, replies, is_listed).boxed());
         }
@@ -163,8 +180,11 @@ impl<'a> Recorder<'a> {
         let mut read_us = replies.own_us;
         if !is_listed {
             // The replies from before a thread enters the list are not unread.
-            let known_us = threads::read_us(context, self.log, thread_us, user).await?;
-            read_us = read_us.max(known_us).max(replies.first_us - 1);
+            let known_us = threads::read_us(context.views(), self.log, thread_us, user).await?;
+            let parent = self.conversation.outline(self.log, thread_us).await?;
+            let is_first =
+                parent.is_some_and(|row| row.reply_count == 1 && row.latest_reply_us == replies.first_us);
+            read_us = read_us.max(known_us).max(if is_first { 0 } else { replies.first_us - 1 });
         }
         if read_us != 0 {
             self.advance(&own, Role::Read, thread_us, read_us).await?;

@@ -1,7 +1,7 @@
 //! Reads and writes the references of an inbox, and keeps their number bounded.
 
 use crate::{logs, run_all};
-use actors_channel::channel::load;
+use actors_channel::views::Views;
 use actors_context::Context;
 use actors_model::command::Command;
 use actors_model::user_log::reference::{Reference, Role};
@@ -35,9 +35,11 @@ pub struct References(BTreeMap<String, Reference>);
 impl References {
     /// Reads them.
     pub async fn read(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<Self, StoreError> {
-        let log = Context::user(workspace, user);
-        let rows = load::all_pages(|after| context.store.items(&log, ItemKind::Thread, after, READ_ROWS_MAX))
-            .await?;
+        Self::read_in(context.views().uncached(), &Context::user(workspace, user)).await
+    }
+
+    pub(super) async fn read_in(views: Views<'_>, log: &LogId) -> Result<Self, StoreError> {
+        let rows = views.items(log, ItemKind::Thread).await?;
         Ok(Self(rows.into_iter().filter_map(|row| Some((row.0.clone(), Reference::of_item(row)?))).collect()))
     }
 
@@ -98,8 +100,8 @@ pub(crate) async fn advance(context: &Context, log: &LogId, reference: Reference
 
 /// Removes a user's oldest references, until the limits hold.
 pub(crate) async fn trim(context: &Context, workspace: &WorkspaceId, user: &UserId) -> Result<(), Refusal> {
-    let (log, excess) =
-        (Context::user(workspace, user), References::read(context, workspace, user).await?.into_excess());
+    let log = Context::user(workspace, user);
+    let excess = References::read_in(context.views(), &log).await?.into_excess();
     let mut work = Vec::new();
     for id in &excess {
         work.push(logs::remove(context, &log, ItemKind::Thread, id).boxed());

@@ -17,9 +17,13 @@ pub(super) struct Contents {
     pub(super) threads: Vec<(Micros, usize)>,
 }
 
-async fn read(context: &Context, person: usize) -> Result<Contents, StoreError> {
+async fn read(context: &Context, person: usize, is_cached: bool) -> Result<Contents, StoreError> {
     let (login, mut found) = (login(person), Contents::default());
-    let mut inbox = Inbox::open(context, &login).await?;
+    let mut inbox = if is_cached {
+        Inbox::open_cached(context, &login).await?
+    } else {
+        Inbox::open(context, &login).await?
+    };
     for one in inbox.threads() {
         let unread = inbox.thread(&one).await?.filter(|thread| thread.unread > 0);
         found.threads.extend(unread.map(|thread| (one.target_us, thread.unread)));
@@ -44,9 +48,14 @@ pub(super) async fn difference(
         contents
     };
     for (person, contents) in expected {
-        let (found, contents) = (Box::pin(read(&node.context, person)).await.map(sorted), sorted(contents));
-        if found.as_ref() != Ok(&contents) {
-            return Some(format!("the inbox of p{person} is {found:?}, expected {contents:?}"));
+        let contents = sorted(contents);
+        for is_cached in [false, true] {
+            let found = Box::pin(read(&node.context, person, is_cached)).await.map(sorted);
+            if found.as_ref() != Ok(&contents) {
+                return Some(format!(
+                    "the inbox of p{person} (cached: {is_cached}) is {found:?}, expected {contents:?}"
+                ));
+            }
         }
     }
     None

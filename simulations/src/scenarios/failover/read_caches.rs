@@ -1,10 +1,11 @@
-//! The scenario for the caches of identities and history. All nodes use a token while one revokes it, deactivates its
-//! user or changes the user's role. A conversation is written and read at all nodes. In most rounds a node is
-//! partitioned, paused or crashed.
+//! The scenario for the caches of identities, history and views. All nodes use a token while one removes its user from
+//! a conversation, and one revokes the token, deactivates the user or changes the user's role. The conversation is
+//! written and read at all nodes. In most rounds a node is partitioned, paused or crashed.
 //!
 //! The scenario checks that:
 //! - a change holds at once on its own node, at once everywhere without a fault, and otherwise within 5 s;
-//! - a page of history equals the store's, unless the log has advanced during the read.
+//! - a removal holds at once without a fault, and otherwise within 2 s;
+//! - a page of history and cached rows equal the store's, unless the log has advanced during the read.
 
 use super::fixture::{FailoverCluster, NODES_MIN, user, workspace};
 use super::{ANSWERED_WITHIN, POLL_INTERVAL};
@@ -15,11 +16,12 @@ use crate::world::report::Violation;
 use actors_access::auth;
 use actors_channel::channel::load;
 use actors_channel::router::Router;
+use actors_channel::views::{STALE_MAX, Views};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
-use actors_store::{LogId, MessageRange, message_pages};
+use actors_store::{LogId, MessageRange, StoreError, message_pages};
 use cluster::host::Entropy;
-use futures::future::{try_join, try_join_all};
+use futures::future::{join, try_join, try_join_all};
 use proto::v1::{Content, TokenKind};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -47,13 +49,22 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     let (log, rng) = (fixture.populate(1).await.remove(0), world.entropy(CHECK));
     world.sleep(ROUND).await;
     for number in 0..rounds {
-        let round = Round { fixture: &fixture, rng: &rng, log: &log, number, changed: OnceLock::new() };
+        let round = Round {
+            fixture: &fixture,
+            rng: &rng,
+            log: &log,
+            number,
+            changed: OnceLock::new(),
+            removed: OnceLock::new(),
+        };
         Box::pin(round.run()).await?;
         world.heal_all();
     }
-    for (name, metric) in
-        [("identity_hits", "waggle_identity_lookups_total"), ("history_hits", "waggle_history_pages_total")]
-    {
+    for (name, metric) in [
+        ("identity_hits", "waggle_identity_lookups_total"),
+        ("history_hits", "waggle_history_pages_total"),
+        ("view_hits", "waggle_view_reads_total"),
+    ] {
         world.count(&format!("read_caches.{name}"), world.metrics().labelled(metric, "cache"));
     }
     Ok(())
@@ -67,6 +78,8 @@ struct Round<'a> {
     number: usize,
     /// The node that acknowledged the round's change, and when it did.
     changed: OnceLock<(usize, Duration)>,
+    /// When the removal of the round's user from the conversation was acknowledged.
+    removed: OnceLock<Duration>,
 }
 
 impl Round<'_> {
@@ -76,6 +89,7 @@ impl Round<'_> {
         let [real_name, email, bot_id] = <[String; 3]>::default();
         let add = Operation::AddUser { user: user.clone(), name, real_name, email, bot_id, admin: false };
         self.execute(&Context::workspace(&workspace()), add).await;
+        self.execute(self.log, Operation::Invite { user: user.clone() }).await;
         let hash = auth::hash(&token);
         self.execute(
             &own,
@@ -94,11 +108,18 @@ impl Round<'_> {
         let change = async {
             self.fixture.world.sleep(Duration::from_millis(500 + self.rng.below(4000))).await;
             self.inject_fault(&own).await;
-            let node = self.execute(&target, change).await;
-            self.changed.get_or_init(|| (node, self.fixture.world.now()));
-            let checks: Vec<_> =
-                (0..self.fixture.node_count()).map(|node| self.check_token(node, &token)).collect();
-            try_join_all(checks).await
+            let removal = async {
+                self.execute(self.log, Operation::Kick { user: user.clone() }).await;
+                self.removed.get_or_init(|| self.fixture.world.now());
+            };
+            let change = async {
+                let node = self.execute(&target, change).await;
+                self.changed.get_or_init(|| (node, self.fixture.world.now()));
+                let checks: Vec<_> =
+                    (0..self.fixture.node_count()).map(|node| self.check_token(node, &token)).collect();
+                try_join_all(checks).await
+            };
+            join(Box::pin(removal), Box::pin(change)).await.1
         };
         let readers: Vec<_> =
             (0..self.fixture.node_count()).map(|node| Box::pin(self.read(node, &token))).collect();
@@ -153,10 +174,11 @@ impl Round<'_> {
         while !self.is_over() {
             let target_us = self.recent_message().await;
             let content = Content { text: self.rng.next_u64().to_string(), ..Content::default() };
-            let operation = match self.rng.below(6) {
+            let operation = match self.rng.below(7) {
                 0 => Operation::Delete { target_us },
                 1 => Operation::Edit { target_us, content },
                 2 => Operation::React { target_us, name: "wave".into() },
+                6 => Operation::Unreact { target_us, name: "wave".into() },
                 kind => {
                     let (thread_us, reply_broadcast) =
                         (if kind == 3 { target_us } else { 0 }, self.rng.chance(1, 2));
@@ -182,6 +204,8 @@ impl Round<'_> {
         while !self.is_over() {
             self.check_token(node, token).await?;
             self.check_history(node).await?;
+            Box::pin(self.check_removal(node)).await?;
+            Box::pin(self.check_views(node)).await?;
             self.fixture.world.sleep(Duration::from_millis(1 + self.rng.below(400))).await;
         }
         Ok(())
@@ -198,6 +222,50 @@ impl Round<'_> {
         let may_be_stale = self.number > 0 && number != by && began < at + EFFECTIVE_WITHIN;
         Violation::unless(!is_stale || may_be_stale, CHECK, || {
             format!("node {number} ignores a change that node {by} acknowledged {:?} earlier", began - at)
+        })
+    }
+
+    async fn check_removal(&self, number: usize) -> Result<(), Violation> {
+        let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
+        let (user, since) =
+            (user(self.number + 1), self.removed.get().map(|at| self.fixture.world.now() - *at));
+        let read = Box::pin(node.context.views().is_member(self.log, &user));
+        let is_member = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, read).await == Some(Ok(true));
+        Violation::unless(
+            !is_member || since.is_none_or(|since| self.number > 0 && since < STALE_MAX),
+            CHECK,
+            || format!("node {number} still has a member who was removed {since:?} earlier"),
+        )
+    }
+
+    /// Describes all cached rows that concern a message.
+    async fn rows(&self, views: Views<'_>, us: u64) -> Result<String, StoreError> {
+        let (log, user) = (self.log, user(self.number + 1));
+        let rows = futures::try_join!(
+            views.membership_and_mark(log, &user, us),
+            views.members(log),
+            views.outline(log, us),
+            views.authors(log, us, u64::MAX, 3),
+            views.has_other_reactor(log, us, &user),
+        )?;
+        Ok(format!("{rows:?}"))
+    }
+
+    async fn check_views(&self, number: usize) -> Result<(), Violation> {
+        let Some((incarnation, node)) = self.fixture.node(number) else { return Ok(()) };
+        let (store, us) = (&*self.fixture.store, self.recent_message().await);
+        // The message may change or vanish meanwhile.
+        self.fixture.world.sleep(POLL_INTERVAL).await;
+        let before = load::tail(store, self.log).await.expect("the in-memory store cannot fail");
+        let read = Box::pin(self.rows(node.context.views().as_of(before), us));
+        let Some(rows @ Ok(_)) = self.fixture.with_timeout(incarnation, ANSWERED_WITHIN, read).await else {
+            return Ok(());
+        };
+        let stored = Box::pin(self.rows(Views::cached(&node.context.router, store).uncached(), us)).await;
+        let has_advanced = load::tail(store, self.log).await != Ok(before);
+        self.fixture.world.count("read_caches.views", u64::from(!has_advanced));
+        Violation::unless(has_advanced || rows == stored, CHECK, || {
+            format!("node {number} returns {rows:?}, but the store has {stored:?}")
         })
     }
 

@@ -1,0 +1,140 @@
+//! The store reads and the cursors of a day's traffic, in virtual time.
+
+use super::{Role, SlackFixture, Team};
+use actors_channel::router::Router;
+use actors_conversations::create_conversation::{self, NewConversation};
+use actors_notifications::{Notifier, Settings};
+use actors_store::memory::MemoryStore;
+use actors_store::system_logs::SystemLog;
+use actors_store::{LogId, READ_ROWS_MAX};
+use proto::id::{ConversationId, WorkspaceId};
+use proto::v1::{ConversationKind, ItemKind};
+use serde_json::{Value, json};
+use simulations::world::hooked_store::{HookedStore, ReadCounter};
+use std::time::Duration;
+
+fn run(test: impl AsyncFnOnce(&Team<'_>, &ReadCounter)) {
+    let reads = ReadCounter::default();
+    SlackFixture::paused_over(HookedStore::new(MemoryStore::new(), reads.clone()), async |fixture| {
+        fixture.admin("workspace.create", json!({ "name": "acme" })).await;
+        Box::pin(test(&Team::new(fixture).await, &reads)).await;
+    });
+}
+
+async fn pass(team: &Team<'_>, seconds: u64) {
+    team.fixture.context.host.sleep(Duration::from_secs(seconds)).await;
+}
+
+/// Of the posts, 25 % are replies, 15 % mention someone and 20 % get a reaction. Five members mark each top-level one.
+#[test]
+fn a_post_of_a_day_costs_at_most_five_reads_and_its_marks_cost_none() {
+    const POSTS: usize = 100;
+    for (members, pause_s) in [(20, 1), (20, 20), (6, 20)] {
+        run(async |team, reads| {
+            let mut people = Vec::new();
+            for number in 0..members {
+                people.push(team.fixture.person(&format!("person{number}")).await);
+                team.invite(&people[number]).await;
+            }
+            let (mut parent, mut total) = (Value::Null, 0);
+            reads.take();
+            for number in 0..POSTS {
+                let (author, other) = (&people[number % members], &people[(number + 3) % members]);
+                let text = if number % 20 < 3 { format!("<@{}>", other.id) } else { "text".to_owned() };
+                let thread = if number % 4 == 1 { parent.clone() } else { Value::Null };
+                let ts = team.reply(author, &thread, &text).await;
+                if number % 5 == 0 {
+                    team.call(other, "reactions.add", json!({ "timestamp": ts, "name": "eyes" })).await;
+                }
+                pass(team, pause_s).await;
+                // The jobs that are due at the same instant end first.
+                team.fixture.context.host.sleep(Duration::from_millis(7)).await;
+                total += reads.take().values().sum::<u64>();
+                if thread.is_null() {
+                    for reader in &people[..5] {
+                        team.call(reader, "conversations.mark", json!({ "ts": ts })).await;
+                    }
+                    let mut of_marks = reads.take();
+                    total += of_marks.values().sum::<u64>();
+                    // A busy workspace's rate limits are read in the background.
+                    of_marks.retain(|name, count| (*name, *count) != ("item", 1));
+                    // A receipt may activate the log of an author who has been idle.
+                    of_marks.retain(|name, _| members > 10 || *name != "waking");
+                    assert!(
+                        number < 20 || of_marks.is_empty(),
+                        "post {number} among {members}: {of_marks:?}"
+                    );
+                    parent = ts;
+                }
+            }
+            println!("{members} people, a post in {pause_s} s: {total} reads for {POSTS} posts");
+            assert!(total <= 5 * POSTS as u64, "{total} reads");
+        });
+    }
+}
+
+#[test]
+fn badges_cost_no_read_and_follow_deletions_and_removals_at_once() {
+    run(async |team, reads| {
+        let own = team.reply(&team.bob, &Value::Null, "question").await;
+        team.reply(&team.ann, &own, "answer").await;
+        let (mention, reaction) =
+            (team.say("secret for @bob").await, json!({ "timestamp": own, "name": "eyes" }));
+        team.call(&team.ann, "reactions.add", reaction.clone()).await;
+        pass(team, 1).await;
+        team.call(&team.bob, "conversations.mark", json!({ "ts": own })).await;
+        for round in 0..3 {
+            pass(team, 11).await;
+            reads.take();
+            assert_eq!(team.badges(&team.bob).await, [1, 2]);
+            let reads = reads.take();
+            assert!(round == 0 || reads.is_empty(), "{reads:?}");
+        }
+        let log = LogId::of_conversation(&team.bob.workspace.parse().unwrap(), &team.tea.parse().unwrap());
+        let us = team.stored(&team.bob, Role::Mention).await[0].target_us;
+        let cached = team.fixture.context.views().outline(&log, us).await.unwrap().unwrap();
+        assert!(!format!("{cached:?}").contains("secret"), "{cached:?}");
+        team.delete(&mention).await;
+        assert_eq!(team.badges(&team.bob).await, [1, 1]);
+        team.call(&team.ann, "reactions.remove", reaction).await;
+        assert_eq!(team.badges(&team.bob).await, [1, 0]);
+        team.call(&team.cat, "conversations.kick", json!({ "user": team.bob.id })).await;
+        assert_eq!(team.badges(&team.bob).await, [0, 0]);
+    });
+}
+
+#[test]
+fn the_cursors_of_a_slot_share_an_item_and_a_new_consumer_continues_at_them() {
+    run(async |team, reads| {
+        let (context, workspace) =
+            (&team.fixture.context, team.ann.workspace.parse::<WorkspaceId>().unwrap());
+        let slot = |id: &ConversationId| Router::slot(&LogId::of_conversation(&workspace, id));
+        let ids = (0..u32::MAX).map(|number| format!("C{number}").parse::<ConversationId>().unwrap());
+        let ids: Vec<_> = ids.filter(|id| slot(id) == slot(&team.tea.parse().unwrap())).take(39).collect();
+        for channel in ids.iter().cloned() {
+            let (name, members) = (channel.as_str().to_lowercase(), vec![team.ann.id.parse().unwrap()]);
+            let plan = NewConversation { channel, name, kind: ConversationKind::Public, members };
+            Box::pin(create_conversation::open(context, &workspace, None, plan)).await.unwrap();
+        }
+        pass(team, 125).await;
+        let holder = SystemLog::NOTIFICATIONS.log(&workspace, "CURSORS");
+        let items =
+            context.store.items(&holder, ItemKind::Preference, None, READ_ROWS_MAX).await.unwrap().rows;
+        let displaced: Vec<_> =
+            items.iter().map(|(id, _)| id).filter(|id| !id.starts_with("slot:")).collect();
+        assert_eq!(displaced.len(), 8, "a slot's item has 32 of the 40 cursors");
+        let before = context.router.tail(&holder).await.unwrap();
+        for id in ids.iter().filter(|id| !displaced.contains(&&id.to_string())) {
+            team.fixture.post(&team.ann, id.as_str(), "text").await;
+        }
+        pass(team, 125).await;
+        assert_eq!(context.router.tail(&holder).await, Ok(before + 1));
+        reads.take();
+        let settings =
+            Settings { mailer: None, mail_delay: Duration::ZERO, pusher: None, push_delay: Duration::ZERO };
+        Notifier::start(context, settings, true);
+        pass(team, 5).await;
+        let reads = reads.take();
+        assert!(reads.contains_key("heads") && !reads.contains_key("log"), "{reads:?}");
+    });
+}
