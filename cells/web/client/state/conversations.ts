@@ -1,9 +1,9 @@
 // The conversations that the user belongs to or has looked at, with their read state.
 
-import { type Signal, signal } from "@preact/signals";
-import { type Channel, type LogEvent, newKey } from "@waggle/client";
+import { computed, type Signal, signal } from "@preact/signals";
+import { type Channel, type LogEvent, newKey, RefusedError } from "@waggle/client";
 import { Changes } from "./changes";
-import { client } from "./connection";
+import { client, onlineClient } from "./connection";
 import { api, apiList, myId } from "./http";
 import { toTs } from "./message";
 import { completer } from "./queries";
@@ -11,7 +11,8 @@ import { refresher } from "./refresher";
 import { route } from "./router";
 import { displayName } from "./users";
 
-const MARK_INTERVAL_MS = 500;
+const MARK_INTERVAL_MS = 5000;
+const REFRESH_DELAY_MS = 500;
 const MENTIONS_MAX = 1000;
 const MATCHES_MAX = 20;
 const RECENT_POSTS_MAX = 100;
@@ -168,6 +169,7 @@ const uncertain = new Map<string, object>();
 export const fetchUncertainCounts = refresher(async () => {
   const asked = new Map([...uncertain].slice(0, CHANNELS_PER_CALL));
   if (asked.size === 0) return;
+  await Promise.all([...asked.keys()].map(sendMark));
   const args = { channels: [...asked.keys()].join() };
   const { channels } = await api<{ channels: SlackConversation[] }>("conversations.counts", args);
   for (const [id, ticket] of asked) if (uncertain.get(id) === ticket) uncertain.delete(id);
@@ -325,7 +327,7 @@ function refreshSoon(id: string): void {
   setTimeout(() => {
     refreshing.delete(id);
     if (all.get(id)?.isMember) refreshConversation(id).catch(() => {});
-  }, MARK_INTERVAL_MS);
+  }, REFRESH_DELAY_MS);
 }
 
 /** Counts a mention, unless its message is read, deleted or only in a thread. */
@@ -340,11 +342,15 @@ export function mentioned(id: string, us: number): void {
 
 /** The keys of this tab's marks. Their events are older than what the tab shows. */
 const ownMarks = new Set<string>();
-const unsentMarks = new Set<string>();
+/** The marks that wait for their timers, by conversation. */
+const unsentMarks = new Map<string, number>();
+const markTimers = new Set<string>();
 
 export function marked({ key, marked }: LogEvent): void {
   if (!marked || ownMarks.delete(key ?? "")) return;
   const one = ensureConversation(marked.channel);
+  // A mark that has waited must not undo another device's later one, or its "Mark unread".
+  unsentMarks.delete(one.id);
   one.read = { countable: Number(marked.countable ?? 0), broadcast: Number(marked.broadcast ?? 0) };
   one.readUs = Number(marked.targetUs);
   one.mentions = one.mentions.filter((us) => us > one.readUs);
@@ -355,30 +361,48 @@ export function marked({ key, marked }: LogEvent): void {
   countsChanged(one);
 }
 
-function sendMark(one: Conversation): void {
+/** Sends a conversation's waiting mark, if it has one. After a failure, the next mark makes up for it. */
+async function sendMark(channel: string): Promise<void> {
+  const targetUs = unsentMarks.get(channel);
+  if (!targetUs) return;
+  unsentMarks.delete(channel);
   const key = newKey();
   ownMarks.add(key);
-  // If the message has been deleted meanwhile, the next mark makes up for this one.
-  client()
-    .send("mark", { channel: one.id, targetUs: one.readUs }, { key })
-    .then((ack) => ack.seq || ownMarks.delete(key))
-    .catch(() => ownMarks.delete(key));
+  try {
+    if (!(await client().send("mark", { channel, targetUs }, { key })).seq) ownMarks.delete(key);
+  } catch (error) {
+    ownMarks.delete(key);
+    // For a deleted message, the Web API marks the one before it.
+    if (error instanceof RefusedError && error.code === "message_not_found" && all.get(channel)?.readUs === targetUs)
+      await api("conversations.mark", { channel, ts: toTs(targetUs) }).catch(() => {});
+  }
 }
 
-/** Marks everything as read, given the newest message. Other devices hear of it at most twice a second. */
+/** Sends the waiting marks as soon as the user leaves the conversation or the page. */
+export function sendMarksOnLeaving(): void {
+  const sendAll = (): void => [...unsentMarks.keys()].forEach(sendMark);
+  computed(() => route.value.channel).subscribe(sendAll);
+  for (const name of ["blur", "pagehide"]) addEventListener(name, sendAll);
+  document.addEventListener("visibilitychange", sendAll);
+}
+
+/** Marks everything as read, given the newest message. The counts clear at once, and the mark waits for a timer. */
 export function markRead(one: Conversation, us: number): void {
   if (!one.isMember || !one.head || (us <= one.readUs && unreadCount(one) + mentionCount(one) === 0)) return;
+  // The Activity badge, notifications and receipts depend on the mark of a mention or a direct message.
+  const isUrgent = mentionCount(one) > 0 && !markTimers.has(one.id);
   one.read = one.head;
   one.mentions = [];
   countsChanged(one);
   if (us <= one.readUs) return;
   one.readUs = us;
-  if (unsentMarks.has(one.id)) return;
-  unsentMarks.add(one.id);
-  sendMark(one);
+  unsentMarks.set(one.id, us);
+  if (isUrgent || route.peek().channel !== one.id) void sendMark(one.id);
+  if (markTimers.has(one.id)) return;
+  markTimers.add(one.id);
   setTimeout(() => {
-    unsentMarks.delete(one.id);
-    if (one.readUs > us && !one.isKeptUnread) sendMark(one);
+    markTimers.delete(one.id);
+    void sendMark(one.id);
   }, MARK_INTERVAL_MS);
 }
 
@@ -391,6 +415,8 @@ export function keepUnread(one: Conversation, isKept: boolean): void {
 /** Makes a message the first unread one. */
 export async function markUnread(one: Conversation, us: number): Promise<void> {
   keepUnread(one, true);
+  // The position must move on the server too, or no event would make the message unread here.
+  if (onlineClient()) await sendMark(one.id);
   await api("conversations.markUnread", { channel: one.id, ts: toTs(us) }).catch((error) => {
     keepUnread(one, false);
     throw error;

@@ -9,6 +9,7 @@ import {
   keepUnread,
   mentioned,
   recount,
+  sendMarksOnLeaving,
   trackCounts,
 } from "./conversations";
 import { api, myId } from "./http";
@@ -172,4 +173,5 @@ export function startInbox(client: Client): void {
     for (const refresh of [sendThreadMarks, fetchUncertainCounts, refreshInbox, refreshReceipts]) refresh();
   });
   computed(() => route.value.channel).subscribe(refreshThreadsHere);
+  sendMarksOnLeaving();
 }

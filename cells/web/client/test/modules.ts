@@ -11,6 +11,7 @@ export * from "../state/conversations";
 export * from "../state/drafts";
 export * from "../state/emoji";
 export * from "../state/pending";
+export { address } from "../state/router";
 export * from "../state/storage";
 export * from "../state/sync";
 export * from "../state/threads";

@@ -72,8 +72,56 @@ test("a mark that arrives before its messages gives no negative count", async (t
   assert.equal(counts(page).unread, 1);
 });
 
-test("reading clears the counts at once, and a burst sends only its first and last mark", async (t) => {
+function visit({ app }: Page, channel: string): void {
+  app.address.value = new URL(`http://localhost/client/${channel}`);
+}
+
+async function read(page: Page, n: number): Promise<void> {
+  visit(page, GENERAL);
+  await page.deliver(GENERAL, nth(n));
+  page.app.markRead(page.app.ensureConversation(GENERAL), n * 10);
+  assert.equal(counts(page).unread, 0);
+}
+
+const sentMarks = (page: Page): unknown[] => page.sent("mark").map(({ targetUs }) => targetUs);
+
+test("a mark waits five seconds, or until the user leaves the conversation or the tab", async (t) => {
   const page = await Page.open(t);
+  await read(page, 1);
+  await page.advance(4999);
+  await read(page, 2);
+  assert.deepEqual(sentMarks(page), []);
+  await page.advance(1);
+  await read(page, 3);
+  visit(page, DIRECT);
+  await read(page, 4);
+  document.dispatchEvent(new Event("visibilitychange"));
+  assert.deepEqual(sentMarks(page), [20, 30, 40]);
+  await page.advance(5000);
+  assert.deepEqual(sentMarks(page), [20, 30, 40]);
+});
+
+test("a waiting mark does not undo another device's", async (t) => {
+  const page = await Page.open(t);
+  await read(page, 1);
+  await page.deliver(MY_LOG, mark(2));
+  await page.advance(5000);
+  assert.deepEqual(sentMarks(page), []);
+});
+
+test("a mark whose message was deleted while it waited moves to the message before", async (t) => {
+  const page = await Page.open(t);
+  const method = t.mock.fn(() => ({}));
+  page.methods["conversations.mark"] = method;
+  await read(page, 1);
+  await page.advance(5000);
+  await page.say({ re: page.sent("mark")[0]?.id, refused: { code: "message_not_found" } });
+  assert.equal(method.mock.callCount(), 1);
+});
+
+test("reading a mention clears the counts at once, and a burst sends only its first and last mark", async (t) => {
+  const page = await Page.open(t);
+  visit(page, GENERAL);
   await page.deliver(MY_LOG, mention(10));
   for (const n of [1, 2, 3]) {
     await page.deliver(GENERAL, nth(n));
@@ -82,7 +130,7 @@ test("reading clears the counts at once, and a burst sends only its first and la
   }
   await page.deliver(MY_LOG, mark(1, page.sent("mark")[0]?.key));
   assert.equal(counts(page).unread, 0, "the tab's own mark came back and moved the position backwards");
-  await page.advance(500);
+  await page.advance(5000);
   assert.deepEqual(
     page.sent("mark").map(({ targetUs }) => targetUs),
     [10, 30],
