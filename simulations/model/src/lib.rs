@@ -18,6 +18,7 @@
 //! | `report` | Running a case, and its verdict |
 //! | `journal` | A separate model: one conditional write for a batch of channels |
 //! | `regions` | A separate model: one log in two storing regions |
+//! | `witness` | A separate model: the decision between two storing regions |
 //! | `search` | Running a separate model |
 //!
 //! # What the runs cover
@@ -87,6 +88,7 @@ pub mod step;
 pub mod store;
 pub mod variants;
 pub mod view;
+pub mod witness;
 
 use report::Report;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Runs one of the separate models, `journal`, `lost_disks` and `regions`.
+//! Runs one of the separate models: `journal`, `lost_disks`, `regions` and `witness`.
 
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::fmt;

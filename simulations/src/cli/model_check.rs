@@ -7,6 +7,7 @@ use std::process::ExitCode;
 pub fn run(steps: bool) -> ExitCode {
     let mut all_expected = true;
     let homes = simulations_model::regions::check_all().chain(simulations_model::lost_disks::check_all());
+    let homes = homes.chain(simulations_model::witness::check_all());
     for report in homes.chain(simulations_model::journal::check_all()) {
         println!("{report}");
         all_expected &= report.is_as_expected;
