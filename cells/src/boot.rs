@@ -126,6 +126,7 @@ impl RunningNode {
         } else if let (Some(handles), Some(store)) = (&handles, &store) {
             actors::node::register_node_stats(&handles.rpc, &host, &handles.gossip, Arc::new(store.clone()));
         }
+        Box::pin(storing_regions::start_witness(&host, &config, &me)).await?;
         scrape.attach(node.as_ref());
         let gateway_id = me.id.to_string();
         metrics::gauge!("ws_connections_active", "region" => "0", "gateway_id" => gateway_id).increment(0.0);

@@ -11,7 +11,6 @@ use crate::steps::{Driver, Unreachable};
 use actors_replication::{HomeRecord, StoreIds};
 use cluster::jobs::{Job, JobError, Next, Work};
 use cluster::node::RegionId;
-use cluster::ownership::slots::Slot;
 use futures::future::RemoteHandle;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
@@ -144,7 +143,7 @@ impl Work for Runner {
     async fn run(&mut self) -> Result<Next, JobError> {
         while self.next_event().now_or_never().is_some() {}
         let region = self.region.clone();
-        if !region.context.router.is_local(Slot::new(0).expect("there is a first slot")) {
+        if !region.is_leader() {
             (self.has_listed, self.queue, self.running, self.tasks, self.failures) = Default::default();
         } else if !self.has_listed || region.context.host.monotonic() >= self.stores.1 {
             let ids = region.replication.store_ids().await?;

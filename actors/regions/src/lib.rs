@@ -15,6 +15,7 @@ mod readiness;
 pub mod recovery;
 mod region;
 mod steps;
+mod witness;
 
 pub use commands::commands;
 pub use commands::status::health;
@@ -29,6 +30,7 @@ pub fn start(context: &Context) {
         directory::install(&region);
         peer::register(&region);
         erasure::start(&region);
+        witness::start(&region);
         job::spawn(region);
     }
 }

@@ -1,6 +1,6 @@
 //! The unfinished orders in a home record, and the step that they need next. Pure.
 
-use actors_replication::{Divergence, HomeRecord, Mode, Stage, StoreIds};
+use actors_replication::{Divergence, HomeRecord, Mode, Stage, StoreIds, Term};
 use cluster::node::RegionId;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -27,6 +27,15 @@ pub(crate) struct Plan {
     /// A former standby that still has a copy.
     pub(crate) remove_from: Option<RegionId>,
     pub(crate) is_new_home: bool,
+    /// A region needs the witness's grant of this term to continue without the other. A change of home keeps it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) term: Option<Term>,
+    /// Whether the standby may still have an earlier term. A grant of this one is then of no use to the home.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_term_unshared: bool,
+    /// Whether the home continues alone. Writes do not wait for the standby, and it does not become ready.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_suspended: bool,
 }
 
 /// One change of a home record, with the work that must precede it.
@@ -109,6 +118,29 @@ impl Home {
         self.record.is_ready() && self.record.mode == Mode::Sync && self.wanted().mode == Mode::Sync
     }
 
+    pub(crate) fn is_shipped(&self) -> bool {
+        matches!(self.record.stage, Stage::Following | Stage::Ready)
+    }
+
+    /// Returns whether either region can continue alone, given the witness's open term.
+    pub(crate) fn is_protected(&self, open: Option<Term>) -> bool {
+        open.is_some() && self.plan.term == open && !self.plan.is_term_unshared && self.record.is_ready()
+    }
+
+    /// Stops waiting for the standby, and keeps the wanted mode for its return.
+    pub(crate) fn suspend(&mut self) {
+        self.complete(Step::Resume);
+        (self.record.mode, self.plan.is_suspended) = (Mode::Async, true);
+        if self.record.is_ready() {
+            self.record.stage = Stage::Following;
+        }
+    }
+
+    /// Returns to the wanted mode. The standby becomes ready once it has confirmed every log.
+    pub(crate) fn end_suspension(&mut self) {
+        (self.record.mode, self.plan.is_suspended) = (self.wanted().mode, false);
+    }
+
     /// In the home: takes back the steps that relied on a store which has changed. Returns whether there were any.
     pub(crate) fn check_stores(&mut self, ids: &StoreIds) -> bool {
         let (before, home) = (self.clone(), self.record.home.clone());
@@ -186,6 +218,8 @@ impl Home {
             Stage::Returning if !is_discarded => Step::Recover,
             Stage::Ready if is_discarded || record.standby != self.next_standby() => Step::Demote,
             _ if is_discarded || record.standby != self.next_standby() => Step::Detach,
+            Stage::Copying if plan.is_suspended => Step::Copy,
+            _ if plan.is_suspended => return None,
             _ if !is_moving_to_standby && record.mode != mode => Step::SetMode(mode),
             Stage::Copying => Step::Copy,
             Stage::Following => Step::Confirm,
@@ -211,6 +245,7 @@ impl Home {
             Step::Demote | Step::Copy => self.record.stage = Stage::Following,
             Step::Detach => {
                 self.plan.remove_from = self.record.standby.take();
+                (self.plan.term, self.plan.is_term_unshared, self.plan.is_suspended) = (None, false, false);
                 (self.record.stage, self.record.mode) = (Stage::Copying, Mode::Async);
             }
             Step::RemoveCopy => (self.plan.remove_from, self.record.divergence) = (None, Divergence::None),
@@ -250,7 +285,11 @@ impl Home {
         self.record.stores.insert(self.record.home.clone(), store);
         self.record.divergence = Divergence::None;
         (self.record.stage, self.record.mode) = (Stage::Returning, self.wanted().mode);
-        self.plan = Plan { wanted: self.plan.wanted.take(), is_new_home: true, ..Plan::default() };
+        let Plan { wanted, term, is_term_unshared, .. } = std::mem::take(&mut self.plan);
+        self.plan = Plan { wanted, term, is_term_unshared, is_new_home: true, ..Plan::default() };
+        if term.is_some() {
+            self.suspend();
+        }
     }
 
     /// Stops waiting for a region. One that is destroyed is also no longer the standby.
@@ -285,6 +324,7 @@ impl Home {
     pub(crate) fn state(&self) -> &'static str {
         match self.next_step() {
             None if self.record.standby.is_none() => "none",
+            None if self.plan.is_suspended => "suspended",
             None => "ready",
             _ if self.record.divergence == Divergence::Found => "diverged",
             _ if self.record.paused => "paused",
@@ -298,6 +338,9 @@ impl Home {
     /// Describes the next step.
     pub(crate) fn describe(&self) -> Option<String> {
         let peer = self.peer().map_or("", RegionId::as_str);
+        if self.plan.is_suspended && self.next_step().is_none() {
+            return Some(format!("wait until {peer} answers steadily"));
+        }
         Some(match self.next_step()? {
             Step::Settle => "take up unfinished work".to_owned(),
             Step::Compare => format!("check that {peer} has no events that the home lacks"),

@@ -7,6 +7,7 @@ use actors_context::Context;
 use actors_replication::{HomeRecord, Replication};
 use actors_store::{READ_ROWS_MAX, StoreError};
 use cluster::node::RegionId;
+use cluster::ownership::slots::Slot;
 use futures::future::try_join_all;
 use proto::id::WorkspaceId;
 use serde_json::Value;
@@ -38,6 +39,11 @@ impl Region {
 
     pub(crate) fn id(&self) -> &RegionId {
         self.replication.region()
+    }
+
+    /// Returns whether this node runs the region's jobs. Two at a time do no harm.
+    pub(crate) fn is_leader(&self) -> bool {
+        self.context.router.is_local(Slot::new(0).expect("there is a first slot"))
     }
 
     /// Finds another storing region by its name.

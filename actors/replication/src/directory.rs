@@ -123,6 +123,20 @@ impl Replication {
         self.polled_record(workspace).await
     }
 
+    /// Returns the record that decides whether a stored change must wait for the standby.
+    ///
+    /// With a witness, a record that waives the wait is read from the store. A return to `sync` writes the record and
+    /// then reads the logs, so either it finds the change, or the change waits. That needs no lease.
+    pub async fn record_after_write(&self, workspace: &WorkspaceId) -> Result<Found> {
+        let record = self.record(workspace).await?;
+        if self.witness_settings().names.is_empty()
+            || record.as_deref().is_some_and(HomeRecord::needs_confirmation)
+        {
+            return Ok(record);
+        }
+        Box::pin(self.fresh_record(workspace)).await
+    }
+
     /// Returns a record that is no older than the last poll.
     pub(crate) async fn polled_record(&self, workspace: &WorkspaceId) -> Result<Found> {
         let directory = &self.0.directory;

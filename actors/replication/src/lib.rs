@@ -20,11 +20,13 @@ mod shipper;
 mod stores;
 mod sweep;
 mod table;
+mod witness;
 mod wrapper;
 
 pub use link::{MESSAGE_BYTES_MAX, Peering, RegionLink, Services};
 pub use record::{Divergence, HomeRecord, Mode, Stage};
 pub use stores::StoreIds;
+pub use witness::{Term, Verdict, WitnessSettings, serve_witness};
 
 use actors_channel::router::Router;
 use actors_context::Context;
@@ -114,6 +116,7 @@ impl Replication {
         if self.0.part == Part::Gateway {
             return;
         }
+        serve_witness(&self.0.host, &self.0.store, self.services());
         self.serve(follower::SERVICE, |this, from, request| this.follow(from, request).boxed());
         self.serve(copy::HEADS, |this, from, request| this.answer_heads(from, request).boxed());
         self.serve(copy::PAGES, |this, from, request| this.import_pages(from, request).boxed());

@@ -1,6 +1,6 @@
 //! Calls between storing regions: a service's name and bytes in, bytes out.
 
-use crate::{Replication, Result};
+use crate::{Replication, Result, WitnessSettings};
 use actors_store::StoreError;
 use bytes::Bytes;
 use cluster::node::RegionId;
@@ -60,15 +60,24 @@ pub struct Peering {
     pub link: Arc<dyn RegionLink>,
     /// In `async`, a workspace's writes are refused while one has been unconfirmed for this long. Zero sets no limit.
     pub lag_max: Duration,
+    /// Automatic failover.
+    pub witness: WitnessSettings,
     /// Answers the calls of other regions.
     pub services: Services,
 }
 
 impl Peering {
-    /// Creates settings without a limit on the lag.
+    /// Creates settings without a limit on the lag, and without a witness.
     pub fn new(region: RegionId, mut peers: BTreeSet<RegionId>, link: Arc<dyn RegionLink>) -> Self {
         peers.remove(&region);
-        Self { region, peers, link, lag_max: Duration::ZERO, services: Services::default() }
+        Self {
+            region,
+            peers,
+            link,
+            lag_max: Duration::ZERO,
+            witness: WitnessSettings::default(),
+            services: Services::default(),
+        }
     }
 }
 
@@ -78,8 +87,17 @@ impl Replication {
         if !self.peers().contains(region) {
             return Err(not_a_peer(region));
         }
-        let answer =
-            self.0.host.timeout(CALL_TIMEOUT, self.0.peering.link.call(region, service, request)).await;
+        self.call_within(CALL_TIMEOUT, region, service, request).await
+    }
+
+    pub(crate) async fn call_within(
+        &self,
+        limit: Duration,
+        region: &RegionId,
+        service: &str,
+        request: Bytes,
+    ) -> Result<Bytes> {
+        let answer = self.0.host.timeout(limit, self.0.peering.link.call(region, service, request)).await;
         let answer = answer.unwrap_or_else(|timed_out| Err(timed_out.to_string()));
         answer.map_err(|why| {
             StoreError::Unavailable(format!("the call {service} to region {region} failed: {why}"))

@@ -88,7 +88,7 @@ impl Replication {
         generation: u32,
         cause: Cause<'_>,
     ) -> Result<()> {
-        let Some(record) = self.record(workspace).await? else { return Ok(()) };
+        let Some(record) = self.record_after_write(workspace).await? else { return Ok(()) };
         if self.check_home(Some(&record))? != generation {
             return Err(home::elsewhere());
         }

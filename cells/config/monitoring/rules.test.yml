@@ -375,6 +375,30 @@ tests:
               runbook_url: docs/operating/alerts.md#wagglestandbynotready
       - { eval_time: 80m, alertname: WaggleStandbyNotReady, exp_alerts: [] }
 
+  - name: A failover is reported at once, and the missing second copy if it lasts.
+    interval: 1m
+    input_series:
+      - { series: 'waggle_node_info{instance="a:1", node="a", cell="c1", region="eu"}', values: 1x100 }
+      - { series: 'waggle_witness_decisions_total{instance="a:1", decision="failover"}', values: 0x4 1x60 }
+      - { series: 'waggle_witness_unprotected_workspaces{instance="a:1", peer="us"}', values: 0x4 9x20 0x20 }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: WaggleWitnessDecided, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: WaggleWitnessDecided
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu, decision: failover }
+            exp_annotations:
+              summary: "eu has made an automatic decision: failover."
+              runbook_url: docs/operating/alerts.md#wagglewitnessdecided
+      - { eval_time: 15m, alertname: WaggleWorkspacesUnprotected, exp_alerts: [] }
+      - eval_time: 22m
+        alertname: WaggleWorkspacesUnprotected
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: "a:1", node: a, cell: c1, region: eu }
+            exp_annotations:
+              summary: Workspaces in eu have had no automatic failover for 15 minutes.
+              runbook_url: docs/operating/alerts.md#waggleworkspacesunprotected
+
   - name: Shedding presence and typing is tolerated.
     interval: 15s
     input_series:

@@ -260,6 +260,25 @@ groups:
           summary: "{{ $labels.node }} has had unfinished copies, moves or returns for an hour."
           runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglestandbynotready"
 
+      - alert: WaggleWitnessDecided
+        expr: |
+          (sum by (instance, decision) (increase(waggle_witness_decisions_total[15m])) > 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $labels.region }} has made an automatic decision: {{ $labels.decision }}."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#wagglewitnessdecided"
+
+      - alert: WaggleWorkspacesUnprotected
+        expr: |
+          (max by (instance) (waggle_witness_unprotected_workspaces) > 0)
+          * on (instance) group_left (node, cell, region) waggle:node_info
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Workspaces in {{ $labels.region }} have had no automatic failover for 15 minutes."
+          runbook_url: "{{ $externalLabels.source_url }}docs/operating/alerts.md#waggleworkspacesunprotected"
+
       - alert: WaggleNodeDown
         expr: up{job="waggle"} == 0
         for: 2m

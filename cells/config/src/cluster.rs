@@ -1,6 +1,6 @@
 //! Settings for running a node in a cluster.
 
-use super::{Node, ROLES};
+use super::{Node, ROLES, WITNESS_ROLE};
 use ::cluster::node::NodeId;
 use ::cluster::transport::link::on_demand::FULL_MESH_NODES_MAX;
 use serde::{Deserialize, Serialize};
@@ -62,6 +62,9 @@ impl Cluster {
 
     /// Validates the constraints that types cannot express. The error names the setting.
     pub(super) fn check(&self, node: &Node, has_database: bool) -> Result<(), String> {
+        if node.has_role(WITNESS_ROLE) {
+            return Ok(());
+        }
         let is_missing = |role: &str| !node.has_role(role) && (role != "store" || !has_database);
         if !self.is_clustered() {
             if let Some(missing) = ROLES.iter().find(|role| is_missing(role)) {

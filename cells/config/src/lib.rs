@@ -87,6 +87,7 @@ pub struct Node {
     /// The region that this node's cell belongs to.
     pub region: String,
     /// Roles of this node: gateway (accepts clients), channels (owns channels), store (persists data).
+    /// The role witness (decides between storing regions) excludes the others.
     pub roles: Vec<String>,
     /// Data directory.
     pub data: PathBuf,
@@ -109,6 +110,8 @@ pub const OWN_URL: &str = "own";
 
 /// The node roles: accepting clients, owning channels, and hosting the store. A standalone node has all three.
 pub const ROLES: [&str; 3] = [Role::Gateway.name(), Role::Channels.name(), Role::Store.name()];
+/// The role of a process that only decides between storing regions. It belongs to no cluster.
+pub const WITNESS_ROLE: &str = "witness";
 
 /// Initial content for an empty data directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, clap::ValueEnum)]
@@ -353,9 +356,11 @@ impl Config {
                 return invalid(format!("{name}: {e}"));
             }
         }
-        if let Some(unknown) = self.node.roles.iter().find(|role| !ROLES.contains(&role.as_str())) {
+        if let Some(unknown) =
+            self.node.roles.iter().find(|role| !ROLES.contains(&role.as_str()) && *role != WITNESS_ROLE)
+        {
             return invalid(format!(
-                "node.roles: unknown role {unknown:?}; valid roles are {}",
+                "node.roles: unknown role {unknown:?}; valid roles are {}, {WITNESS_ROLE}",
                 ROLES.join(", ")
             ));
         }

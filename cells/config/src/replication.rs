@@ -1,7 +1,7 @@
 //! Settings for an installation with several storing regions.
 
-use super::Config;
 use super::addresses::{LOOPBACK, complete, resolve};
+use super::{Config, WITNESS_ROLE};
 use ::cluster::charm::peer_report::is_url;
 use ::cluster::region::RegionId;
 use serde::{Deserialize, Serialize};
@@ -12,9 +12,13 @@ use url::Url;
 const PEERS_MAX: usize = 64;
 /// The maximum number of entries in `actors.region_urls`. A client tries all of them between two backoffs.
 const REGION_URLS_MAX: usize = 8;
+/// The longest `replication.witness_period_s`.
+const PERIOD_S_MAX: u64 = 86_400;
+/// With a lower `replication.async_failover_loss_s`, a standby would be too old by the time that it notices a loss.
+const ASYNC_LOSS_S_MIN: u64 = 15;
 
 /// The links to other storing regions. Unknown keys are errors.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Replication {
@@ -30,9 +34,94 @@ pub struct Replication {
     /// Writes are refused while an asynchronous standby is further behind than this, in seconds. That
     /// bounds the loss in a failover. 0: no limit, so writes continue while the standby is down.
     pub lag_max_s: u64,
+    /// Witnesses for automatic failover: REGION=HOST:PORT for a process with the role witness, or REGION
+    /// for a storing region. Two regions use the first that is neither of them. Empty: an operator decides.
+    pub witnesses: Vec<String>,
+    /// After an automatic decision, the other region must answer for this long before it is used again, in
+    /// seconds. A flapping link therefore causes at most one failover or suspension in this period.
+    pub witness_period_s: u64,
+    /// With a witness, an asynchronous standby takes over if it lacks at most the events of this many
+    /// seconds before the decision. At least 15, because detection counts. 0: it waits for an operator.
+    pub async_failover_loss_s: u64,
+}
+
+impl Default for Replication {
+    fn default() -> Self {
+        Self {
+            peers: Vec::new(),
+            listen: String::new(),
+            credentials: PathBuf::new(),
+            lag_max_s: 0,
+            witnesses: Vec::new(),
+            witness_period_s: 60,
+            async_failover_loss_s: 0,
+        }
+    }
 }
 
 impl Config {
+    /// Returns each witness, with its address unless it is a storing region. The error names the setting.
+    pub fn witnesses(&self) -> Result<Vec<(RegionId, Option<String>)>, String> {
+        const KEY: &str = "replication.witnesses";
+        let (own, peers, mut all) = (self.regions()?.home, self.peer_regions()?, Vec::new());
+        for entry in &self.replication.witnesses {
+            let (name, address) =
+                entry.split_once('=').map_or((entry.as_str(), None), |(name, at)| (name, Some(at)));
+            let name = super::regions::parse(KEY, name.trim())?;
+            let is_storing = name == own || peers.iter().any(|(peer, _)| *peer == name);
+            let address = match (address, is_storing) {
+                (None, true) => None,
+                (Some(address), false) => Some(complete(KEY, address.trim(), LOOPBACK, None)?),
+                (None, false) => {
+                    return Err(format!("{KEY}: {name} is no storing region; write {name}=HOST:PORT"));
+                }
+                (Some(_), true) => {
+                    return Err(format!("{KEY}: {name} is a storing region; give only its name"));
+                }
+            };
+            if all.iter().any(|(earlier, _)| *earlier == name) {
+                return Err(format!("{KEY}: {name} is listed twice, but a witness is one process"));
+            }
+            all.push((name, address));
+        }
+        Ok(all)
+    }
+
+    fn check_witnesses(&self) -> Result<(), String> {
+        let Replication { witness_period_s: period, async_failover_loss_s: loss, .. } = self.replication;
+        let (own, peers, witnesses) = (self.regions()?.home, self.peer_regions()?, self.witnesses()?);
+        let has_third = peers.iter().any(|(peer, _)| *peer != peers[0].0)
+            || witnesses.iter().any(|(_, address)| address.is_some());
+        Err(if !(1..=PERIOD_S_MAX).contains(&period) {
+            format!("replication.witness_period_s: {period} is not between 1 and {PERIOD_S_MAX}")
+        } else if (1..ASYNC_LOSS_S_MIN).contains(&loss) {
+            format!("replication.async_failover_loss_s: must be 0, or at least {ASYNC_LOSS_S_MIN}")
+        } else if witnesses.is_empty() {
+            return Ok(());
+        } else if peers.is_empty() {
+            "replication.witnesses: requires replication.peers".to_owned()
+        } else if !has_third {
+            format!("replication.witnesses: the witness must be neither {own} nor {}", peers[0].0)
+        } else {
+            return Ok(());
+        })
+    }
+
+    /// Validates the settings of a node with the role witness, and completes its listen address.
+    fn complete_witness(&mut self) -> Result<(), String> {
+        let Replication { peers, listen, credentials, .. } = &self.replication;
+        let is_alone = self.node.roles.len() == 1 && !self.cluster.is_clustered() && peers.is_empty();
+        if !is_alone || self.cassandra.is_enabled() {
+            let others = "cluster.credentials, replication.peers or cassandra.url";
+            return Err(format!("node.roles: a witness has no other role, and no {others}"));
+        }
+        if listen.is_empty() || credentials.as_os_str().is_empty() {
+            return Err("node.roles: a witness needs replication.listen and replication.credentials".into());
+        }
+        self.replication.listen = resolve("replication.listen", listen)?.to_string();
+        Ok(())
+    }
+
     /// Returns the region and address of each listed node of another storing region. The error names the setting.
     pub fn peer_regions(&self) -> Result<Vec<(RegionId, String)>, String> {
         let (own, mut peers) = (self.regions()?.home, Vec::new());
@@ -86,6 +175,10 @@ impl Config {
 
     /// Validates the section, and completes its listen address. The error names the setting.
     pub(super) fn complete_replication(&mut self) -> Result<(), String> {
+        if self.node.has_role(WITNESS_ROLE) {
+            return self.complete_witness();
+        }
+        self.check_witnesses()?;
         let Replication { peers, listen, .. } = &self.replication;
         if peers.is_empty() {
             return if listen.is_empty() {

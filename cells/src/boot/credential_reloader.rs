@@ -62,7 +62,9 @@ impl CredentialSource {
         if let Some(given) = credentials.cell()?.filter(|given| *given != self.cell) {
             return Err(JoinError::Cell { node: self.node.clone(), given, wanted: self.cell.clone() });
         }
-        Ok(LoadedCredentials { credentials, keys: folder::gossip_keys(&self.folder)? })
+        // A witness has no role in a cluster, and gets none of its keys.
+        let keys = if self.roles == Roles::NONE { Vec::new() } else { folder::gossip_keys(&self.folder)? };
+        Ok(LoadedCredentials { credentials, keys })
     }
     /// Returns the files' modification times.
     pub(super) fn modified_times(&self) -> ModifiedTimes {

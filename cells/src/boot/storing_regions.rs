@@ -3,9 +3,10 @@
 use super::cluster_mode::ClusterMembership;
 use super::credential_reloader::{CredentialReloader, CredentialSource};
 use super::{BootError, JoinError};
-use actors_replication::{Peering, RegionLink};
+use actors_replication::{Peering, RegionLink, Services, serve_witness};
+use actors_store::{Store, memory::MemoryStore};
 use bytes::Bytes;
-use cells_config::Config;
+use cells_config::{Config, WITNESS_ROLE};
 use cells_http::forwarding::{PeerRegions, RegionStream};
 use cells_http::{Gateway, Phase};
 use cells_transport::storing_regions::{CallHandler, ClientStream, ForwardedClients, RegionLinks};
@@ -34,12 +35,62 @@ pub(super) async fn connect(
     handles: Option<&ClusterMembership>,
 ) -> Result<Option<Peering>, BootError> {
     let region = config.regions().map_err(JoinError::Region)?.home;
-    let listed = config.peer_regions().map_err(JoinError::Region)?;
+    let mut listed = config.peer_regions().map_err(JoinError::Region)?;
     check_region(config, &region).map_err(JoinError::Region)?;
     if listed.is_empty() {
         return Ok(None);
     }
     let roles = Roles::named(config.node.roles.iter().map(String::as_str).filter(|role| *role != "store"));
+    let peers: BTreeSet<RegionId> = listed.iter().map(|(region, _)| region.clone()).collect();
+    let witnesses = config.witnesses().map_err(JoinError::Region)?;
+    listed.extend(witnesses.iter().cloned().filter_map(|(name, address)| Some((name, address?))));
+    let clients = Arc::new(Clients(roles.has(Role::Gateway).then(|| gateway.clone())));
+    let links = start_links(host, config, me, roles, listed, clients).await?;
+
+    let cluster = handles.map(|handles| handles.rpc.clone());
+    let adapter =
+        Arc::new(Peers { links: links.clone(), storing: peers.clone(), me: me.id.clone(), cluster });
+    gateway.forward_to(peers.iter().cloned().collect(), adapter.clone());
+    let mut peering = Peering::new(region, peers, adapter);
+    peering.lag_max = Duration::from_secs(config.replication.lag_max_s);
+    peering.witness.names = witnesses.into_iter().map(|(name, _)| name).collect();
+    peering.witness.period = Duration::from_secs(config.replication.witness_period_s);
+    peering.witness.async_loss_max = Duration::from_secs(config.replication.async_failover_loss_s);
+    let handler = handler_of(peering.services.clone());
+    links.serve(roles.has(Role::Channels).then_some(handler), GATEWAY_SERVICES);
+    Ok(Some(peering))
+}
+
+/// Answers the storing regions, if the node is a witness. It keeps its terms in memory, because a start ends the open
+/// ones anyway.
+pub(super) async fn start_witness(host: &Host, config: &Config, me: &Node) -> Result<(), BootError> {
+    if !config.node.has_role(WITNESS_ROLE) {
+        return Ok(());
+    }
+    let links = start_links(host, config, me, Roles::NONE, Vec::new(), Arc::new(Clients(None))).await?;
+    let (store, services): (Arc<dyn Store>, _) = (Arc::new(MemoryStore::new()), Services::default());
+    serve_witness(host, &store, &services);
+    links.serve(Some(handler_of(services)), &[]);
+    host.spawn("witness", async move {
+        let _kept = links;
+        std::future::pending().await
+    });
+    Ok(())
+}
+
+fn handler_of(services: Services) -> CallHandler {
+    Box::new(move |from, service, request| services.handle(from, service, request))
+}
+
+async fn start_links(
+    host: &Host,
+    config: &Config,
+    me: &Node,
+    roles: Roles,
+    listed: Vec<(RegionId, String)>,
+    clients: Arc<Clients>,
+) -> Result<Arc<RegionLinks>, BootError> {
+    let region = config.regions().map_err(JoinError::Region)?.home;
     let folder = config.replication_credentials().to_owned();
     let source = CredentialSource { folder, node: me.id.clone(), cell: me.cell.clone(), roles };
     let (stamps, loaded) = (source.modified_times(), source.read()?);
@@ -49,8 +100,6 @@ pub(super) async fn connect(
             Some(TcpListener::bind(address).await.map_err(|e| BootError::Listen(address.to_owned(), e))?)
         }
     };
-    let peers: BTreeSet<RegionId> = listed.iter().map(|(region, _)| region.clone()).collect();
-    let clients = Arc::new(Clients(roles.has(Role::Gateway).then(|| gateway.clone())));
     let links = RegionLinks::start(host, (me, &region), listener, &loaded.credentials, listed, clients)
         .map_err(JoinError::Tls)?;
     loaded.report_expiry();
@@ -58,17 +107,7 @@ pub(super) async fn connect(
         "region renewal",
         CredentialReloader::new(host, source, stamps, links.inbound(), None).run(),
     );
-
-    let cluster = handles.map(|handles| handles.rpc.clone());
-    let adapter = Arc::new(Peers { links: links.clone(), me: me.id.clone(), cluster });
-    gateway.forward_to(peers.iter().cloned().collect(), adapter.clone());
-    let mut peering = Peering::new(region, peers, adapter);
-    peering.lag_max = Duration::from_secs(config.replication.lag_max_s);
-    let services = peering.services.clone();
-    let handler: CallHandler =
-        Box::new(move |from, service, request| services.handle(from, service, request));
-    links.serve(roles.has(Role::Channels).then_some(handler), GATEWAY_SERVICES);
-    Ok(Some(peering))
+    Ok(links)
 }
 
 /// Refuses a node that has lost its peers or changed its region. It would serve other regions' workspaces as its own.
@@ -103,6 +142,8 @@ impl ForwardedClients for Clients {
 
 struct Peers {
     links: Arc<RegionLinks>,
+    /// The other storing regions. Any other listed region is a witness.
+    storing: BTreeSet<RegionId>,
     me: NodeId,
     cluster: Option<Rpc>,
 }
@@ -115,6 +156,9 @@ impl RegionLink for Peers {
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, String>> {
         let (links, region, service) = (self.links.clone(), region.clone(), service.to_owned());
+        if !self.storing.contains(&region) {
+            return Box::pin(async move { links.call_witness(&region, &service, request).await });
+        }
         Box::pin(async move { links.call(&region, &service, request).await })
     }
 }

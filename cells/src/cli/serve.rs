@@ -25,7 +25,7 @@ pub(super) struct Serve {
     /// Address and port to listen on. Port 0 picks a free port [default: 127.0.0.1:8065].
     #[arg(long, value_name = "ADDR")]
     listen: Option<String>,
-    /// Comma-separated roles of this node: gateway, channels, store.
+    /// Comma-separated roles of this node: gateway, channels, store; or only witness.
     #[arg(long, value_name = "ROLE,...")]
     role: Option<String>,
     #[command(flatten)]

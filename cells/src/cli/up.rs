@@ -8,14 +8,18 @@ use crate::boot::sign_in;
 use anyhow::Context;
 use cells_config::{Config, Format};
 use cells_machine::{Machine, Threads};
+use cells_operator::{Request, client::send_request};
 use cells_telemetry::Telemetry;
 use cells_up::metrics_address::{METRICS_SETTING, metrics_address};
-use cells_up::{LocalCluster as Cluster, NODES_MAX, Topology, UpOptions};
-use clap::Args;
-use std::{io::IsTerminal, process::ExitCode, time::Duration};
+use cells_up::{LocalCluster as Cluster, NODES_MAX, RegionReady, Topology, UpOptions};
+use clap::{ArgGroup, Args};
+use std::{io::IsTerminal, path::Path, process::ExitCode, time::Duration};
 
 /// Run a local cluster: several nodes and a store as separate processes, behind one address.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("any_regions").multiple(true)))]
+#[command(group(ArgGroup::new("storing").args(["storing_regions", "witness"])
+    .multiple(true).conflicts_with("regions")))]
 pub(super) struct Up {
     /// Number of cells, named cell-1, cell-2 and so on. The store node is in none of them [default: one cell].
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
@@ -31,8 +35,12 @@ pub(super) struct Up {
     /// after the first has a subdirectory of its name, and its own load balancer on the next port.
     #[arg(long, group = "any_regions", value_parser = clap::value_parser!(u16).range(2..=NODES_MAX as i64))]
     storing_regions: Option<u16>,
+    /// Add a witness, for automatic failover. Implies two storing regions, unless --storing-regions asks for more. New
+    /// regions get the next one as their standby, in sync.
+    #[arg(long, group = "any_regions")]
+    witness: bool,
     /// Override a setting in one storing region, such as its cassandra.url. May be repeated.
-    #[arg(long, value_name = "REGION:SECTION.KEY=VALUE", requires = "storing_regions")]
+    #[arg(long, value_name = "REGION:SECTION.KEY=VALUE", requires = "storing")]
     region_set: Vec<String>,
     /// Round-trip time that a proxy adds to the links between regions, at most 300.
     #[arg(long, value_name = "MS", requires = "any_regions", value_parser = clap::value_parser!(u64).range(..=300))]
@@ -52,7 +60,8 @@ impl Up {
         let mut topology = Topology::default();
         (topology.cells, topology.regions) = (self.cells.map(usize::from), self.regions.map(usize::from));
         topology.region_round_trip = Duration::from_millis(self.region_rtt_ms.unwrap_or_default());
-        let storing = usize::from(self.storing_regions.unwrap_or(1));
+        topology.has_witness = self.witness;
+        let storing = usize::from(self.storing_regions.unwrap_or(if self.witness { 2 } else { 1 }));
         let count = storing * topology.node_count(self.nodes.into());
         if count > NODES_MAX {
             let remote = if self.regions.is_some() {
@@ -145,6 +154,17 @@ fn check_separate(earlier: &Config, config: &Config, prefix: &str) -> anyhow::Re
     }
 }
 
+/// Gives each region the next one as its standby.
+fn set_standbys(regions: &[RegionReady]) -> anyhow::Result<()> {
+    for (home, standby) in regions.iter().zip(regions.iter().cycle().skip(1)) {
+        let args = serde_json::json!({ "region": standby.region, "mode": "sync" });
+        let reply =
+            send_request(Path::new(&home.operator), &Request { verb: "region.standby".to_owned(), args })?;
+        anyhow::ensure!(reply.ok, "{}: {}", home.region, reply.error.unwrap_or_default());
+    }
+    Ok(())
+}
+
 /// Starts the cluster, runs it until a stop is requested, and drains it.
 fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow::Result<ExitCode> {
     cells_machine::raise_open_files();
@@ -153,18 +173,24 @@ fn up(mut regions: Vec<(UpOptions, Topology)>, telemetry: &Telemetry) -> anyhow:
     let host = machine.host();
     let stopped = machine.block_on(async move {
         let mut stop = StopSignal::new(false)?;
+        let needs_standbys = regions[0].1.has_witness && !regions[0].0.data.join("region-2").exists();
         let starting = async {
             if regions.len() > 1 {
-                return Cluster::start_storing_regions(host, regions, telemetry).await;
+                return Cluster::start_storing_regions(host.clone(), regions, telemetry).await;
             }
             let (options, topology) = regions.remove(0);
-            Box::pin(Cluster::start_with(host, options, topology, telemetry)).await
+            Box::pin(Cluster::start_with(host.clone(), options, topology, telemetry)).await
         };
         let mut cluster = tokio::select! {
             biased;
             cluster = Box::pin(starting) => cluster?,
             () = stop.requested() => return Ok(true), // child processes already started exit with this one
         };
+        if needs_standbys {
+            let regions = cluster.regions().to_vec();
+            let set = host.blocking(move || set_standbys(&regions)).await.transpose();
+            set.context("cannot set the standbys; start again, and run `waggle admin region standby`")?;
+        }
         let link = sign_in::of_local_cluster(&cluster.ready);
         announce_regions(&cluster.ready, cluster.regions(), link.as_deref(), telemetry);
         tokio::select! {

@@ -121,6 +121,7 @@ impl RegionLinks {
 
     /// Starts to answer calls. Call it once. A node without a handler makes its callers try another node.
     /// A certificate that has only the role `gateway` can call the services in `for_gateways`.
+    /// A node that lists no peer is a witness, which any region may call.
     pub fn serve(&self, handler: Option<CallHandler>, for_gateways: &'static [&'static str]) {
         let rpc = Rpc::start(&self.host, self.inbound.clone());
         if let Some(handler) = handler {
@@ -192,7 +193,7 @@ impl RegionLinks {
     async fn linked(
         &self,
         region: &RegionId,
-        role: Role,
+        role: Option<Role>,
     ) -> Result<Vec<(&str, NodeId, CancellationToken)>, String> {
         let began = self.host.monotonic();
         loop {
@@ -201,7 +202,10 @@ impl RegionLinks {
             for node in self.listed.iter().filter(|node| node.region == *region) {
                 let state = node.state.lock();
                 match state.dialled.clone().map(|(id, ended)| (self.rpc.roles(&id), id, ended)) {
-                    Some((roles, id, ended)) if roles.has(role) => {
+                    Some((roles, id, ended))
+                        if role
+                            .map_or_else(|| self.rpc.peers().contains_key(&id), |role| roles.has(role)) =>
+                    {
                         found.push((node.address.as_str(), id, ended))
                     }
                     Some((roles, ..)) if roles != Roles::NONE => {}
@@ -216,7 +220,7 @@ impl RegionLinks {
             if !is_trying || self.host.monotonic() >= began + CONNECT_TIMEOUT {
                 return Err(format!(
                     "cannot reach a {} node of {region}{}",
-                    role.name(),
+                    role.map_or("witness", Role::name),
                     failed.unwrap_or_default()
                 ));
             }
@@ -226,9 +230,29 @@ impl RegionLinks {
 
     /// Calls a service at one of a region's channels nodes. After an error, the outcome is unknown.
     pub async fn call(&self, region: &RegionId, service: &str, request: Bytes) -> Result<Bytes, String> {
+        self.call_role(region, Some(Role::Channels), service, request).await
+    }
+
+    /// Like [`Self::call`], for a witness. Its certificate grants no role in a cluster.
+    pub async fn call_witness(
+        &self,
+        region: &RegionId,
+        service: &str,
+        request: Bytes,
+    ) -> Result<Bytes, String> {
+        self.call_role(region, None, service, request).await
+    }
+
+    async fn call_role(
+        &self,
+        region: &RegionId,
+        role: Option<Role>,
+        service: &str,
+        request: Bytes,
+    ) -> Result<Bytes, String> {
         let body = Bytes::from([service.as_bytes(), &[0], &request[..]].concat());
         let mut failure = String::new();
-        for (_, node, _) in self.linked(region, Role::Channels).await? {
+        for (_, node, _) in self.linked(region, role).await? {
             match self.rpc.call(&node, Priority::Normal, CALLS, body.clone(), CALL_TIMEOUT).await {
                 Ok(answer) if answer.first() == Some(&SUCCESS) => return Ok(answer.slice(1..)),
                 Ok(answer) => {
@@ -247,7 +271,7 @@ impl RegionLinks {
 
     /// Opens a stream to one of a region's ready gateways. The token is cancelled when the link to that node ends.
     pub async fn connect(&self, region: &RegionId) -> Result<(ClientStream, CancellationToken), String> {
-        for (address, node, ended) in self.linked(region, Role::Gateway).await? {
+        for (address, node, ended) in self.linked(region, Some(Role::Gateway)).await? {
             match self
                 .host
                 .timeout(CONNECT_TIMEOUT, Box::pin(self.streams.connect_for_clients(address)))
@@ -265,7 +289,7 @@ impl RegionLinks {
 struct InboundCalls {
     links: Arc<StreamLinks<TlsTransport>>,
     rpc: Rpc,
-    /// The regions that may call.
+    /// The regions that may call. Empty in a witness.
     regions: Vec<RegionId>,
     for_gateways: &'static [&'static str],
     handler: CallHandler,
@@ -275,7 +299,7 @@ impl Service for InboundCalls {
     fn call(&self, from: &NodeId, body: Bytes) -> BoxFuture<'static, Bytes> {
         let region = self.links.location(from).map(|(location, _)| location.region);
         let answer = match (
-            region.filter(|region| self.regions.contains(region)),
+            region.filter(|region| self.regions.is_empty() || self.regions.contains(region)),
             body.iter().position(|b| *b == 0),
         ) {
             (Some(region), Some(end)) => {

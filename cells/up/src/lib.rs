@@ -13,6 +13,7 @@ mod plan;
 mod regions;
 mod storing_regions;
 mod topology;
+mod witness;
 
 use cells_machine::data_directory::{DataDirectory, DirectoryError};
 use cells_telemetry::Telemetry;

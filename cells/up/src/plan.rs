@@ -29,7 +29,7 @@ const FILES: &str = "files";
 /// The store file of a standalone node, as created by `waggle serve`.
 const STANDALONE_STORE_FILE: &str = "store.redb";
 /// Validity of the certificates, which are reissued at each start.
-const CERTIFICATE_DAYS: u32 = 365;
+pub(super) const CERTIFICATE_DAYS: u32 = 365;
 /// Name of the configuration file in each node's folder.
 pub(super) const CONFIG_FILE: &str = "waggle.toml";
 
@@ -248,7 +248,12 @@ impl ClusterPlan {
                 ("peers".to_owned(), Value::from(storing.peers.clone())),
                 ("listen".to_owned(), listen.into()),
             ];
-            table.insert("replication".to_owned(), Value::Table(Table::from_iter(settings)));
+            let witness =
+                storing.witness.clone().map(|witness| ("witnesses".to_owned(), vec![witness].into()));
+            table.insert(
+                "replication".to_owned(),
+                Value::Table(settings.into_iter().chain(witness).collect()),
+            );
         }
         let (Some(count), region) = (self.topology.regions, self.region(name)) else { return };
         let proxy = self.addresses.proxies.get(name).cloned().unwrap_or_default();
@@ -351,7 +356,7 @@ fn database_section(database: &cells_store_cassandra::Config) -> Value {
     Value::try_from(database).expect("the settings came from TOML values")
 }
 
-fn remove_if_exists(file: &Path) -> Result<(), PlanError> {
+pub(super) fn remove_if_exists(file: &Path) -> Result<(), PlanError> {
     match fs::remove_file(file) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(PlanError::File(file.to_owned(), error)),
         _ => Ok(()),

@@ -1,8 +1,9 @@
 //! Several storing regions on one machine. Each is a complete local cluster, and the first is in the data directory.
 
+use super::child::NodeProcess;
 use super::delay_proxy::DelayProxy;
 use super::topology::{Topology, region_name};
-use super::{LocalCluster, UpError, UpOptions, free_address};
+use super::{LocalCluster, UpError, UpOptions, free_address, witness};
 use cells_telemetry::Telemetry;
 use cluster::host::Host;
 use futures::future::try_join_all;
@@ -21,6 +22,8 @@ pub(super) struct StoringRegion {
     pub(super) addresses: BTreeMap<String, String>,
     /// The value of `replication.peers`.
     pub(super) peers: Vec<String>,
+    /// The entry of `replication.witnesses`.
+    pub(super) witness: Option<String>,
 }
 
 impl LocalCluster {
@@ -49,6 +52,10 @@ impl LocalCluster {
                 all.peers.push(format!("{}={address}", region_name(index)));
             }
         }
+        let with_witness = regions.first().filter(|(_, topology)| topology.has_witness);
+        let witness_options = with_witness.map(|(options, _)| options.clone());
+        let witness_address = free_address(&host, REPLICATION_PORTS).map_err(failed)?;
+        all.witness = with_witness.map(|_| format!("{}={witness_address}", witness::NAME));
         drop(reserved);
         let starting = regions.into_iter().enumerate().map(|(index, (mut options, mut topology))| {
             topology.storing = Some(StoringRegion { index, ..all.clone() });
@@ -71,6 +78,13 @@ impl LocalCluster {
         for other in &clusters {
             first.ready.nodes.extend_from_slice(&other.ready.nodes);
             first.regions.ready.extend_from_slice(&other.regions.ready);
+        }
+        if let Some(options) = witness_options {
+            let spec =
+                witness::prepare(first.directory.path(), &witness_address, &options.sets, host.now_us())?;
+            let process = NodeProcess::start(&host, spec, &options.log_format, telemetry).await?;
+            first.ready.nodes.push(process.ready.clone());
+            first.nodes.push(process);
         }
         (first.others, first._proxies) = (clusters, proxies);
         Ok(first)

@@ -20,6 +20,8 @@ pub struct Topology {
     pub region_round_trip: Duration,
     /// The certificate and key files with which the load balancers serve TLS. The nodes stay on plain http.
     pub tls_files: Option<(String, String)>,
+    /// Whether the storing regions have a witness.
+    pub has_witness: bool,
     /// Present if the cluster is one of several storing regions.
     pub(super) storing: Option<StoringRegion>,
 }

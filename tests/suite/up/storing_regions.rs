@@ -142,6 +142,12 @@ async fn mistakes_in_the_settings_stop_the_start() -> Result<()> {
             "--region-set region-2:files.folder=",
         ),
         ("up --storing-regions 2 --region-set region-3:log.filter=warn".into(), "must start with one of"),
+        (format!("{peer}=b=127.0.0.1:1 --set replication.witnesses=b"), "must be neither region-1 nor b"),
+        (format!("{peer}=b=127.0.0.1:1 --set replication.witnesses=c"), "write c=HOST:PORT"),
+        ("serve --set replication.witnesses=c=127.0.0.1:1".into(), "requires replication.peers"),
+        ("serve --set replication.async_failover_loss_s=5".into(), "must be 0, or at least 15"),
+        ("serve --role witness,store".into(), "a witness has no other role"),
+        ("serve --role witness".into(), "a witness needs replication.listen"),
         ("serve".into(), "belongs to dublin"),
     ] {
         let output =

@@ -1,9 +1,10 @@
-//! The commands for the loss of a region. They need no other region.
+//! The commands for the loss of a region. They need no other region, but they ask the witness if there is one.
 
 use super::usage;
 use crate::files;
 use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
+use crate::witness::Grants;
 use actors_admin::command::{Command, Definition, Effect, Right, define};
 use actors_admin::{AdminError, arguments};
 use actors_channel::home::Standing;
@@ -35,6 +36,10 @@ arguments! {
         /// events. Use it if the home's data is lost.
         #[arg(long)]
         incomplete: bool,
+        /// Take over without the witness's consent. First stop the lost region: it may have continued alone, and this
+        /// copy may lack acknowledged events.
+        #[arg(long)]
+        ignore_witness: bool,
         /// Show the report and change nothing.
         #[arg(long)]
         dry_run: bool,
@@ -49,6 +54,20 @@ arguments! {
         /// Its data is gone for good: remove it as a standby, and give up the events that only it had.
         #[arg(long)]
         destroyed: bool,
+        /// Continue without the witness's consent. First stop the lost region: it may have taken over.
+        #[arg(long)]
+        ignore_witness: bool,
+    }
+}
+
+/// Stops a command to which the witness has not consented, unless the operator ignores that.
+fn require_consent(consent: Result<(), String>, lost: &RegionId, is_ignored: bool) -> Result<(), AdminError> {
+    match consent {
+        Err(why) if !is_ignored => usage(format!(
+            "nothing was changed, because {why}. {lost} may have acknowledged events that this region lacks. To \
+             continue all the same, stop all nodes of {lost}, and add --ignore-witness"
+        )),
+        _ => Ok(()),
     }
 }
 
@@ -128,6 +147,34 @@ impl Failover {
         }
         Ok(accepted)
     }
+
+    /// Asks the witness and promotes the candidates. Removes those whose records no longer allow it.
+    async fn promote(
+        &self,
+        region: &Region,
+        lost: &RegionId,
+        store: u64,
+        candidates: &mut Vec<(WorkspaceId, Home)>,
+    ) -> Result<Grants, AdminError> {
+        if candidates.iter().any(|(_, home)| home.plan.is_suspended) {
+            require_consent(Err(format!("{lost} has continued alone")), lost, self.ignore_witness)?;
+        }
+        let (own, mut grants) = (region.id(), Grants::needed_by(candidates.iter().map(|(_, home)| home)));
+        require_consent(grants.claim(region, lost, self.dry_run).await, lost, self.ignore_witness)?;
+        if !self.dry_run {
+            let records = candidates.drain(..).map(|(id, home)| (id, Some(home.record))).collect();
+            let promote = |home: &mut Home| {
+                let is_proved = home.record.is_ready() && home.record.is_for_store(own, store);
+                let is_allowed = self.ignore_witness || home.plan.term.is_none() || grants.covers(home);
+                if home.record.standby.as_ref() == Some(own) && (self.incomplete || is_proved) && is_allowed {
+                    home.fail_over(store);
+                }
+            };
+            actors_context::changes::record();
+            *candidates = region.update(lost, records, &promote).await?;
+        }
+        Ok(grants)
+    }
 }
 
 impl Command for Failover {
@@ -158,16 +205,7 @@ impl Command for Failover {
         let mut left = survey.candidates;
         let mut promoted: Vec<_> =
             left.clone().into_iter().filter(|(id, home)| is_proved(home) || accepted.contains(id)).collect();
-        if !self.dry_run {
-            let records = promoted.into_iter().map(|(id, home)| (id, Some(home.record))).collect();
-            let promote = |home: &mut Home| {
-                if home.record.standby.as_ref() == Some(own) && (self.incomplete || is_proved(home)) {
-                    home.fail_over(store);
-                }
-            };
-            actors_context::changes::record();
-            promoted = region.update(&lost, records, &promote).await?;
-        }
+        let grants = Box::pin(self.promote(&region, &lost, store, &mut promoted)).await?;
         for (id, _) in &promoted {
             left.remove(id);
         }
@@ -189,7 +227,8 @@ impl Command for Failover {
             warnings.push(format!("{lost} still answers. `waggle admin workspace move` loses nothing"));
         }
         let loss_ms = |home: &Home| {
-            if has_heard && home.is_lossless() { Some(0) } else { lag_ms }.filter(|_| is_proved(home))
+            let is_current = has_heard && (home.plan.term.is_none() || grants.covers(home));
+            if is_current && home.is_lossless() { Some(0) } else { lag_ms }.filter(|_| is_proved(home))
         };
         let mut report = json!({
             "dry_run": self.dry_run, "promoted": promoted.len(), "not_ready": left.len(),
@@ -242,8 +281,20 @@ impl Command for Override {
         if region.reaches(&lost).await {
             return usage(format!("nothing was changed, because the region {lost} answers"));
         }
-        let mut records = Records::new();
-        region.scan(&mut |id, home| records.push((id, Some(home.record)))).await?;
+        let mut homes = Vec::new();
+        region.scan(&mut |id, home| homes.push((id, home))).await?;
+        let needs_grant = |Home { record, plan }: &Home| {
+            let is_shared = record.home == *region.id() && record.standby.as_ref() == Some(&lost);
+            is_shared && !plan.is_suspended && (plan.term.is_some() || plan.is_term_unshared)
+        };
+        if homes.iter().any(|(_, home)| needs_grant(home) && home.plan.is_term_unshared) {
+            let why = format!("{lost} was lost during a change of the witness's term");
+            require_consent(Err(why), &lost, self.ignore_witness)?;
+        }
+        let mut grants =
+            Grants::needed_by(homes.iter().map(|(_, home)| home).filter(|home| needs_grant(home)));
+        require_consent(grants.claim(&region, &lost, false).await, &lost, self.ignore_witness)?;
+        let records: Records = homes.into_iter().map(|(id, home)| (id, Some(home.record))).collect();
         actors_context::changes::record();
         if region.default_protection().await?.standby.as_ref() == Some(&lost) {
             let standby = (!self.destroyed).then(|| lost.clone());
@@ -259,7 +310,16 @@ impl Command for Override {
             }
         }
         let store = region.replication.store_id().await?;
-        let change = |home: &mut Home| home.override_loss(&lost, self.destroyed, store);
+        let change = |home: &mut Home| {
+            if needs_grant(home) {
+                let is_granted = grants.covers(home) && !home.plan.is_term_unshared;
+                if !is_granted && !self.ignore_witness {
+                    return;
+                }
+                home.suspend();
+            }
+            home.override_loss(&lost, self.destroyed, store);
+        };
         changed.extend(region.update(region.id(), records, &change).await?.into_iter().map(|(id, _)| id));
         Box::pin(region.replication.assume_heard(&lost)).await?;
         Ok(json!({ "changed": changed.len() }))

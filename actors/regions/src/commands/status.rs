@@ -8,10 +8,10 @@ use actors_admin::command::{Command, Definition, Effect, Right, define};
 use actors_admin::regions::Directory;
 use actors_admin::{AdminError, arguments};
 use actors_context::Context;
-use actors_replication::{HomeRecord, Mode};
+use actors_replication::{HomeRecord, Mode, Term};
 use actors_store::StoreError;
 use cluster::node::RegionId;
-use futures::future::{BoxFuture, join, join_all, try_join_all};
+use futures::future::{BoxFuture, join_all, join3, try_join_all};
 use proto::id::WorkspaceId;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -55,6 +55,19 @@ struct Peer {
     copies_here: usize,
     /// An upper bound of the lag of those copies. It compares the two regions' clocks.
     copies_lag_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    witness: Option<Witness>,
+}
+
+/// The witness between this region and a peer.
+#[derive(Serialize)]
+struct Witness {
+    name: RegionId,
+    reachable: bool,
+    /// The workspaces homed here that survive the loss of either region without a command.
+    protected: usize,
+    #[serde(skip)]
+    open: Option<Term>,
 }
 
 impl Peer {
@@ -63,7 +76,10 @@ impl Peer {
         if record.home == *own && home.peer().is_some_and(|peer| peer.as_str() == self.region) {
             self.standby_for += usize::from(record.standby.is_some());
             self.sync += usize::from(record.mode == Mode::Sync);
-            self.unfinished += usize::from(home.next_step().is_some());
+            self.unfinished += usize::from(home.next_step().is_some() || home.plan.is_suspended);
+            if let Some(witness) = &mut self.witness {
+                witness.protected += usize::from(home.is_protected(witness.open));
+            }
         }
         self.copies_here +=
             usize::from(record.home.as_str() == self.region && record.standby.as_ref() == Some(own));
@@ -78,7 +94,12 @@ impl Peer {
                  sync), and the home of {copies_here} with a copy here"
             ));
         }
-        let lag_ms = self.lag_ms.filter(|ms| *ms > LAG_MS_MAX)?;
+        let Some(lag_ms) = self.lag_ms.filter(|ms| *ms > LAG_MS_MAX) else {
+            let name = &self.witness.as_ref().filter(|witness| !witness.reachable)?.name;
+            return Some(format!(
+                "the witness {name} is unreachable, so failover with {region} is not automatic"
+            ));
+        };
         Some(format!("the standby {region} lags by {} s, which a failover would lose", lag_ms / 1000))
     }
 }
@@ -86,9 +107,12 @@ impl Peer {
 impl Region {
     async fn probe(&self, peer: &RegionId) -> Peer {
         let lag = self.context.host.timeout(LOOKUP_TIMEOUT, Box::pin(self.replication.lag(peer)));
-        let (reachable, lag) = join(self.reaches(peer), lag).await;
+        let (reachable, lag, open) =
+            join3(self.reaches(peer), lag, Box::pin(self.replication.open_term(peer))).await;
+        let (name, open) = (self.replication.witness_of(peer).cloned(), open.ok());
+        let witness = name.map(|name| Witness { name, reachable: open.is_some(), protected: 0, open });
         let lag_ms = lag.ok().and_then(Result::ok).flatten().map(|lag| lag.as_millis() as u64);
-        Peer { region: peer.to_string(), reachable, lag_ms, ..Peer::default() }
+        Peer { region: peer.to_string(), reachable, lag_ms, witness, ..Peer::default() }
     }
 
     async fn peers(&self) -> Result<Vec<Peer>, StoreError> {

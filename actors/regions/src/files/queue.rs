@@ -42,7 +42,7 @@ fn broken(why: impl ToString) -> BlobError {
 
 impl Storage {
     async fn route(&self, folder: &str) -> Result<Route> {
-        let Some(record) = self.replication.record(&workspace_of(folder)?).await? else {
+        let Some(record) = self.replication.record_after_write(&workspace_of(folder)?).await? else {
             return Ok(Route::Local);
         };
         Ok(match (&record.standby, &record.stage) {

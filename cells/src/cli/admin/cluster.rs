@@ -2,8 +2,8 @@
 //! and contacts no node.
 
 use anyhow::{Context, Result, anyhow};
-use cells_config::ROLES;
 use cells_config::spelling::expand_home;
+use cells_config::{ROLES, WITNESS_ROLE};
 use cells_transport::credentials::folder::{AUTHORITY_FILE, CredentialFileError, GOSSIP_KEYS_FILE};
 use cells_transport::credentials::{self, OPERATOR_ROLE, folder};
 use clap::{Args, Subcommand};
@@ -34,8 +34,9 @@ pub(super) enum Cluster {
 pub(super) struct Cert {
     /// The node's name, as in its configuration.
     name: String,
-    /// Roles that the certificate grants: gateway, channels, store. `operator` issues a certificate for a person who
-    /// runs commands from another machine [default: those of the previous certificate, or else all node roles].
+    /// Roles that the certificate grants: gateway, channels, store, witness. `operator` issues a certificate for a
+    /// person who runs commands from another machine [default: those of the previous certificate, or else gateway,
+    /// channels and store].
     #[arg(long = "role", value_delimiter = ',', value_name = "ROLE,...", value_parser = role)]
     roles: Vec<String>,
     /// The node's cell, as in its configuration. Required in a cluster of several cells [default: that of the
@@ -55,9 +56,9 @@ pub(super) struct Cert {
 }
 
 fn role(text: &str) -> Result<String, String> {
-    let mut known = ROLES.into_iter().chain([OPERATOR_ROLE]);
+    let mut known = ROLES.into_iter().chain([WITNESS_ROLE, OPERATOR_ROLE]);
     let found = known.find(|role| role.eq_ignore_ascii_case(text.trim())).map(str::to_owned);
-    found.ok_or_else(|| format!("the roles are {} and {OPERATOR_ROLE}", ROLES.join(", ")))
+    found.ok_or_else(|| format!("the roles are {}, {WITNESS_ROLE} and {OPERATOR_ROLE}", ROLES.join(", ")))
 }
 
 /// Returns the id of the operator's certificate in a file.
@@ -139,5 +140,8 @@ fn role_names(certificate: &CertificateDer<'_>) -> Result<Vec<String>> {
         return Ok(vec![OPERATOR_ROLE.to_owned()]);
     }
     let roles = credentials::roles_of(certificate)?;
+    if !Role::ALL.into_iter().any(|role| roles.has(role)) {
+        return Ok(vec![WITNESS_ROLE.to_owned()]);
+    }
     Ok(Role::ALL.into_iter().filter(|role| roles.has(*role)).map(|role| role.name().to_owned()).collect())
 }

@@ -64,8 +64,9 @@ pub(super) fn format(verb: &str, result: &Value) -> Option<String> {
                 .as_array()?
                 .iter()
                 .map(|peer| columns.map(|name| table::cell(&peer[name])).to_vec());
+            let witnesses: String = result["peers"].as_array()?.iter().filter_map(witness_line).collect();
             format!(
-                "This is {}. New workspaces get {default}.\n\n{}",
+                "This is {}. New workspaces get {default}.{witnesses}\n\n{}",
                 field("region"),
                 table::table(&head, rows.collect())
             )
@@ -77,6 +78,19 @@ pub(super) fn format(verb: &str, result: &Value) -> Option<String> {
         }
         _ => return None,
     })
+}
+
+fn witness_line(peer: &Value) -> Option<String> {
+    let witness = peer.get("witness")?;
+    let state = match witness["reachable"] == true {
+        true => format!("protects {} of {} workspaces", witness["protected"], peer["standby_for"]),
+        false => "is unreachable".to_owned(),
+    };
+    Some(format!(
+        "\nThe witness for {} ({}) {state}.",
+        table::cell(&peer["region"]),
+        table::cell(&witness["name"])
+    ))
 }
 
 /// Returns whether a failover has left workspaces unavailable.
