@@ -20,6 +20,9 @@ nightly_kills() {
     --test-threads=1 --nocapture "${unavailable[@]}"
   WAGGLE_ALL_POWER_CUTS=1 suite power-cuts store_contract::power_loss::
   WAGGLE_AWAIT_CURSORS=1 suite stored-cursors notifications::inbox::
+  have_python witness || return 0
+  required sdk-environment python_environment "$venv" tests/sdk/requirements.txt
+  PYTHONPATH=tests/sdk counted witness python_counts "$venv/bin/python" -m unittest -v witness.Nightly
 }
 
 # build_release COMMIT BINARY: builds a release from the repository's history, without optimisation.
@@ -97,7 +100,7 @@ nightly_clients() {
   local file
   for file in tests/sdk/test_*.py; do
     file=${file##*/}
-    [[ $file =~ ^test_(readme|storing_regions|wrong_region).py$ ]] ||
+    [[ $file =~ ^test_(readme|storing_regions|witness|wrong_region).py$ ]] ||
       counted "cassandra-${file%.py}" python_counts on_cassandra \
         "$venv/bin/python" -m unittest discover -v -s tests/sdk -p "$file"
   done

@@ -1,0 +1,5 @@
+"""The short test of automatic failover."""
+
+from witness import OneFlag
+
+__all__ = ["OneFlag"]
