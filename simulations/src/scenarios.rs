@@ -185,6 +185,11 @@ pub const SCENARIOS: &[Scenario] = &[
         run: |world, settings| Box::pin(storing_regions::lost_disks::run(world, settings)),
     },
     Scenario {
+        name: "witness",
+        about: "automatic failover between storing regions: lost places, gray and flapping links, a frozen witness",
+        run: |world, settings| Box::pin(storing_regions::witness::run(world, settings)),
+    },
+    Scenario {
         name: "bus",
         about: "a wide channel on a bus that fails, hangs, lags, and loses or changes messages; shared rate limits",
         run: |world, settings| Box::pin(failover::bus::run(world, settings)),

@@ -9,13 +9,14 @@ mod link;
 pub(super) mod lost_disks;
 pub(super) mod surfaces;
 mod users;
+pub(super) mod witness;
 
 use crate::invariants::{availability, liveness};
 use crate::scenarios::Settings;
 use crate::world::World;
 use crate::world::machine::Crash;
 use crate::world::report::Violation;
-use fixture::{DEPLOYMENTS, Fixture, NAMES, POLL_INTERVAL};
+use fixture::{DEPLOYMENTS, Fixture, NAMES, Options, POLL_INTERVAL};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
@@ -32,14 +33,14 @@ const CRASH_DELAY_MS_MAX: u64 = 5000;
 
 /// Runs the seed's episode.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
-    let fixture = start(&world);
+    let fixture = start(&world, Options::default());
     let channels = Box::pin(users::start(&fixture)).await?;
     let episode = run_checked_episode(&fixture, &channels);
     futures::future::try_join(episode, Box::pin(files::run(&fixture))).await.map(drop)
 }
 
-fn start(world: &World) -> Arc<Fixture> {
-    Fixture::start(world, DEPLOYMENTS[(world.seed() / EPISODES) as usize % DEPLOYMENTS.len()])
+fn start(world: &World, options: Options) -> Arc<Fixture> {
+    Fixture::start(world, DEPLOYMENTS[(world.seed() / EPISODES) as usize % DEPLOYMENTS.len()], options)
 }
 
 /// Returns the last home.
@@ -58,12 +59,6 @@ async fn run_checked_episode(
 struct Deadline(World, Duration);
 
 impl Deadline {
-    fn new(world: &World) -> Self {
-        // The generated workload adds about a hundred logs, which a recovery visits one by one.
-        let factor = if world.counted("surfaces.calls") > 0 { 4 } else { 1 };
-        Self(world.clone(), world.now() + factor * STEP_TIMEOUT)
-    }
-
     /// Waits before the next try, or fails with the reason for waiting.
     async fn retry(&self, reason: String) -> Result<(), Violation> {
         liveness::INVARIANT.check(self.0.now() < self.1, || format!("timed out: {reason}"))?;
@@ -131,7 +126,7 @@ impl Operator {
 
     async fn wait_for_acks(&self, region: usize) -> Result<(), Violation> {
         let count = || self.0.history.lock().acks.iter().filter(|ack| ack.region == region).count();
-        let (deadline, wanted) = (Deadline::new(&self.0.world), count() + ACKS_PER_STEP);
+        let (deadline, wanted) = (self.0.deadline(), count() + ACKS_PER_STEP);
         while count() < wanted {
             deadline.retry(format!("{} acknowledges no commands", NAMES[region])).await?;
         }

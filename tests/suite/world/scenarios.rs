@@ -197,6 +197,12 @@ fn a_region_on_empty_or_older_disks_destroys_nothing() {
 }
 
 #[test]
+fn a_witness_lets_exactly_one_region_continue() {
+    let lines = printed(start(&simulator_path(), "witness", "", "4..7", &[]));
+    assert_eq!(lines.iter().filter(|line| line.contains("\"ok\":true")).count(), 4, "{lines:?}");
+}
+
+#[test]
 fn hot_channel_moves_automatically_and_only_once() {
     let lines = printed(start(&simulator_path(), "placement", "", "2..2", &[]));
     assert!(

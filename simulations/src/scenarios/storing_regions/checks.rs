@@ -1,6 +1,5 @@
 //! The scenario's invariants. They read both regions' stores directly.
 
-use super::Deadline;
 use super::fixture::{Fixture, NAMES};
 use super::users::{USERS, workspace};
 use crate::fold::ConversationFold;
@@ -66,7 +65,7 @@ async fn check_prefix(fixture: &Fixture, log: &LogId) -> Option<Result<(), Viola
 pub(super) async fn finish(fixture: &Fixture, home: usize, channels: &[LogId]) -> Result<(), Violation> {
     let (world, store) = (&fixture.world, fixture.regions[home].store());
     let store = &*store;
-    let deadline = Deadline::new(world);
+    let deadline = fixture.deadline();
     fixture.history.lock().is_over = true;
     while fixture.history.lock().users_done < USERS {
         deadline.retry("a command gets no final response".to_owned()).await?;

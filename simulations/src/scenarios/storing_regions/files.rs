@@ -1,6 +1,5 @@
 //! Stores and removes file content during an episode, and compares the regions' file storages afterwards.
 
-use super::Deadline;
 use super::fixture::Fixture;
 use super::users::workspace;
 use crate::invariants::durability;
@@ -11,7 +10,7 @@ const CHANGE_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Repeats a change in random regions until one acknowledges it.
 async fn change(fixture: &Fixture, name: &str, is_removal: bool) -> Result<(), Violation> {
-    let deadline = Deadline::new(&fixture.world);
+    let deadline = fixture.deadline();
     loop {
         let blob = name.to_owned();
         // No upload reaches the second region before it has the workspace, because it knows no token.
@@ -50,7 +49,7 @@ pub(super) async fn run(fixture: &Fixture) -> Result<(), Violation> {
     let stored = |region: usize| -> Vec<String> {
         fixture.regions[region].blobs.names().into_iter().filter(|name| name.starts_with("kept/")).collect()
     };
-    let deadline = Deadline::new(&fixture.world);
+    let deadline = fixture.deadline();
     while stored(0) != stored(1) {
         deadline.retry(format!("the regions store {:?} and {:?}", stored(0), stored(1))).await?;
     }

@@ -17,7 +17,7 @@ use actors::node::Node;
 use actors_channel::config::Config;
 use actors_channel::router::Router;
 use actors_files::memory::MemoryBlobs;
-use actors_replication::{Peering, Services};
+use actors_replication::{Peering, Services, WitnessSettings};
 use actors_store::memory::MemoryStore;
 use actors_store::{LogId, Store};
 use cluster::host::{Entropy, Host};
@@ -32,7 +32,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-pub(super) const NAMES: [&str; 2] = ["east", "west"];
+pub(super) const NAMES: [&str; 3] = ["east", "west", "witness"];
+/// The witness's index in [`NAMES`].
+pub(super) const WITNESS: usize = 2;
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// The time after which a user or an operator gives up on a node.
 const CALL_TIMEOUT: Duration = Duration::from_secs(4);
@@ -167,7 +169,24 @@ impl Region {
     }
 }
 
+/// The differences between the scenarios.
+pub(super) struct Options {
+    /// The time within which each step of an episode must finish.
+    pub(super) step_timeout: Duration,
+    pub(super) witness: WitnessSettings,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { step_timeout: super::STEP_TIMEOUT, witness: WitnessSettings::default() }
+    }
+}
+
+/// A process that answers the calls of regions.
+pub(super) type Callee = (MachineIncarnation, Host, Services);
+
 pub(super) struct Fixture {
+    options: Options,
     pub(super) world: World,
     pub(super) rng: Entropy,
     /// The machine of users, the operator and the checks.
@@ -176,11 +195,15 @@ pub(super) struct Fixture {
     pub(super) history: Mutex<History>,
     pub(super) is_cut: AtomicBool,
     pub(super) is_faulty: AtomicBool,
+    /// The share of messages that are lost without an error, by sender and receiver.
+    pub(super) loss_percent: Mutex<[[u64; NAMES.len()]; NAMES.len()]>,
+    pub(super) witness: Mutex<Option<Callee>>,
 }
 
 impl Fixture {
-    pub(super) fn start(world: &World, deployment: Deployment) -> Arc<Self> {
+    pub(super) fn start(world: &World, deployment: Deployment, options: Options) -> Arc<Self> {
         let fixture = Arc::new(Self {
+            options,
             world: world.clone(),
             rng: world.entropy("storing regions"),
             clients: world.boot(world.machine("people", Hardware::default())),
@@ -188,6 +211,8 @@ impl Fixture {
             history: Mutex::default(),
             is_cut: AtomicBool::new(false),
             is_faulty: AtomicBool::new(false),
+            loss_percent: Mutex::default(),
+            witness: Mutex::default(),
         });
         for (at, region) in fixture.regions.iter().enumerate() {
             for number in 0..region.machines.len() {
@@ -195,6 +220,11 @@ impl Fixture {
             }
         }
         fixture
+    }
+
+    /// Returns the deadline of a step that starts now.
+    pub(super) fn deadline(&self) -> Deadline {
+        Deadline(self.world.clone(), self.world.now() + self.options.step_timeout)
     }
 
     /// Boots a node whenever it has crashed, unless its region is down.
@@ -206,8 +236,10 @@ impl Fixture {
                 world.narrate(|| format!("{} boots", node_id(at, number)));
                 let host = world.boot(machine);
                 let incarnation = world.incarnation(machine).expect("the machine was just booted");
-                let link = Arc::new(Link { fixture: self.clone(), region: at, caller: incarnation });
-                let peering = Peering::new(region_id(at), [region_id(1 - at)].into(), link);
+                let link =
+                    Arc::new(Link { fixture: self.clone(), region: at, to: 1 - at, caller: incarnation });
+                let mut peering = Peering::new(region_id(at), [region_id(1 - at)].into(), link);
+                peering.witness = self.options.witness.clone();
                 let services = peering.services.clone();
                 let starting = Box::pin(region.start_node(host, node_id(at, number), peering));
                 if let Some(node) = world.while_alive(incarnation, starting).await {
@@ -325,7 +357,7 @@ impl Fixture {
         verb: &'static str,
         args: Value,
     ) -> Result<Value, Violation> {
-        let deadline = Deadline::new(&self.world);
+        let deadline = self.deadline();
         loop {
             let result = self.try_order(region, verb, args.clone()).await;
             let text = result.as_ref().map_or_else(String::clone, Value::to_string);
@@ -339,7 +371,7 @@ impl Fixture {
 
     /// Waits until both regions name this home and a ready standby.
     pub(super) async fn wait_until_ready(&self, home: usize) -> Result<(), Violation> {
-        let deadline = Deadline::new(&self.world);
+        let deadline = self.deadline();
         let (calm_at, was_faulty) = (self.world.now() + FAULTY_FOR, self.is_faulty.load(Relaxed));
         for region in [home, 1 - home] {
             loop {

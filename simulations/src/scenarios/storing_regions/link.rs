@@ -1,6 +1,6 @@
 //! The link between the regions. It delays and reorders messages, and while faults are on, drops and repeats them.
 
-use super::fixture::{Fixture, region_id};
+use super::fixture::{Callee, Fixture, WITNESS, region_id};
 use crate::world::machine::MachineIncarnation;
 use actors_replication::RegionLink;
 use bytes::Bytes;
@@ -24,6 +24,8 @@ const DROP_PERCENT: u64 = 1;
 pub(super) struct Link {
     pub(super) fixture: Arc<Fixture>,
     pub(super) region: usize,
+    /// The place that is called.
+    pub(super) to: usize,
     pub(super) caller: MachineIncarnation,
 }
 
@@ -34,12 +36,26 @@ impl Link {
         happens
     }
 
+    fn is_lost(&self, from: usize, to: usize) -> bool {
+        let percent = self.fixture.loss_percent.lock()[from][to];
+        percent > 0 && self.fixture.rng.chance(percent, 100)
+    }
+
+    fn callee(&self) -> Option<Callee> {
+        if self.to == WITNESS {
+            return self.fixture.witness.lock().clone();
+        }
+        let running = self.fixture.any_node(self.to)?;
+        Some((running.incarnation, running.node.context.host.clone(), running.services))
+    }
+
     /// Runs `arrive` at a node after a delay, unless the message is lost.
     fn carry(&self, to: MachineIncarnation, jitter_us: u64, arrive: impl FnOnce() + Send + 'static) {
         let (link, delay) =
             (self.clone(), Duration::from_micros(DELAY_US + self.fixture.rng.below(jitter_us)));
         self.fixture.world.schedule(delay, Some(to), "region link", [0, 0], move || {
-            if !link.fixture.is_cut.load(Relaxed) && !link.has_fault("homes.dropped", DROP_PERCENT) {
+            let is_cut = link.to != WITNESS && link.fixture.is_cut.load(Relaxed);
+            if !is_cut && !link.has_fault("homes.dropped", DROP_PERCENT) {
                 arrive();
             }
         });
@@ -52,11 +68,11 @@ impl Link {
         jitter_us: u64,
     ) -> oneshot::Receiver<Result<Bytes, String>> {
         let (reply, response) = oneshot::channel();
-        let Some(target) = self.fixture.any_node(1 - self.region) else { return response };
+        let Some((incarnation, host, services)) = self.callee() else { return response };
         let (link, service) = (self.clone(), service.to_owned());
-        self.carry(target.incarnation, jitter_us, move || {
-            let handling = target.services.handle(region_id(link.region), &service, request);
-            target.node.context.host.spawn("region call", async move {
+        self.carry(incarnation, jitter_us, move || {
+            let handling = services.handle(region_id(link.region), &service, request);
+            host.spawn("region call", async move {
                 let result = handling.await;
                 if let Err(error) = &result {
                     link.fixture
@@ -71,14 +87,27 @@ impl Link {
 }
 
 impl RegionLink for Link {
-    fn call(&self, _: &RegionId, service: &str, request: Bytes) -> BoxFuture<'static, Result<Bytes, String>> {
-        if self.has_fault("homes.duplicated", DUPLICATE_PERCENT) {
-            drop(self.send(service, request.clone(), DUPLICATE_US_MAX));
+    fn call(
+        &self,
+        to: &RegionId,
+        service: &str,
+        request: Bytes,
+    ) -> BoxFuture<'static, Result<Bytes, String>> {
+        let link = Self { to: if *to == region_id(WITNESS) { WITNESS } else { self.to }, ..self.clone() };
+        if link.is_lost(link.region, link.to) {
+            return Box::pin(std::future::pending());
         }
-        let (response, link) = (self.send(service, request, JITTER_US), self.clone());
+        if self.has_fault("homes.duplicated", DUPLICATE_PERCENT) {
+            drop(link.send(service, request.clone(), DUPLICATE_US_MAX));
+        }
+        let response = link.send(service, request, JITTER_US);
         Box::pin(async move {
             if let Ok(result) = response.await {
-                return result;
+                return if link.is_lost(link.to, link.region) {
+                    std::future::pending().await
+                } else {
+                    result
+                };
             }
             link.fixture.world.sleep_of(Some(link.caller), Duration::from_micros(DELAY_US)).await;
             Err("the connection was lost".to_owned())

@@ -1,9 +1,9 @@
 //! One of two storing regions comes back on empty disks, or on an older snapshot. The seed selects the fault and the
 //! deployment. An acknowledged command that survives on any disk must be served again, or be in the recovery's report.
 
-use super::fixture::{DEPLOYMENTS, Fixture, NAMES};
+use super::fixture::{DEPLOYMENTS, Fixture, NAMES, Options};
 use super::users::{self, LossWindow};
-use super::{Deadline, Operator, checks};
+use super::{Operator, checks};
 use crate::harness::sim_database::LATE_MAX;
 use crate::invariants::{availability, durability};
 use crate::scenarios::Settings;
@@ -24,7 +24,11 @@ const START_TIME: Duration = Duration::from_secs(8);
 /// Runs the seed's fault.
 pub async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let [hits_home, is_snapshot, is_other_down] = [1, 2, 4].map(|bit| world.seed() & bit != 0);
-    let fixture = Fixture::start(&world, DEPLOYMENTS[(world.seed() / FAULTS) as usize % DEPLOYMENTS.len()]);
+    let fixture = Fixture::start(
+        &world,
+        DEPLOYMENTS[(world.seed() / FAULTS) as usize % DEPLOYMENTS.len()],
+        Options::default(),
+    );
     let (channels, operator) = (Box::pin(users::start(&fixture)).await?, Operator(fixture.clone()));
     let mode = if fixture.rng.chance(1, 2) { "sync" } else { "async" };
     fixture.order(0, "workspace.standby", json!({ "region": NAMES[1], "mode": mode })).await?;
@@ -88,7 +92,7 @@ async fn forget_lost_acks(fixture: &Fixture) -> Result<(), Violation> {
 
 /// Follows the advice of `cluster health` until the standby is ready. Returns the home.
 async fn resolve(fixture: &Fixture) -> Result<usize, Violation> {
-    let deadline = Deadline::new(&fixture.world);
+    let deadline = fixture.deadline();
     loop {
         let rows = [
             fixture.order(0, "workspace.home", json!({})).await?,

@@ -1,6 +1,6 @@
 //! The [generated workload](crate::surfaces) during the episodes of two storing regions, in the workspace that moves.
 
-use super::fixture::{Fixture, NAMES};
+use super::fixture::{Fixture, NAMES, Options};
 use super::users::{self, workspace};
 use crate::scenarios::Settings;
 use crate::surfaces::{self, Client, Installation, Site};
@@ -51,7 +51,9 @@ impl Installation for Regions {
 
 pub(in crate::scenarios) async fn run(world: World, _: Settings) -> Result<(), Violation> {
     let run = async {
-        let fixture = super::start(&world);
+        // The workload adds about a hundred logs, which a recovery visits one by one.
+        let options = Options { step_timeout: 4 * super::STEP_TIMEOUT, ..Options::default() };
+        let fixture = super::start(&world, options);
         let channels = Box::pin(users::start(&fixture)).await?;
         let regions = Arc::new(Regions { fixture: fixture.clone(), home: AtomicUsize::new(0) });
         let mut client = Client::new(&world, regions.clone(), Some(workspace().to_string()));

@@ -1,6 +1,5 @@
 //! The workload. Each user stays with a region until it refuses, and then repeats the command in the other one.
 
-use super::Deadline;
 use super::fixture::{Fixture, NAMES, POLL_INTERVAL};
 use crate::harness::tenant::Tenant;
 use crate::invariants::availability;
@@ -62,7 +61,7 @@ pub(super) fn workspace() -> WorkspaceId {
 
 /// Creates the workspace in the first region, and starts its users. Returns its channels.
 pub(super) async fn start(fixture: &Arc<Fixture>) -> Result<Vec<LogId>, Violation> {
-    let deadline = Deadline::new(&fixture.world);
+    let deadline = fixture.deadline();
     while !fixture.has_started() {
         deadline.retry("the nodes do not start".to_owned()).await?;
     }
