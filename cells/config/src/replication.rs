@@ -92,19 +92,24 @@ impl Config {
         let (own, peers, witnesses) = (self.regions()?.home, self.peer_regions()?, self.witnesses()?);
         let has_third = peers.iter().any(|(peer, _)| *peer != peers[0].0)
             || witnesses.iter().any(|(_, address)| address.is_some());
-        Err(if !(1..=PERIOD_S_MAX).contains(&period) {
-            format!("replication.witness_period_s: {period} is not between 1 and {PERIOD_S_MAX}")
-        } else if (1..ASYNC_LOSS_S_MIN).contains(&loss) {
-            format!("replication.async_failover_loss_s: must be 0, or at least {ASYNC_LOSS_S_MIN}")
-        } else if witnesses.is_empty() {
-            return Ok(());
-        } else if peers.is_empty() {
-            "replication.witnesses: requires replication.peers".to_owned()
-        } else if !has_third {
-            format!("replication.witnesses: the witness must be neither {own} nor {}", peers[0].0)
-        } else {
-            return Ok(());
-        })
+        if !(1..=PERIOD_S_MAX).contains(&period) {
+            return Err(format!(
+                "replication.witness_period_s: {period} is not between 1 and {PERIOD_S_MAX}"
+            ));
+        }
+        if (1..ASYNC_LOSS_S_MIN).contains(&loss) {
+            return Err(format!(
+                "replication.async_failover_loss_s: must be 0, or at least {ASYNC_LOSS_S_MIN}"
+            ));
+        }
+        match peers.first() {
+            _ if witnesses.is_empty() => Ok(()),
+            None => Err("replication.witnesses: requires replication.peers".to_owned()),
+            Some(_) if has_third => Ok(()),
+            Some((peer, _)) => {
+                Err(format!("replication.witnesses: the witness must be neither {own} nor {peer}"))
+            }
+        }
     }
 
     /// Validates the settings of a node with the role witness, and completes its listen address.
