@@ -33,7 +33,7 @@ pub async fn visible_with_scope(call: &Call, right: &str) -> Result<VisibleConve
 
 /// Returns the id in the `channel` argument.
 pub(crate) fn channel_id(call: &Call) -> Result<ConversationId, Failure> {
-    id(&args::required(&call.args, "channel")?)
+    id(&args::Channel(&call.args).channel()?)
 }
 
 /// Like [`visible_with_scope`] for `history`, from these views. Only the store decides that the caller is no member.

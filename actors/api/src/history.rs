@@ -79,7 +79,7 @@ impl TimeBounds {
 pub async fn history(call: &Call) -> ApiResult {
     let bounds = TimeBounds::read(call)?;
     let cursor = args::Cursor(&call.args).cursor().map(|token| MessageCursor::read(&token)).transpose()?;
-    let limit = args::limit(&call.args, HISTORY_DEFAULT, PAGE_MAX)?;
+    let limit = History(&call.args).limit()?;
     let (context, log) = (&call.context, call.log(&access::channel_id(call)?));
     let bounds = bounds.after(cursor);
     let range = bounds.range(!bounds.from_oldest, limit);

@@ -97,7 +97,7 @@ pub async fn counts(call: &Call) -> ApiResult {
     let named = |one: &Reference| json!({ "channel": one.channel, "ts": ts::format(one.target_us) });
     let (mut inbox, mut threads, mut items) =
         (Inbox::open_cached(&call.context, &call.me.login).await?, Vec::new(), Vec::new());
-    let (channel, mut candidates) = (args::text(&call.args, "channel"), inbox.threads_with_news());
+    let (channel, mut candidates) = (Counts(&call.args).channel(), inbox.threads_with_news());
     candidates.retain(|one| channel.as_ref().is_none_or(|channel| one.channel == *channel));
     let threads_max = if channel.is_some() { CHANNEL_COUNT_MAX } else { COUNT_MAX };
     for one in candidates {

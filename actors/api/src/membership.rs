@@ -210,7 +210,7 @@ pub async fn leave(call: &Call) -> ApiResult {
 
 /// `conversations.mark`: moves the read position to the last message at or before `ts`.
 pub async fn mark(call: &Call) -> ApiResult {
-    let us = args::time(&call.args, "ts", "invalid_timestamp")?.unwrap_or(0).min(call.context.host.now_us());
+    let us = Mark(&call.args).ts()?.unwrap_or(0).min(call.context.host.now_us());
     let (id, login) = (access::channel_id(call)?, &call.me.login);
     let target = read_marks::Target::read(&call.context, login, &id, us).await?;
     let conversation =
