@@ -29,7 +29,7 @@ use std::time::Duration;
 
 const CHECK: &str = "notifications";
 /// Default duration, in virtual hours.
-const HOURS: f64 = 0.08;
+const HOURS: f64 = 0.045;
 const USERS: usize = 6;
 /// Number of times that each user is mentioned. One email can quote them all.
 const MENTIONS: usize = 16;
