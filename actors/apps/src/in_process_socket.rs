@@ -38,6 +38,7 @@ pub(super) struct SessionReader {
 }
 
 /// The session's output, as the dispatcher reads it.
+#[allow(clippy::large_enum_variant, reason = "all but the last value are frames")]
 pub(super) enum SessionOutput {
     /// A frame from the session.
     Frame(ServerFrame),

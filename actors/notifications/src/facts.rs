@@ -60,7 +60,7 @@ impl FactReader {
     }
 
     /// Lets the reader use the owner's cache, for messages up to this seq.
-    pub(super) fn as_of(self, tail: u64) -> Self {
+    pub(super) fn cached_at(self, tail: u64) -> Self {
         Self { tail: Some(tail), ..self }
     }
 

@@ -190,7 +190,7 @@ impl NotificationSink {
             if is_direct.is_none() && events.last().is_some_and(|event| event.us >= floor_us) {
                 is_direct = views.conversation(log).await?.as_ref().map(facts::is_direct);
             }
-            let mut reader = FactReader::new(log, channel, is_direct == Some(true)).as_of(batch.end());
+            let mut reader = FactReader::new(log, channel, is_direct == Some(true)).cached_at(batch.end());
             let mut round = Round { log, directory, mail_since_us, messages: Vec::new() };
             let mut inboxes = Recorder::new(context, log, batch.end());
             for event in events {

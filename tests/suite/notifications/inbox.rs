@@ -79,6 +79,7 @@ async fn a_killed_node_continues_at_the_stored_cursors() -> Result<()> {
             if office.metric(EVENTS).await? > before {
                 break;
             }
+            #[allow(clippy::disallowed_methods, reason = "it waits for a real process")]
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     }
