@@ -92,7 +92,7 @@ impl CassandraStore {
         }
         let Some(writer) = self.0.journals.writer(head.journal) else { return Ok(Attempt::Closed) };
         (entry.head.journal, entry.head.attachment) = (head.journal, head.attachment);
-        Ok(if writer.append(log, entry, turn.clone()).await? { Attempt::Applied } else { Attempt::Closed })
+        Ok(if writer.append(append, entry, turn.clone()).await? { Attempt::Applied } else { Attempt::Closed })
     }
 
     /// Compiles an append, and lists its log as active.

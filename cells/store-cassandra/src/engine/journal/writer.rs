@@ -6,12 +6,15 @@ use super::super::records::{JournalBatch, JournalEntries, JournalEntry};
 use super::super::{CassandraStore, Shared, keys};
 use super::{hash_of, key_of};
 use crate::statement::{ReadMode, Register, Swap, Versioned};
-use actors_store::{LogId, StoreError};
+use actors_store::row_keys::kind_of;
+use actors_store::{Append, LogId, StoreError};
 use cluster::host::{FaultPoint, Host};
 use cluster::planted;
 use futures::FutureExt;
 use futures::future::join_all;
 use proto::record::seal_at;
+use proto::v1::ItemKind;
+use proto::v1::event::Body;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::mpsc::error::TrySendError;
@@ -22,6 +25,8 @@ const QUEUE_MAX: usize = 16 * 1024;
 /// A batch takes no further append beyond these limits.
 const BATCH_APPENDS_MAX: usize = 256;
 const BATCH_BYTES_MAX: usize = 256 * 1024;
+/// A batch of read state alone starts no sooner than this after the previous batch, so that more appends share it.
+const READ_STATE_INTERVAL: Duration = Duration::from_millis(30);
 /// After this time without an append, an empty batch replaces the last one, so that readers need not repeat it.
 const IDLE_TIME: Duration = Duration::from_secs(1);
 /// The writer gives up its journal after this many attempts at one step. Each of its logs must then be attached again.
@@ -32,6 +37,7 @@ type Outcome = Result<bool, StoreError>;
 
 struct Waiter {
     log: LogId,
+    may_wait: bool,
     outcome: oneshot::Sender<Outcome>,
     /// The journal checks no position, so the log's turn must outlast a caller that is cancelled.
     _turn: Arc<Turn>,
@@ -67,9 +73,12 @@ impl Writer {
     }
 
     /// Commits an append and applies it.
-    pub async fn append(&self, log: &LogId, entry: JournalEntry, turn: Arc<Turn>) -> Outcome {
+    pub async fn append(&self, append: &Append, entry: JournalEntry, turn: Arc<Turn>) -> Outcome {
         let (outcome, reply) = oneshot::channel();
-        match self.queue.try_send(Some((entry, Waiter { log: log.clone(), outcome, _turn: turn }))) {
+        match self.queue.try_send(Some((
+            entry,
+            Waiter { log: append.log.clone(), may_wait: is_read_state(append), outcome, _turn: turn },
+        ))) {
             Ok(()) => {}
             Err(TrySendError::Closed(_)) => return Ok(false),
             Err(TrySendError::Full(_)) => return Err(StoreError::Busy),
@@ -79,14 +88,15 @@ impl Writer {
 }
 
 async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Receiver<Request>) {
-    let (mut number, mut is_empty) = (0, true);
+    let (mut number, mut is_empty, mut due) = (0, true, Duration::ZERO);
     loop {
         let first = match is_empty {
             true => requests.recv().await,
             false => host.timeout(IDLE_TIME, requests.recv()).await.unwrap_or(Some(None)),
         };
         let (Some(first), Some(store)) = (first, shared.upgrade().map(CassandraStore)) else { break };
-        let (batch, waiters) = take_batch(first, &mut requests, number + 1);
+        let (batch, waiters) = take_batch(&host, first, &mut requests, number + 1, due).await;
+        due = host.monotonic() + READ_STATE_INTERVAL;
         let outcome = store.swap_batch(id, number + 1, &batch).boxed().await;
         if outcome == Ok(true) {
             (number, is_empty) = (number + 1, waiters.is_empty());
@@ -111,22 +121,40 @@ async fn run(host: Host, shared: Weak<Shared>, id: u64, mut requests: mpsc::Rece
     }
 }
 
-fn take_batch(
+/// Returns whether an append holds only read marks and the entries of inboxes, for which no person waits.
+fn is_read_state(append: &Append) -> bool {
+    append.events.iter().all(|event| match &event.body {
+        Some(Body::ItemKept(kept)) => kept.item.as_ref().map(kind_of) == Some(ItemKind::Thread),
+        body => matches!(body, Some(Body::Marked(_))),
+    })
+}
+
+/// Takes the waiting appends. While all of them may wait, it also takes those that arrive until `due`.
+async fn take_batch(
+    host: &Host,
     first: Request,
     requests: &mut mpsc::Receiver<Request>,
     number: u64,
+    due: Duration,
 ) -> (JournalEntries, Vec<Waiter>) {
     let (mut entries, mut waiters, mut bytes) = (Vec::new(), Vec::new(), 0);
-    for (mut entry, waiter) in
-        first.into_iter().chain(std::iter::from_fn(|| requests.try_recv().ok()).flatten())
-    {
+    let (mut next, mut may_wait) = (first, true);
+    while let Some((mut entry, waiter)) = next {
         entry.head.batch = number;
         bytes += entry.redo.len();
+        may_wait &= waiter.may_wait;
         entries.push(entry);
         waiters.push(waiter);
         if entries.len() == BATCH_APPENDS_MAX || bytes >= BATCH_BYTES_MAX {
             break;
         }
+        next = match (requests.try_recv(), due.checked_sub(host.monotonic())) {
+            (Ok(request), _) => request,
+            (Err(_), Some(left)) if may_wait => {
+                host.timeout(left, requests.recv()).await.ok().flatten().flatten()
+            }
+            (Err(_), _) => None,
+        };
     }
     (JournalEntries { entries }, waiters)
 }
