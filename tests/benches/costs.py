@@ -170,15 +170,11 @@ def derived(benchmark: str, samples: dict[str, list[float]]) -> Costs:
         case "workday-cluster":
             return {"day_us": rest("waggle_us"), "embedded_day_us": rest("database_us")}
         case "workday-cassandra":
-            # Posts alone leave the database nearly idle, which makes each far more expensive than on a planned node.
-            day_us = medians["day.database_us"] - 1e6 * medians["idle.database_cores"] / medians["day.posts_per_s"]
-            append_us = day_us / medians["day.calls_append"]
-            return {
-                "cassandra_append_us": append_us,
-                "cassandra_day_us": day_us - append_us,
-                "cassandra_bytes": medians["alone.stored_bytes"],
-                "cassandra_day_bytes": rest("stored_bytes"),
-            }
+            return {"cassandra_bytes": medians["alone.stored_bytes"], "cassandra_day_bytes": rest("stored_bytes")}
+        case "workday-busy":
+            # At a person's pace, a post costs far more than on a planned node, whose threads rarely sleep.
+            append_us = medians["database_us"] / medians["calls_append"]
+            return {"cassandra_append_us": append_us, "cassandra_day_us": medians["database_us"] - append_us}
     return {}
 
 

@@ -37,6 +37,8 @@ CHANNELS_EACH = MEMBERS // DAY.readers
 POSTS_PER_PERSON_S = 75_000 / 5_000_000 * float(os.environ.get("WORKDAY_SPEED", "1"))
 MARKS = os.environ.get("WORKDAY_MARKS", "timer")
 SECONDS = float(os.environ.get("WORKDAY_SECONDS", "10"))
+# The busy day has this share of the people, who act this many times as often.
+BUSY_SHARE, BUSY_SPEED = 0.5, 8
 SEQUENTIAL_POSTS = 200
 FILE_POSTS, FILE_CHANNELS = 32_000, 32
 # The set-up may queue for longer than the limits allow, especially while the JVM is cold.
@@ -79,9 +81,9 @@ class Deployment:
         return counts
 
 
-async def open_office(deployment: Deployment, people: int) -> Office:
+async def open_office(deployment: Deployment, people: int, marks: str = MARKS) -> Office:
     """Creates and connects the people, and posts once in each channel, so that a reply has a parent."""
-    office, size, ask_all = Office(MARKS), min(people, WORKSPACE_PEOPLE), deployment.server.ask_all
+    office, size, ask_all = Office(marks), min(people, WORKSPACE_PEOPLE), deployment.server.ask_all
     teams = ask_all([("workspace.create", {"name": f"team{number}"}) for number in range(people // size)])
     seats = [(team["id"], f"user{number}") for team in teams for number in range(size)]
     users = ask_all([("user.create", {"workspace": team, "name": name}) for team, name in seats])
@@ -211,10 +213,27 @@ def on_cassandra(repeats: int, scale: float) -> Samples:
         return asyncio.run(measure(Samples("workday-cassandra"), deployment, repeats, scale))
 
 
+def busy(repeats: int, scale: float) -> Samples:
+    """A compressed day that keeps Cassandra's threads awake. Clients mark at once, so that no timer merges marks."""
+
+    async def run(deployment: Deployment) -> Samples:
+        samples, people = Samples("workday-busy"), people_at(scale * BUSY_SHARE)
+        office, rate = await open_office(deployment, people, "at-once"), people * POSTS_PER_PERSON_S * BUSY_SPEED
+        await office.work(rate, 2 * SECONDS)
+        for _ in range(repeats):
+            samples.add(**rounded(await sample(office, deployment, rate, SECONDS), 4))
+        await office.finish()
+        return samples
+
+    with Cassandra() as server, Node(None, {**SETTINGS, "cassandra.url": server.url("day")}) as node:
+        clocks = {"waggle": node.cpu_s, "database": server.cpu_s}
+        return asyncio.run(run(Deployment(node, [node.port], [node.pid, server.pid], clocks)))
+
+
 def in_cluster(repeats: int, scale: float) -> Samples:
     """Runs the smallest planned cluster. The planner counts the index separately, so it is off."""
     with Cluster(2, settings=SETTINGS | UNINDEXED, cells=3) as cluster:
         return asyncio.run(measure(Samples("workday-cluster"), Deployment.of_cluster(cluster), repeats, scale))
 
 
-ROWS = {"workday": embedded, "workday-cassandra": on_cassandra, "workday-cluster": in_cluster}
+ROWS = {"workday": embedded, "workday-cassandra": on_cassandra, "workday-busy": busy, "workday-cluster": in_cluster}

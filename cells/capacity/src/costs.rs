@@ -45,7 +45,7 @@ unit_costs! {
     PROCESS_CORES "cores", "process", "costs", "the fixed share at two rates";
     EMBEDDED_APPEND_US "µs", "embedded append", "costs", "a whole post on a saturated node";
     EMBEDDED_APPENDS_PER_S "/s", "embedded store's limit", "costs", "posts on that node";
-    CASSANDRA_APPEND_US "µs", "Cassandra append", "workday-cassandra", "a day's time per append, on one replica";
+    CASSANDRA_APPEND_US "µs", "Cassandra append", "workday-busy", "a day's time per append, on one replica";
     INDEX_US "µs", "embedded indexing", "costs", "per message, on each gateway";
     OPENSEARCH_FEED_US "µs", "sending to OpenSearch", "costs", "per message";
     OPENSEARCH_US "µs", "OpenSearch indexing", "costs", "per message and copy";
@@ -62,7 +62,7 @@ unit_costs! {
     PRESENCE_US_PER_S "µs/s", "active person's connection", "workday", "with activity reports";
     DAY_US "µs", "rest of a day", "workday-cluster", "per post, on gateways and channel nodes";
     EMBEDDED_DAY_US "µs", "rest of a day, embedded store", "workday-cluster", "per post";
-    CASSANDRA_DAY_US "µs", "rest of a day, Cassandra", "workday-cassandra", "per post, on one replica";
+    CASSANDRA_DAY_US "µs", "rest of a day, Cassandra", "workday-busy", "per post, on one replica";
     EMBEDDED_DAY_BYTES "bytes", "day's events, embedded store", "workday", "per post, until they expire";
     CASSANDRA_DAY_BYTES "bytes", "day's events, Cassandra", "workday-cassandra", "per post, until they expire";
 }

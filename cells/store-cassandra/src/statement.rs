@@ -150,7 +150,7 @@ pub struct Get {
 /// The content of a register.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Versioned {
-    /// The number that a swap compares. In a head without a journal, it is the log's tail, plus an offset after a reset.
+    /// The number that a swap compares. In an unattached head, it is the log's tail, plus an offset after a reset.
     pub version: u64,
     /// A sealed record.
     pub record: Vec<u8>,
