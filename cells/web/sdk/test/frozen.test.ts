@@ -1,6 +1,7 @@
 // The client against a cluster in which its gateway's process is stopped.
 
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket } from "ws";
@@ -36,6 +37,8 @@ test("leaves a stopped gateway, also when the balancer picks it again", { timeou
   assert.equal(client.welcome?.node, frozen.node);
 
   process.kill(frozen.pid, "SIGSTOP");
+  // The other threads keep running until the main one has been scheduled and has taken the signal.
+  await until(() => readFileSync(`/proc/${frozen.pid}/stat`, "utf8").includes(") T "));
   const started = Date.now();
   client.on("state", (state) => t.diagnostic(`${state} after ${Date.now() - started} ms`));
   const texts = ["one", "two", "three"];
