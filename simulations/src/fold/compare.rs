@@ -113,6 +113,10 @@ pub(crate) async fn memberships(
         if has_failovers && matches!(actual, Some((_, None))) == expected.1.is_none() {
             continue;
         }
+        // A member whose account was lost gets no notice. The recovery reports it as `user_lost`.
+        if has_failovers && read(&view, store.user(&log.workspace, user).await)?.is_none() {
+            continue;
+        }
         same(|| format!("{view}, {channel} compared with the conversation log"), &actual, &Some(*expected))?;
     }
     Ok(())

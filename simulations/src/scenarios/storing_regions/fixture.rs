@@ -242,7 +242,11 @@ impl Fixture {
                 peering.witness = self.options.witness.clone();
                 let services = peering.services.clone();
                 let starting = Box::pin(region.start_node(host, node_id(at, number), peering));
-                if let Some(node) = world.while_alive(incarnation, starting).await {
+                let started = world.while_alive(incarnation, starting).await;
+                // The machine can crash between the end of the start and this step.
+                if !world.is_running(incarnation) {
+                    started.iter().for_each(|node| node.kill());
+                } else if let Some(node) = started {
                     let blobs = actors_regions::files::attach(&node.context, Arc::new(region.blobs.clone()));
                     node.context.files.open(&node.context, blobs, crate::surfaces::FILE_LIMITS);
                     crate::harness::deployment::serve_http(world, machine, &node);
