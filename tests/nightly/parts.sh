@@ -136,7 +136,7 @@ nightly_scenarios() {
   # Seed 5 crashed a node at the end of its start, and seed 23 lost the account of a member.
   local kept
   for kept in 5 23; do
-    counted "surfaces-regions-$kept" seed_counts "$simulator" run --json --scenario surfaces-regions --seeds "$kept"
+    simulate "surfaces-regions-$kept" --scenario surfaces-regions --seeds "$kept"
   done
   local scenario episodes
   while read -r scenario episodes; do

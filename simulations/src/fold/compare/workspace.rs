@@ -4,6 +4,7 @@ use super::items::items;
 use super::row::{maps, same};
 use super::{read, read_all_pages};
 use crate::fold::{ConversationEntry, WorkspaceFold};
+use actors_channel::home;
 use actors_store::{LogId, Store};
 use proto::id::{ChannelId, ConversationId, WorkspaceId};
 use proto::v1::ConversationRow;
@@ -40,6 +41,18 @@ pub async fn workspace_views(
     let mut rows = conversations(store, workspace).await?;
     // A recovery does not repeat the creation of a deleted conversation, whose own log may have arrived.
     rows.retain(|channel, row| !row.deleted || fold.conversations.contains_key(channel));
+    let log = LogId::new(workspace.clone(), ChannelId::Workspace(workspace.clone()));
+    let head = read(&format!("the head of {}", log.channel), store.head(&log).await)?;
+    // Nor that of one whose own log has arrived from an earlier generation, and has already written its row.
+    let generation = head.as_ref().map_or(0, |(_, head)| home::generation(head.epoch));
+    let unlisted: Vec<_> =
+        rows.keys().filter(|channel| !fold.conversations.contains_key(*channel)).cloned().collect();
+    for channel in unlisted {
+        let own = read(&view, store.log(&LogId::of_conversation(workspace, &channel), 0, 1).await)?;
+        if own.events.first().is_some_and(|first| home::generation(first.epoch) < generation) {
+            rows.remove(&channel);
+        }
+    }
     let actual =
         rows.iter().map(|(channel, row)| (channel, creation_fields(row.kind, &row.creator, row.created_us)));
     let expected = fold.conversations.iter();
@@ -50,8 +63,6 @@ pub async fn workspace_views(
     });
     maps(&view, &actual.collect(), &expected.collect())?;
 
-    let log = LogId::new(workspace.clone(), ChannelId::Workspace(workspace.clone()));
-    let head = read(&format!("the head of {}", log.channel), store.head(&log).await)?;
     let followed = head.map_or(0, |(_, head)| head.followed);
     for (channel, row, named) in both(&rows, fold) {
         let may = named.names_after(followed).any(|name| name == row.name);
