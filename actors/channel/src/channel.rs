@@ -28,6 +28,7 @@ mod reply_guard;
 mod stall;
 mod write_path;
 
+use crate::aliases::{AppendFinished, TailConfirmed};
 use crate::config::Config;
 use crate::home;
 use crate::mailbox_limiter::{PendingReply, Permit};
@@ -169,7 +170,7 @@ impl Actor for Channel {
     ) -> Result<ChannelState, ActorProcessingErr> {
         let mut state = ChannelState {
             recent: RecentEvents::new(args.config.channel_recent_max),
-            busy_at: args.pilot.host.monotonic(),
+            busy_at: args.host().monotonic(),
             args,
             myself,
             hot: None,
@@ -222,8 +223,8 @@ impl Actor for Channel {
             ChannelMessage::Loaded(loaded) => state.on_loaded(*loaded),
             ChannelMessage::RowLoaded(read, need, loaded) => state.row_loaded(read, need, *loaded),
             ChannelMessage::Stalled(error) => state.stall(&error),
-            ChannelMessage::Landed(outcome) => state.on_append_outcome(outcome),
-            ChannelMessage::Sure(unsure, tail) => state.on_tail_confirmed(*unsure, tail),
+            AppendFinished(outcome) => state.on_append_outcome(outcome),
+            TailConfirmed(unconfirmed, tail) => state.on_tail_confirmed(*unconfirmed, tail),
             ChannelMessage::Followed(log, seq) => state.on_follow_up_done(&log, seq),
             ChannelMessage::Idle => {
                 state.finish_lookup();
@@ -238,7 +239,7 @@ impl ChannelState {
     /// Loads the log in the background. Commands wait until it is loaded.
     pub(crate) fn load(&mut self) {
         let args = &self.args;
-        let (store, host, router) = (args.pilot.store.clone(), args.pilot.host.clone(), args.router.clone());
+        let (store, host, router) = (args.store().clone(), args.host().clone(), args.router.clone());
         let (id, slot, epoch) = (args.id.clone(), args.slot, args.epoch);
         let limits = actors_model::conversation::ConversationLimits {
             text_chars_max: args.config.text_chars_max,
@@ -281,9 +282,9 @@ impl ChannelState {
     }
 
     fn spawn_idle_timer(&self) {
-        let (host, myself) = (self.args.pilot.host.clone(), self.myself.clone());
+        let (host, myself) = (self.args.host().clone(), self.myself.clone());
         let every = std::time::Duration::from_millis(self.args.config.channel_idle_ms.max(1000));
-        self.args.pilot.host.spawn("channel idleness", async move {
+        self.args.host().spawn("channel idleness", async move {
             loop {
                 host.sleep(every).await;
                 if myself.cast(ChannelMessage::Idle).is_err() {
@@ -299,7 +300,7 @@ impl ChannelState {
             self.hot.as_ref().is_some_and(|hot| hot.marks.is_some()) && !self.args.audience.is_empty();
         let idle_ms =
             u128::from(self.args.config.channel_idle_ms) * if is_reader { READER_IDLE_FACTOR } else { 1 };
-        let quiet = self.args.pilot.host.monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
+        let quiet = self.args.host().monotonic().saturating_sub(self.busy_at).as_millis() >= idle_ms;
         let idle =
             self.hot.as_ref().is_some_and(|hot| hot.log.is_idle() && !hot.aggregate.must_stay_active());
         if quiet
@@ -311,8 +312,12 @@ impl ChannelState {
             let tail = self.hot.as_ref().map_or(0, |hot| hot.log.durable());
             let actor = self.myself.get_id();
             // The slot stops this actor unless a message is in transit to it.
-            let _ =
-                self.args.keeper.cast(SlotMessage::Passive(self.args.id.clone(), actor, tail, self.received));
+            let _ = self.args.slot_actor().cast(SlotMessage::Passive(
+                self.args.id.clone(),
+                actor,
+                tail,
+                self.received,
+            ));
         }
     }
 
@@ -325,7 +330,7 @@ impl ChannelState {
                 self.hot =
                     Some(HotState { log: channel.log, aggregate: channel.subject, marks: None, sent: None });
                 self.fallback = None;
-                self.args.pilot.host.fault(FaultPoint::Loaded);
+                self.args.host().fault(FaultPoint::Loaded);
                 self.args.audience.announce_tail(&self.args.id, tail);
                 if tail > BUCKETS_KEPT_MIN as u64 * BUCKET_ROWS {
                     self.apply_retention();
@@ -364,10 +369,10 @@ impl ChannelState {
     /// Drops log rows older than the resume window. Runs when the channel is activated and when a bucket is full.
     pub(crate) fn apply_retention(&self) {
         let config = &self.args.config;
-        let (id, store) = (self.args.id.clone(), self.args.pilot.store.clone());
-        let now = self.args.pilot.host.now_us();
+        let (id, store) = (self.args.id.clone(), self.args.store().clone());
+        let now = self.args.host().now_us();
         let log_before = now.saturating_sub(config.resume_window_hours * 3_600_000_000);
-        self.args.pilot.host.spawn("channel retention", async move {
+        self.args.host().spawn("channel retention", async move {
             let dropped = store.retain_log(&id, log_before, BUCKETS_KEPT_MIN).await;
             if let Err(error) = dropped {
                 tracing::warn!(channel = ?id, %error, "failed to drop old log rows; will retry later");

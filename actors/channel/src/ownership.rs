@@ -102,7 +102,7 @@ impl OwnershipCheck {
     /// confirmed recently, and waits at most [`CLAIM_READ_TIMEOUT`]. A later result benefits the next caller.
     pub async fn read_mode(&self, slot: Slot) -> ReadMode {
         if self.is_exclusive() {
-            return ReadMode::Sure;
+            return ReadMode::FRESH;
         }
         if !self.is_confirmed(slot) {
             self.0.host.fault(FaultPoint::ClaimReread);
@@ -117,12 +117,12 @@ impl OwnershipCheck {
         }
         match self.freshness(slot) {
             _ if !self.is_local(slot) => ReadMode::Replaced,
-            Freshness::Fresh => ReadMode::Sure,
+            Freshness::Fresh => ReadMode::FRESH,
             Freshness::Silent => ReadMode::Silent,
             Freshness::Stale { since } => {
                 metrics::counter!("waggle_stale_answers_total").increment(1);
-                let unsure = self.0.host.monotonic().saturating_sub(since);
-                ReadMode::Stale(self.0.host.now_us().saturating_sub(micros(unsure)).max(1))
+                let unconfirmed = self.0.host.monotonic().saturating_sub(since);
+                ReadMode::Stale(self.0.host.now_us().saturating_sub(micros(unconfirmed)).max(1))
             }
         }
     }

@@ -13,6 +13,7 @@ mod query;
 mod retry_budget;
 mod unreachable_owners;
 
+use crate::aliases::TailInherited;
 use crate::channel::append::Appender;
 use crate::channel::degraded_read::DegradedReadResult;
 use crate::channel::replay::Replay;
@@ -103,7 +104,7 @@ impl Router {
         lost: ChangedSlots,
         peers: Option<Peers>,
     ) -> Self {
-        let keepers = (0..SLOTS).map(|_| Mutex::new(None)).collect();
+        let slots = (0..SLOTS).map(|_| Mutex::new(None)).collect();
         let (peaks, parked) = (QueueHighWater::default(), Arc::new(Semaphore::new(config.parked_max)));
         let trace_buffer = TraceBuffer::new(config.trace_hops_max);
         Self(Arc::new(Shared {
@@ -116,7 +117,7 @@ impl Router {
             root,
             lost,
             high_water: peaks,
-            slots: keepers,
+            slots,
             peers,
             parked,
             retry_budget: RetryBudget::default(),
@@ -364,7 +365,7 @@ impl Router {
 
     /// Returns since when a log's owner has had no response from the store, as far as this node knows.
     pub fn store_unreachable_since(&self, log: &LogId) -> Option<Micros> {
-        self.0.appender.tenure.store_unreachable_since(Self::slot(log))
+        self.0.appender.ownership().store_unreachable_since(Self::slot(log))
     }
 
     /// Subscribes this node's gateway to a log, and returns the tail.
@@ -415,7 +416,7 @@ impl Router {
     /// get the tail without a store read.
     pub fn seed_tail(&self, log: &LogId, tail: u64) {
         // If the mailbox is full, the tail is read on demand instead.
-        let _ = self.send(log, |_place| SlotMessage::Stands(log.clone(), tail));
+        let _ = self.send(log, |_permit| TailInherited(log.clone(), tail));
     }
     /// Reports that a user is typing.
     pub fn typing(&self, log: &LogId, user: UserId) {

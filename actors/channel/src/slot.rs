@@ -11,6 +11,7 @@ mod forget;
 mod idle_tails;
 mod presence;
 
+use crate::aliases::{AwayChanged, AwayLoaded, Recheck, TailInherited, TailLoaded};
 use crate::channel::append::Appender;
 use crate::channel::degraded_read::{DegradedRead, DegradedReadResult};
 use crate::channel::load;
@@ -174,7 +175,7 @@ impl Actor for SlotSupervisor {
         args: SlotArgs,
     ) -> Result<SlotState, ActorProcessingErr> {
         let (channels, running, departures) = Default::default();
-        let quiet = IdleTailCache::new(args.pilot.host.clone(), args.config.dormant_after_ms);
+        let quiet = IdleTailCache::new(args.host().clone(), args.config.dormant_after_ms);
         Ok(SlotState { args, myself, channels, running, departures, idle_tails: quiet, generation: 0 })
     }
 
@@ -185,29 +186,29 @@ impl Actor for SlotSupervisor {
         state: &mut SlotState,
     ) -> Result<(), ActorProcessingErr> {
         match message {
-            SlotMessage::Do(log, command, reply, _place) => state.forward_command(log, command, reply),
-            SlotMessage::Read(log, after, limit, reply, _place) => state.read(log, after, limit, reply),
-            SlotMessage::Recall(log, user, page, reply, _place) => {
+            SlotMessage::Do(log, command, reply, _permit) => state.forward_command(log, command, reply),
+            SlotMessage::Read(log, after, limit, reply, _permit) => state.read(log, after, limit, reply),
+            SlotMessage::Recall(log, user, page, reply, _permit) => {
                 state.degraded_read(&log, user, page, reply)
             }
             SlotMessage::Subscribe(log, sink, reply, permit) => state.subscribe(log, sink, reply, permit),
-            SlotMessage::Tail(log, reply, _place) => state.tail(&log, reply),
-            SlotMessage::Stood(log, tail, generation) => state.on_tail_read(&log, tail, generation),
-            SlotMessage::Stands(log, tail) => state.seed_tail(log, tail),
+            SlotMessage::Tail(log, reply, _permit) => state.tail(&log, reply),
+            TailLoaded(log, tail, generation) => state.on_tail_read(&log, tail, generation),
+            TailInherited(log, tail) => state.seed_tail(log, tail),
             SlotMessage::Unsubscribe(log, gateway) => state.unsubscribe(&log, &gateway),
             SlotMessage::Forget(gateway) => state.remove_gateway(&gateway),
             SlotMessage::Typing(log, user) => state.typing(log, user),
-            SlotMessage::Presence(log, None, reply, _place) => state.query_presence(log, reply),
-            SlotMessage::Presence(log, Some(watcher), reply, _place) => state.watch(log, watcher, reply),
+            SlotMessage::Presence(log, None, reply, _permit) => state.query_presence(log, reply),
+            SlotMessage::Presence(log, Some(watcher), reply, _permit) => state.watch(log, watcher, reply),
             SlotMessage::Unwatch(log, gateway) => state.unwatch(&log, &gateway),
-            SlotMessage::ByHand(log, is_away) => {
+            AwayChanged(log, is_away) => {
                 state.update_presence(&log, |watched| watched.set_manual_away(is_away))
             }
-            SlotMessage::HandRead(log, is_away) => {
+            AwayLoaded(log, is_away) => {
                 state.update_presence(&log, |watched| watched.init_manual_away(is_away))
             }
-            SlotMessage::Look(LogId { channel: ChannelId::Workspace(id), .. }) => state.forget(&id),
-            SlotMessage::Look(log) => state.update_presence(&log, |_| ()),
+            Recheck(LogId { channel: ChannelId::Workspace(id), .. }) => state.forget(&id),
+            Recheck(log) => state.update_presence(&log, |_| ()),
             SlotMessage::TailSeen(log, tail) => state.tail_seen(&log, tail),
             SlotMessage::Passive(log, actor, tail, taken) => state.passivate(&log, &actor, tail, taken),
         }
@@ -268,7 +269,7 @@ impl SlotState {
                 epoch: self.args.epoch,
                 audience: entry.subscribers.clone(),
                 keeper: self.myself.clone(),
-                pilot: self.args.pilot.clone(),
+                pilot: self.args.appender().clone(),
                 router: self.args.router.clone(),
                 config: self.args.config.clone(),
             };
@@ -356,17 +357,17 @@ impl SlotState {
         // A failed actor may have had an append in flight. Only its successor can determine the outcome.
         let is_in_store = entry.hot.is_none() && entry.tail.is_none() && entry.panics == 0;
         self.update_presence(&log, |_| ());
-        self.args.pilot.host.fault(FaultPoint::Subscribed);
+        self.args.host().fault(FaultPoint::Subscribed);
         if is_in_store { self.read_tail(log, reply, permit) } else { self.tail(&log, reply) }
     }
 
     fn read_tail(&self, log: LogId, reply: TailReply, permit: Permit) {
         let (heads, myself, generation) = (self.args.heads.clone(), self.myself.clone(), self.generation);
-        self.args.pilot.host.spawn("slot tail", async move {
+        self.args.host().spawn("slot tail", async move {
             match heads.look_up(log.clone()).await.map(Option::unwrap_or_default) {
                 Ok(head) if load::is_settled(&log, &head) => {
                     // Cache the tail first, because the caller may ask again as soon as it has the reply.
-                    let _ = myself.cast(SlotMessage::Stood(log, head.tail, generation));
+                    let _ = myself.cast(TailLoaded(log, head.tail, generation));
                     let _ = reply.send(Ok(head.tail));
                 }
                 // Follow-ups are pending or the read failed, so the channel's actor takes over.
@@ -425,7 +426,7 @@ impl SlotState {
     fn typing(&mut self, log: LogId, user: UserId) {
         // Typing is transient and does not activate the channel. The slot knows the subscribers.
         if let Some(entry) = self.channels.get(&log) {
-            self.args.pilot.host.fault(FaultPoint::Transient);
+            self.args.host().fault(FaultPoint::Transient);
             entry.subscribers.typing(&log, &user);
         }
     }

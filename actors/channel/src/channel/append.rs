@@ -3,6 +3,7 @@
 
 use super::reply_guard::ReplyGuard;
 use super::{ChannelMessage, ChannelState, file_names};
+use crate::aliases::AppendFinished;
 use crate::home;
 use crate::ownership::OwnershipCheck;
 use crate::views::ViewCache;
@@ -69,23 +70,23 @@ impl ChannelState {
     /// ended, the router watches the log for the orphaned append.
     pub(super) fn spawn_append(&self, mut append: Arc<Append>) {
         let (appender, router, myself) =
-            (self.args.pilot.clone(), self.args.router.clone(), self.myself.clone());
+            (self.args.appender().clone(), self.args.router.clone(), self.myself.clone());
         // If the task fails, the outcome is unknown, so the channel reloads from the store.
-        let guard = ReplyGuard::new(&self.myself, ChannelMessage::Landed(AppendOutcome::Reload));
+        let guard = ReplyGuard::new(&self.myself, AppendFinished(AppendOutcome::Reload));
         let stalled = move |error| _ = myself.cast(ChannelMessage::Stalled(error));
-        self.args.pilot.host.spawn("channel append", async move {
+        self.args.host().spawn("channel append", async move {
             // This precedes the turn, so that a paused workspace holds up no other.
             if router.has_homes()
                 && let Err(error) = router.wait_until_writable(&append.log.workspace).await
             {
-                guard.send(ChannelMessage::Landed(AppendOutcome::NotWritten(error)));
+                guard.send(AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
             if file_names::has_deletion(&append)
                 && let Err(error) =
                     Box::pin(file_names::add_redactions(&*appender.store, Arc::make_mut(&mut append))).await
             {
-                guard.send(ChannelMessage::Landed(AppendOutcome::NotWritten(error)));
+                guard.send(AppendFinished(AppendOutcome::NotWritten(error)));
                 return;
             }
             let (log, tail) = (append.log.clone(), append.tail);
@@ -103,7 +104,7 @@ impl ChannelState {
                     }
                     // The channel can take the events only from the last reference.
                     drop(append);
-                    if !guard.send(ChannelMessage::Landed(outcome)) {
+                    if !guard.send(AppendFinished(outcome)) {
                         router.watch_orphaned_append(log, tail);
                     }
                 }
@@ -195,7 +196,7 @@ impl Appender {
     /// A former owner's batch would either be refused by the fence, or commit unnoticed after the new owner has read
     /// the tail.
     async fn may_write(&self, slot: Slot) -> bool {
-        let holds = self.tenure.still_owns(slot).await;
+        let holds = self.ownership().still_owns(slot).await;
         if !holds {
             self.host.fault(FaultPoint::StepDown);
         }
@@ -239,7 +240,7 @@ impl Appender {
 
     /// Reads the slot's row and returns the state of the claim. Returns the previous state if the read fails.
     async fn verify_claim(&self, slot: Slot, claim: ClaimStatus) -> ClaimStatus {
-        match self.tenure.read(slot).await {
+        match self.ownership().read(slot).await {
             Ok(Some(row)) if row.boot == self.routes.me().boot.0 => ClaimStatus::Ours { epoch: row.epoch },
             Ok(Some(row)) => ClaimStatus::Lost { epoch: row.epoch },
             Ok(None) => claim,

@@ -69,7 +69,7 @@ impl ChannelState {
 
     /// Serves a member's read from memory.
     pub(super) fn degraded_read(&self, recall: DegradedRead) {
-        let DegradedRead { user, after, limit, reply, place: _place } = recall;
+        let DegradedRead { user, after, limit, reply, place: _permit } = recall;
         let aggregate =
             self.hot.as_ref().map(|hot| &hot.aggregate).or(self.fallback.as_ref().map(|past| &past.subject));
         if matches!(aggregate, Some(Aggregate::Conversation(conversation)) if !conversation.knows(&user)) {

@@ -23,12 +23,12 @@ impl ChannelState {
     /// Starts all follow-ups that may run now.
     pub(crate) fn run_follow_ups(&mut self) {
         while let Some(StartedFollowUp { seq, log, mut command, failures }) = self.outbox.next() {
-            let (router, host) = (self.args.router.clone(), self.args.pilot.host.clone());
+            let (router, host) = (self.args.router.clone(), self.args.host().clone());
             let (own, channel) = (self.args.id.clone(), self.myself.clone());
             let may_repeat = router.has_homes() && matches!(*command.verb, Operation::Post { .. });
-            let store = may_repeat.then(|| self.args.pilot.store.clone());
+            let store = may_repeat.then(|| self.args.store().clone());
             let guard = ReplyGuard::new(&self.myself, ChannelMessage::Followed(log.clone(), None));
-            self.args.pilot.host.spawn(FOLLOW_UP, async move {
+            self.args.host().spawn(FOLLOW_UP, async move {
                 if let Some(tries) = failures.checked_sub(1) {
                     host.sleep(back_off(tries)).await;
                 }

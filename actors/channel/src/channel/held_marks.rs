@@ -67,8 +67,8 @@ impl ChannelState {
         if run.first.is_none() {
             let due = staged.at + HOLD;
             run.first = Some((staged.event.seq, due));
-            let (host, myself) = (self.args.pilot.host.clone(), self.myself.clone());
-            self.args.pilot.host.spawn("held marks", async move {
+            let (host, myself) = (self.args.host().clone(), self.myself.clone());
+            self.args.host().spawn("held marks", async move {
                 while host.monotonic() < due {
                     host.sleep(due.saturating_sub(host.monotonic())).await;
                 }
@@ -83,7 +83,7 @@ impl ChannelState {
         let Some(run) = &mut hot.marks else { return };
         let Some((first, _)) = run.first.take() else { return };
         run.held.clear();
-        run.at = self.args.pilot.host.monotonic();
+        run.at = self.args.host().monotonic();
         // The wait is not part of the time to persist.
         hot.log
             .pending_mut()
@@ -94,7 +94,7 @@ impl ChannelState {
     /// Appends the held marks if their time is up.
     pub(super) fn flush_due_marks(&mut self) {
         let Some(run) = self.hot.as_mut().and_then(|hot| hot.marks.as_mut()) else { return };
-        if run.first.is_some_and(|(_, due)| due <= self.args.pilot.host.monotonic()) {
+        if run.first.is_some_and(|(_, due)| due <= self.args.host().monotonic()) {
             if run.held.len() == 1 {
                 run.immediate = IMMEDIATE_AFTER_LONE;
             }

@@ -49,10 +49,10 @@ impl ChannelState {
                 wanted.extend(self.wanted_by(command));
             }
         }
-        let (store, id, myself) = (self.args.pilot.store.clone(), self.args.id.clone(), self.myself.clone());
+        let (store, id, myself) = (self.args.store().clone(), self.args.id.clone(), self.myself.clone());
         let (sender, receiver) = oneshot::channel();
         self.lookups.result = Some(receiver);
-        self.args.pilot.host.spawn("channel lookup", async move {
+        self.args.host().spawn("channel lookup", async move {
             let found = AssertUnwindSafe(read(&*store, &id, &wanted)).catch_unwind().await;
             let found = found
                 .unwrap_or_else(|_| Err(StoreError::Unavailable("the task that reads rows failed".into())));

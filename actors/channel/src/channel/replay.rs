@@ -95,7 +95,7 @@ impl ChannelState {
             return reader.answer(Ok(nothing(tail)));
         }
         if after >= tail {
-            let (id, store) = (self.args.id.clone(), self.args.pilot.store.clone());
+            let (id, store) = (self.args.id.clone(), self.args.store().clone());
             return self
                 .spawn_replay_read(reader, async move { load::tail(&*store, &id).await.map(nothing) });
         }
@@ -105,10 +105,10 @@ impl ChannelState {
             return reader.answer(Ok(Replay { events, ..nothing(tail) }));
         }
         metrics::counter!("waggle_replay_store_reads_total").increment(1);
-        self.args.pilot.host.fault(FaultPoint::ReplayRead);
+        self.args.host().fault(FaultPoint::ReplayRead);
         let late = cluster::planted!(StoreReplaySkipsFirst) && after + 1 < tail;
         let id = self.args.id.clone();
-        let page = self.args.pilot.store.log(&id, after + u64::from(late), reader.limit);
+        let page = self.args.store().log(&id, after + u64::from(late), reader.limit);
         self.spawn_replay_read(reader, async move { Ok(Replay::stored(&id, page.await?)) });
     }
 
@@ -119,7 +119,7 @@ impl ChannelState {
         replay: impl Future<Output = Result<Replay, StoreError>> + Send + 'static,
     ) {
         let myself = self.myself.clone();
-        self.args.pilot.host.spawn("channel read", async move {
+        self.args.host().spawn("channel read", async move {
             // If the actor has ended, the request is dropped and the caller retries with the next actor.
             let _ = myself.cast(ChannelMessage::Replayed(Box::new((reader, replay.await))));
         });

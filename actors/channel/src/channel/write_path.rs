@@ -8,10 +8,10 @@ use super::log::StagedEvent;
 use super::recent::RecentEvents;
 use super::reply_guard::ReplyGuard;
 use super::{ChannelArgs, ChannelMessage, ChannelState, HotState, injected_bugs, load};
+use crate::aliases::{AwayChanged, TailConfirmed};
 use crate::consumer::fresh::is_post;
 use crate::mailbox_limiter::PendingReply;
 use crate::presence;
-use crate::slot::SlotMessage;
 use crate::trace_buffer::{TraceSpan, TraceStage};
 use actors_model::aggregate::{Decision, EventDraft, LoadedRow, MissingRow, parking_key_for};
 use actors_model::command::{Command, CommandResult};
@@ -44,7 +44,7 @@ pub struct UnconfirmedReply {
 impl ChannelState {
     /// Handles a command: replies at once, parks it, or stages its event for the next batch.
     pub(crate) fn handle_command(&mut self, command: Command, reply: PendingReply) {
-        self.busy_at = self.args.pilot.host.monotonic();
+        self.busy_at = self.args.host().monotonic();
         if let Some(lost) = &self.lost {
             return reply.answer(Err(command.refused(lost.clone().into())));
         }
@@ -85,7 +85,7 @@ impl ChannelState {
             self.waiting.push_back((command, reply));
             return Ok(());
         };
-        let now = self.args.pilot.host.now_us();
+        let now = self.args.host().now_us();
         let fingerprint = command.verb.fingerprint();
         if let Err(error) = proto::key::check(&command.key, now) {
             reply.answer(Err(error.into()));
@@ -152,17 +152,17 @@ impl ChannelState {
         if let Some(staged) = hot.log.newest_pending() {
             return staged.idle.push((command, reply, answer));
         }
-        let (ownership, slot) = (self.args.pilot.tenure.clone(), self.args.slot);
+        let (ownership, slot) = (self.args.appender().ownership().clone(), self.args.slot);
         if hot.log.has_written() && ownership.is_fresh(slot) {
             return reply.answer(answer);
         }
-        let (id, store) = (self.args.id.clone(), self.args.pilot.store.clone());
+        let (id, store) = (self.args.id.clone(), self.args.store().clone());
         let unconfirmed = Box::new(UnconfirmedReply { command, reply, answer, tail: hot.log.durable() });
         let myself = self.myself.clone();
-        self.args.pilot.host.spawn("channel look", async move {
+        self.args.host().spawn("channel look", async move {
             // If the actor has ended or the slot has moved, the reply is dropped and the caller retries.
             if ownership.still_owns(slot).await {
-                let _ = myself.cast(ChannelMessage::Sure(unconfirmed, load::tail(&*store, &id).await));
+                let _ = myself.cast(TailConfirmed(unconfirmed, load::tail(&*store, &id).await));
             }
         });
     }
@@ -193,13 +193,13 @@ impl ChannelState {
         if cluster::planted!(ReactionLikeTyping) && matches!(draft.body, Body::Reacted(_)) {
             return injected_bugs::forward_like_typing(&self.args, &command, reply, hot.log.durable(), now);
         }
-        let at = self.args.pilot.host.monotonic();
+        let at = self.args.host().monotonic();
         hot.append(command, reply, draft, fingerprint, (now, at));
         let Some(staged) = hot.log.newest_pending() else { return };
         // Set the timer before the event is durable: an extra firing is harmless, but a missed one is not.
         for view in &staged.views {
             if let ViewWrite::Due(row) = view {
-                self.args.router.timers().update_schedule(&self.args.id, row, &self.args.pilot.host);
+                self.args.router.timers().update_schedule(&self.args.id, row, self.args.host());
             }
         }
         injected_bugs::before_commit(&self.args, staged);
@@ -216,12 +216,12 @@ impl ChannelState {
         }
         metrics::counter!("waggle_rows_loaded_total").increment(1);
         let read = self.parking.begin_read(need.parking_key());
-        let (router, store) = (self.args.router.clone(), self.args.pilot.store.clone());
+        let (router, store) = (self.args.router.clone(), self.args.store().clone());
         let row = load::cached_row(router, store, self.args.id.clone(), need.clone(), durable);
         let failed = Err(StoreError::Unavailable("the task that reads a row failed".into()));
         let guard =
             ReplyGuard::new(&self.myself, ChannelMessage::RowLoaded(read, need.clone(), Box::new(failed)));
-        self.args.pilot.host.spawn("channel row", async move {
+        self.args.host().spawn("channel row", async move {
             guard.send(ChannelMessage::RowLoaded(read, need, Box::new(row.await)));
         });
     }
@@ -235,7 +235,7 @@ impl ChannelState {
         }
         match row.map(|row| row.loaded) {
             Ok(LoadedRow::Keys(bucket, keys)) => {
-                self.args.pilot.host.fault(FaultPoint::OldKeysRead);
+                self.args.host().fault(FaultPoint::OldKeysRead);
                 hot.log.insert_keys(bucket, keys);
             }
             Ok(loaded) => hot.aggregate.insert_row(loaded),
@@ -288,7 +288,7 @@ impl ChannelState {
         if hot.log.is_idle() || hot.marks.as_ref().is_some_and(|run| run.holds_all_after(hot.log.durable())) {
             return;
         }
-        self.args.pilot.host.entropy().fill(&mut batch);
+        self.args.host().entropy().fill(&mut batch);
         let Some(append) = hot.log.take_batch(BatchId(batch)) else { return };
         self.args.router.changes().before_append(&append);
         let append = hot.sent.insert(Arc::new(append)).clone();
@@ -328,8 +328,8 @@ impl ChannelState {
         let durable = hot.log.durable();
         let rolled = bucket_of(durable) != bucket_of(durable - staged.len() as u64);
         let (mut events, mut ordered) = (Vec::with_capacity(staged.len()), Vec::with_capacity(staged.len()));
-        let now_us = self.args.pilot.host.now_us();
-        let now = self.args.pilot.host.monotonic();
+        let now_us = self.args.host().now_us();
+        let now = self.args.host().monotonic();
         let persist = persist_histograms();
         let mut redacts = Vec::new();
         let has_only_posts = staged.iter().all(|staged| is_post(&staged.event));
@@ -362,7 +362,7 @@ impl ChannelState {
             idle.into_iter().for_each(|(_, reply, answer)| reply.answer(answer));
             events.push(Arc::new(Delivery::new(self.args.id.clone(), event, aside)));
         }
-        self.args.pilot.host.fault(FaultPoint::BetweenAckAndFanOut);
+        self.args.host().fault(FaultPoint::BetweenAckAndFanOut);
         cache_recent(&mut self.recent, &events, &redacts);
         if !cluster::planted!(DeliverBeforeCommit) {
             let events: Arc<[_]> = events.into();
@@ -377,7 +377,7 @@ impl ChannelState {
             hot.log.set_followed(durable);
         }
         if rolled {
-            self.args.pilot.host.fault(FaultPoint::BucketOpened);
+            self.args.host().fault(FaultPoint::BucketOpened);
             self.apply_retention();
         }
         let due = self.parking.due(durable);
@@ -444,6 +444,6 @@ fn report_events(args: &ChannelArgs, staged: &[StagedEvent]) {
         args.router.changes().record_late(&args.id);
     }
     for is_away in staged.iter().filter_map(|staged| presence::manual_away_change(&staged.event)) {
-        let _ = args.keeper.cast(SlotMessage::ByHand(args.id.clone(), is_away));
+        let _ = args.slot_actor().cast(AwayChanged(args.id.clone(), is_away));
     }
 }

@@ -261,9 +261,9 @@ impl Router {
     /// A failed read is retried once, because a node reconnects quickly after a process pause or a brief network
     /// outage.
     async fn reaches_store(&self, log: &LogId) -> bool {
-        let (tenure, slot) = (&self.0.appender.tenure, Self::slot(log));
-        let reached = async || tenure.read(slot).await.is_ok();
-        if tenure.was_read_within(slot, SHARED_READ_AGE) || reached().await {
+        let (ownership, slot) = (self.0.appender.ownership(), Self::slot(log));
+        let reached = async || ownership.read(slot).await.is_ok();
+        if ownership.was_read_within(slot, SHARED_READ_AGE) || reached().await {
             return true;
         }
         self.host().sleep(RECONNECT_DELAY).await;
@@ -282,7 +282,7 @@ impl Router {
     /// row, which is authoritative if routing tables disagree.
     async fn wait_before_retry(&self, slot: Slot, tries: u32) {
         let is_due = (tries + 1).is_multiple_of(REDIRECTS_MAX);
-        if is_due && !self.0.appender.tenure.was_read_within(slot, SHARED_READ_AGE) {
+        if is_due && !self.0.appender.ownership().was_read_within(slot, SHARED_READ_AGE) {
             self.look_up_owner(slot).await;
         }
         // At most a quarter of a second, so that parked commands proceed soon after a node has claimed the slot.
@@ -291,7 +291,7 @@ impl Router {
 
     /// Updates the routing table from the slot's row.
     pub async fn look_up_owner(&self, slot: Slot) {
-        if let Err(error) = self.0.appender.tenure.read(slot).await {
+        if let Err(error) = self.0.appender.ownership().read(slot).await {
             tracing::warn!(%slot, %error, "failed to read the slot's row");
         }
     }

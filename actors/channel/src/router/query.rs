@@ -15,8 +15,8 @@ impl Router {
         send: impl Fn(oneshot::Sender<Result<T, StoreError>>) -> Result<(), Refusal>,
     ) -> Result<(T, Option<Micros>), StoreError> {
         let refused = |why: &str| Err(StoreError::Unavailable(why.into()));
-        let stale_since = match self.0.appender.tenure.read_mode(Self::slot(log)).await {
-            ReadMode::Sure => None,
+        let stale_since = match self.0.appender.ownership().read_mode(Self::slot(log)).await {
+            ReadMode::FRESH => None,
             ReadMode::Stale(since) => Some(since),
             ReadMode::Silent => {
                 return refused("the channel's owner cannot reach the store, but other nodes can");

@@ -1,6 +1,7 @@
 //! The slot's handling of presence queries and watches.
 
-use super::{ChannelEntry, PresenceReply, SlotMessage, SlotState};
+use super::{ChannelEntry, PresenceReply, SlotState};
+use crate::aliases::{AwayLoaded, Recheck};
 use crate::presence::{AWAY, PresenceStatus, WatchedUser};
 use crate::router::PresenceWatcher;
 use actors_store::{LogId, Store, StoreError};
@@ -16,15 +17,15 @@ impl SlotState {
     /// Replies with the user's presence. Reads the store only if the user has a connection that is not idle, and the
     /// away status is not cached.
     pub(super) fn query_presence(&mut self, log: LogId, reply: PresenceReply) {
-        let (entry, now) = (self.channels.get(&log), self.args.pilot.host.monotonic());
+        let (entry, now) = (self.channels.get(&log), self.args.host().monotonic());
         let is_connected = entry.is_some_and(|entry| !entry.subscribers.is_empty());
         let watched = entry.and_then(|entry| entry.watched.as_ref()).map(|watched| watched.presence(now));
         let presence = match watched.filter(|presence| *presence != Presence::Unknown) {
             Some(presence) => presence,
             None if !entry.is_some_and(|entry| entry.subscribers.has_active_user()) => Presence::Away,
             None => {
-                let store = self.args.pilot.store.clone();
-                self.args.pilot.host.spawn("user standing", async move {
+                let store = self.args.store().clone();
+                self.args.host().spawn("user standing", async move {
                     let is_away = is_away(&*store, &log).await;
                     let presence = if is_away { Presence::Away } else { Presence::Active };
                     let _ = reply.send(Ok(PresenceStatus { presence, is_connected }));
@@ -42,7 +43,7 @@ impl SlotState {
             let _ = reply.send(Err(StoreError::Unavailable("the gateway has disconnected".into())));
             return;
         }
-        let now = self.args.pilot.host.monotonic();
+        let now = self.args.host().monotonic();
         let expected_until = self.departures.expected_until(&log);
         let entry = self.entry(&log);
         let (is_connected, is_new) = (!entry.subscribers.is_empty(), entry.watched.is_none());
@@ -54,10 +55,10 @@ impl SlotState {
         if !is_new {
             return self.update_presence(&log, |_| ());
         }
-        let (store, myself) = (self.args.pilot.store.clone(), self.myself.clone());
-        self.args.pilot.host.spawn("user away", async move {
+        let (store, myself) = (self.args.store().clone(), self.myself.clone());
+        self.args.host().spawn("user away", async move {
             let is_away = is_away(&*store, &log).await;
-            let _ = myself.cast(SlotMessage::HandRead(log, is_away));
+            let _ = myself.cast(AwayLoaded(log, is_away));
         });
     }
 
@@ -67,23 +68,24 @@ impl SlotState {
         else {
             return;
         };
-        let now = self.args.pilot.host.monotonic();
+        let now = self.args.host().monotonic();
         change(watched);
         watched.set_connected(subscribers.has_active_user(), now);
         // A client may change regions without notice, and connecting there takes several long round trips.
-        watched.set_moving(subscribers.has_moving_user() || self.args.pilot.tenure.spans_regions());
+        watched.set_moving(subscribers.has_moving_user() || self.args.appender().ownership().spans_regions());
         if let Some(wait) = watched.notify_watchers(log, now) {
-            let (host, myself, log) = (self.args.pilot.host.clone(), self.myself.clone(), log.clone());
-            self.args.pilot.host.spawn("presence look", async move {
+            let (host, myself, log) = (self.args.host().clone(), self.myself.clone(), log.clone());
+            self.args.host().spawn("presence look", async move {
                 host.sleep(wait).await;
-                let _ = myself.cast(SlotMessage::Look(log));
+                let _ = myself.cast(Recheck(log));
             });
         }
     }
 
     /// Removes a gateway's subscription to one log, or to all logs.
     pub(super) fn remove_subscriptions(&mut self, gateway: &str, log: Option<&LogId>) {
-        let (spans_regions, now) = (self.args.pilot.tenure.spans_regions(), self.args.pilot.host.monotonic());
+        let (spans_regions, now) =
+            (self.args.appender().ownership().spans_regions(), self.args.host().monotonic());
         let mut remove = |log: &LogId, entry: &ChannelEntry| match spans_regions {
             true => self.departures.unsubscribe(log, &entry.subscribers, gateway, now),
             false => entry.subscribers.remove(gateway),

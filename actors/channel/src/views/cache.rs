@@ -172,13 +172,13 @@ impl ViewCache {
 
     /// Returns the epoch of this node's appends to a log, if its claim is fresh.
     async fn fresh_epoch(&self, router: &Router, log: &LogId) -> Option<u64> {
-        let (slot, ownership) = (Router::slot(log), &self.appender.tenure);
+        let (slot, ownership) = (Router::slot(log), self.appender.ownership());
         let standing = router.home_standing(&log.workspace).await.ok()?;
         if !standing.is_served() || !router.is_local(slot) {
             return None;
         }
         let is_fresh =
-            ownership.is_fresh(slot) || Box::pin(ownership.read_mode(slot)).await == ReadMode::Sure;
+            ownership.is_fresh(slot) || Box::pin(ownership.read_mode(slot)).await == ReadMode::FRESH;
         let epoch = router.table().now().owner(slot)?.epoch;
         (is_fresh && router.is_local(slot)).then(|| home::epoch(standing.generation(), epoch))
     }
