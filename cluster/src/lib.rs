@@ -1,11 +1,12 @@
 //! Clustering: how nodes communicate ([`transport`]), which nodes are up ([`membership`]), which node owns each slot
 //! ([`ownership`]) and when slots move ([`charm`]). Also defines [`host::Host`], the source of time, randomness and
-//! tasks for all other code, and two mechanisms that all later crates share: background [`jobs`] and the circuit
-//! [`breaker`].
+//! tasks for all other code, and the mechanisms that all later crates share, such as background [`jobs`], the circuit
+//! [`breaker`] and the bounded [`cache`].
 //!
 //! This crate does not know what a channel or a user is. It hashes bytes to slots and moves bytes over links.
 
 pub mod breaker;
+pub mod cache;
 pub mod charm;
 mod compat;
 pub mod gray;
