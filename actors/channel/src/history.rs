@@ -14,6 +14,7 @@ use crate::router::Router;
 use actors_store::peer_codec::decode_log;
 use actors_store::{Append, LogId, MessageRange, READ_ROWS_MAX, Store, StoreError, message_pages};
 use bytes::Bytes;
+use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::transport::link::Priority;
@@ -21,12 +22,10 @@ use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{Rpc, Service};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use parking_lot::Mutex;
 use prost::Message;
 use proto::id::WorkspaceId;
 use proto::ts::Micros;
 use proto::v1::{HistoryCall, HistoryPage, MessageRow};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use window::Window;
@@ -35,53 +34,46 @@ use window::Window;
 const HISTORY_SERVICE: u32 = 151;
 /// A reader waits this long for the owner, and then uses the store.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(500);
-/// Maximum size of all windows of a node, in bytes. A window that would exceed it is dropped.
+/// Maximum size of all windows of a node, in bytes.
 const BYTES_MAX: usize = 128 * 1024 * 1024;
 /// A window is dropped by the second sweep after its creation, however often it is read.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-#[derive(Default)]
 struct Windows {
-    by_log: BTreeMap<LogId, Window>,
-    bytes: usize,
+    by_log: FastCache<LogId, Window>,
     /// The id of the newest window, now and at the last sweep.
     newest: u64,
     newest_at_sweep: u64,
-    is_sweeping: bool,
+}
+
+impl Default for Windows {
+    fn default() -> Self {
+        Self { by_log: FastCache::weighted(BYTES_MAX, Window::bytes), newest: 0, newest_at_sweep: 0 }
+    }
 }
 
 impl Windows {
-    fn take(&mut self, log: &LogId) -> Option<Window> {
-        self.by_log.remove(log).inspect(|window| self.bytes -= window.bytes())
-    }
-
-    fn put(&mut self, log: &LogId, window: Window) {
-        if self.bytes + window.bytes() <= BYTES_MAX {
-            self.bytes += window.bytes();
-            self.by_log.insert(log.clone(), window);
-        }
-    }
-
-    fn empty_window(&mut self, epoch: u64, tail: u64) -> Window {
+    /// Gives a log an empty window, and returns its id.
+    fn reset(&mut self, log: &LogId, epoch: u64, tail: u64) -> u64 {
         self.newest += 1;
-        Window::new(self.newest, epoch, tail)
+        self.by_log.insert(log.clone(), Window::new(self.newest, epoch, tail));
+        self.newest
     }
+}
 
-    /// Drops the expired windows, and returns whether any remain.
-    fn sweep(&mut self) -> bool {
+impl Sweep for Windows {
+    fn sweep(&mut self, _: Duration) -> bool {
         let expired = std::mem::replace(&mut self.newest_at_sweep, self.newest);
         self.by_log.retain(|_, window| window.id > expired);
-        self.bytes = self.by_log.values().map(Window::bytes).sum();
-        metrics::gauge!("waggle_history_cache_bytes").set(self.bytes as f64);
-        self.is_sweeping = !self.by_log.is_empty();
-        self.is_sweeping
+        metrics::gauge!("waggle_history_cache_bytes").set(self.by_log.weight() as f64);
+        !self.by_log.is_empty()
     }
 }
 
 /// A node's cache of recent messages. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct HistoryCache {
-    windows: Arc<Mutex<Windows>>,
+    windows: Arc<Swept<Windows>>,
     rpc: Option<Rpc>,
 }
 
@@ -98,51 +90,33 @@ impl HistoryCache {
     /// Updates the log's window, if it has one, with a durable append.
     pub(crate) fn record(&self, append: &Append) {
         let mut windows = self.windows.lock();
-        let Some(mut window) = windows.take(&append.log) else { return };
-        if !window.apply(append) {
-            window = windows
-                .empty_window(home::slot_epoch(append.epoch), append.tail + append.events.len() as u64);
+        if windows.by_log.update(&append.log, |window| window.apply(append)) == Some(false) {
+            let tail = append.tail + append.events.len() as u64;
+            windows.reset(&append.log, home::slot_epoch(append.epoch), tail);
         }
-        windows.put(&append.log, window);
     }
 
     /// Drops a workspace's windows.
     pub(crate) fn forget(&self, workspace: &WorkspaceId) {
-        let mut windows = self.windows.lock();
-        for log in home::logs_in(&windows.by_log, workspace) {
-            windows.take(&log);
-        }
+        self.windows.lock().by_log.retain(|log, _| log.workspace != *workspace);
     }
 
     /// Returns the encoded rows of a page, or else the id of the window that a store read may fill.
     fn look_up(&self, host: &Host, query: &Query, epoch: u64) -> Result<Vec<Bytes>, u64> {
         let mut windows = self.windows.lock();
-        let current = windows.take(&query.log).filter(|window| window.is_current(epoch, query.tail));
-        let window = current.unwrap_or_else(|| windows.empty_window(epoch, query.tail));
-        let page = window.page(query.range).ok_or(window.id);
-        windows.put(&query.log, window);
-        if !std::mem::replace(&mut windows.is_sweeping, true) {
-            host.spawn("history expiry", self.clone().sweep_until_empty(host.clone()));
+        self.windows.keep_sweeping(host, "history expiry", SWEEP_INTERVAL);
+        match windows.by_log.get(&query.log).filter(|window| window.is_current(epoch, query.tail)) {
+            Some(window) => window.page(query.range).ok_or(window.id),
+            None => Err(windows.reset(&query.log, epoch, query.tail)),
         }
-        page
     }
 
     fn fill(&self, query: &Query, id: u64, rows: &[MessageRow]) {
-        let mut windows = self.windows.lock();
-        let Some(mut window) = windows.take(&query.log) else { return };
-        if window.id == id {
-            window.fill(query.range, rows);
-        }
-        windows.put(&query.log, window);
-    }
-
-    async fn sweep_until_empty(self, host: Host) {
-        loop {
-            host.sleep(SWEEP_INTERVAL).await;
-            if !self.windows.lock().sweep() {
-                return;
+        self.windows.lock().by_log.update(&query.log, |window| {
+            if window.id == id {
+                window.fill(query.range, rows);
             }
-        }
+        });
     }
 
     /// Outside the home region, reading the tail first would add a long round trip.

@@ -12,7 +12,7 @@ use crate::mailbox_limiter::HighWaterMark;
 use crate::overload::{Backlog, Overload};
 use actors_model::command::{Command, Operation, ReplyTo};
 use actors_store::LogId;
-use cluster::FastMap;
+use cluster::cache::FastCache;
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message;
 use proto::id::{ChannelId, WorkspaceId};
@@ -33,7 +33,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
 const REFRESH_COMMANDS: u32 = 32;
 /// A workspace is forgotten after one to two such periods without a command.
 const IDLE_PERIOD: Duration = Duration::from_secs(300);
-/// Maximum number of conversations per workspace whose size is remembered. Beyond it, all are learned again.
+/// Maximum number of conversations per workspace whose size is remembered.
 const AUDIENCES_MAX: usize = 4096;
 
 /// A command on its way to a local channel.
@@ -72,7 +72,7 @@ struct Lane {
     released_at: Option<Duration>,
     backlog: Backlog,
     /// The member counts of conversations, as of their last append.
-    audiences: FastMap<ChannelId, u64>,
+    audiences: FastCache<ChannelId, u64>,
     /// The time at which the cached overrides were stored.
     overrides_us: Micros,
     /// When the overrides were last read, and the number of commands since.
@@ -88,7 +88,7 @@ impl Lane {
             is_releasing: false,
             released_at: None,
             backlog: Backlog::default(),
-            audiences: FastMap::default(),
+            audiences: FastCache::new(AUDIENCES_MAX),
             overrides_us: 0,
             refreshed: None,
             is_used: true,
@@ -117,7 +117,7 @@ impl Lane {
             Operation::Keep { item, .. } => item.encoded_len(),
             _ => 0,
         };
-        [1, bytes as u64, self.audiences.get(&log.channel).copied().unwrap_or(1)]
+        [1, bytes as u64, self.audiences.peek(&log.channel).copied().unwrap_or(1)]
     }
 }
 
@@ -224,9 +224,6 @@ impl WorkspaceLimiter {
         if members > 1
             && let Some(lane) = self.state().lanes.get_mut(&log.workspace)
         {
-            if lane.audiences.len() >= AUDIENCES_MAX {
-                lane.audiences.clear();
-            }
             lane.audiences.insert(log.channel.clone(), members as u64);
         }
     }

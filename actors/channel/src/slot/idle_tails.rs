@@ -2,11 +2,10 @@
 //! store reads. Tails expire, so that a dormant workspace leaves nothing on the nodes that own its logs.
 
 use actors_store::LogId;
+use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::host::Host;
-use parking_lot::{Mutex, MutexGuard};
 use proto::id::WorkspaceId;
-use std::collections::BTreeMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of cached tails per slot. A node with all 4096 slots caches about a million.
@@ -17,67 +16,60 @@ const SWEEPS_KEPT: u32 = 6;
 /// become idle first.
 const SWEEPS_UNTIL_DORMANT: u32 = 10;
 
-#[derive(Debug, Default)]
-struct Tails {
-    /// Each tail, with the number of sweeps that it has survived.
-    by_log: BTreeMap<LogId, (u64, u32)>,
-    is_sweeping: bool,
+/// Each tail, with the number of sweeps that it has survived.
+struct Tails(FastCache<LogId, (u64, u32)>);
+
+impl Default for Tails {
+    fn default() -> Self {
+        Self(FastCache::new(IDLE_TAILS_MAX))
+    }
 }
 
 impl Tails {
     /// Changes the tails, and keeps their gauge current.
-    fn change<T>(&mut self, change: impl FnOnce(&mut BTreeMap<LogId, (u64, u32)>) -> T) -> T {
-        let before = self.by_log.len();
-        let result = change(&mut self.by_log);
-        if self.by_log.len() != before {
-            metrics::gauge!("waggle_idle_tails").increment(self.by_log.len() as f64 - before as f64);
+    fn change<T>(&mut self, change: impl FnOnce(&mut FastCache<LogId, (u64, u32)>) -> T) -> T {
+        let before = self.0.len();
+        let result = change(&mut self.0);
+        if self.0.len() != before {
+            metrics::gauge!("waggle_idle_tails").increment(self.0.len() as f64 - before as f64);
         }
         result
     }
 
     /// Caches a tail. If the cache is full, another entry is evicted and will be read again when needed.
     fn insert(&mut self, log: LogId, tail: u64) {
-        self.change(|by_log| {
-            if by_log.len() >= IDLE_TAILS_MAX {
-                by_log.pop_first();
-            }
-            by_log.insert(log, (tail, 0));
-        });
+        self.change(|by_log| by_log.insert(log, (tail, 0)));
     }
 
     fn take(&mut self, log: &LogId) -> Option<u64> {
         self.change(|by_log| by_log.remove(log)).map(|(tail, _)| tail)
     }
+}
 
-    /// Drops the expired tails, and returns whether any remain.
-    fn sweep(&mut self) -> bool {
+impl Sweep for Tails {
+    fn sweep(&mut self, _: Duration) -> bool {
         self.change(|by_log| {
-            by_log.values_mut().for_each(|(_, sweeps)| *sweeps += 1);
-            *by_log =
-                std::mem::take(by_log).into_iter().filter(|(_, (_, sweeps))| *sweeps < SWEEPS_KEPT).collect();
-        });
-        self.is_sweeping = !self.by_log.is_empty();
-        self.is_sweeping
+            by_log.retain(|_, (_, sweeps)| {
+                *sweeps += 1;
+                *sweeps < SWEEPS_KEPT
+            });
+            !by_log.is_empty()
+        })
     }
 }
 
 impl Drop for Tails {
     fn drop(&mut self) {
-        self.change(BTreeMap::clear);
+        self.change(FastCache::clear);
     }
 }
 
-fn lock(tails: &Mutex<Tails>) -> MutexGuard<'_, Tails> {
-    tails.lock()
-}
-
 /// Each channel's tail as it was when the last subscriber left.
-#[derive(Debug)]
 pub(super) struct IdleTailCache {
     host: Host,
     /// Zero if tails never expire.
     sweep_interval: Duration,
-    tails: Arc<Mutex<Tails>>,
+    tails: Arc<Swept<Tails>>,
 }
 
 impl IdleTailCache {
@@ -88,31 +80,19 @@ impl IdleTailCache {
 
     /// Caches a tail until it expires or is evicted.
     pub(super) fn insert(&mut self, log: LogId, tail: u64) {
-        let mut tails = lock(&self.tails);
-        tails.insert(log, tail);
-        if !self.sweep_interval.is_zero() && !std::mem::replace(&mut tails.is_sweeping, true) {
-            let sweeps =
-                sweep_until_empty(self.host.clone(), self.sweep_interval, Arc::downgrade(&self.tails));
-            self.host.spawn("idle tails", sweeps);
+        self.tails.lock().insert(log, tail);
+        if !self.sweep_interval.is_zero() {
+            self.tails.keep_sweeping(&self.host, "idle tails", self.sweep_interval);
         }
     }
 
     pub(super) fn forget(&mut self, workspace: &WorkspaceId) {
-        lock(&self.tails).change(|by_log| by_log.retain(|log, _| log.workspace != *workspace));
+        self.tails.lock().change(|by_log| by_log.retain(|log, _| log.workspace != *workspace));
     }
 
     /// Removes and returns a tail. The caller becomes responsible for keeping it current.
     pub(super) fn take(&mut self, log: &LogId) -> Option<u64> {
-        lock(&self.tails).take(log)
-    }
-}
-
-async fn sweep_until_empty(host: Host, interval: Duration, tails: Weak<Mutex<Tails>>) {
-    loop {
-        host.sleep(interval).await;
-        if !tails.upgrade().is_some_and(|tails| lock(&tails).sweep()) {
-            return;
-        }
+        self.tails.lock().take(log)
     }
 }
 
@@ -139,10 +119,10 @@ mod tests {
     fn each_tail_expires_by_its_own_age() {
         let mut cache = Tails::default();
         cache.insert(log(1), 1);
-        assert!((1..SWEEPS_KEPT).all(|_| cache.sweep()));
+        assert!((1..SWEEPS_KEPT).all(|_| cache.sweep(Duration::ZERO)));
         cache.insert(log(2), 2);
-        assert!(cache.sweep());
+        assert!(cache.sweep(Duration::ZERO));
         assert_eq!([1, 2].map(|number| cache.take(&log(number))), [None, Some(2)]);
-        assert!(!cache.sweep());
+        assert!(!cache.sweep(Duration::ZERO));
     }
 }

@@ -15,60 +15,56 @@ use crate::home;
 use crate::ownership::ReadMode;
 use crate::router::Router;
 use actors_store::{AggregateRows, Append, LogId, StoreError};
-use cluster::FastMap;
+use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::transport::rpc::Rpc;
-use parking_lot::Mutex;
 use proto::v1::Head;
 use proto::v1::event::Body;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum size of all entries of a node, in bytes. An entry that would exceed it is dropped.
+/// Maximum size of all entries of a node, in bytes.
 const BYTES_MAX: usize = 128 * 1024 * 1024;
 /// Number of sweeps in `actors.dormant_after_ms`. An entry that is unused for so many is dropped.
 const IDLE_SWEEPS_MAX: u32 = 5;
 
-#[derive(Default)]
 struct Entries {
-    by_log: FastMap<LogId, Entry>,
-    bytes: usize,
+    by_log: FastCache<LogId, Entry>,
     newest_id: u64,
-    is_sweeping: bool,
+}
+
+impl Default for Entries {
+    fn default() -> Self {
+        Self { by_log: FastCache::weighted(BYTES_MAX, Entry::bytes), newest_id: 0 }
+    }
 }
 
 impl Entries {
     fn remove_if(&mut self, log: &LogId, is_outdated: impl FnOnce(&Entry) -> bool) {
-        if self.by_log.get(log).is_some_and(is_outdated) {
-            self.bytes -= self.by_log.swap_remove(log).map_or(0, |entry| entry.bytes());
+        if self.by_log.peek(log).is_some_and(is_outdated) {
+            self.by_log.remove(log);
         }
     }
 
     fn change<T>(&mut self, log: &LogId, change: impl FnOnce(&mut Entry) -> T) -> Option<T> {
-        let entry = self.by_log.get_mut(log)?;
-        let (before, result) = (entry.bytes(), change(entry));
-        (self.bytes, entry.idle_sweeps) = (self.bytes + entry.bytes() - before, 0);
-        if self.bytes > BYTES_MAX {
-            self.remove_if(log, |_| true);
-        }
-        Some(result)
+        self.by_log.update(log, |entry| {
+            entry.idle_sweeps = 0;
+            change(entry)
+        })
     }
 
     fn retain(&mut self, keep: impl FnMut(&LogId, &mut Entry) -> bool) {
         self.by_log.retain(keep);
-        self.by_log.shrink_to_fit();
-        self.bytes = self.by_log.values().map(Entry::bytes).sum();
-        metrics::gauge!("waggle_view_cache_bytes").set(self.bytes as f64);
+        metrics::gauge!("waggle_view_cache_bytes").set(self.by_log.weight() as f64);
     }
+}
 
-    /// Drops the unused entries, and returns whether any remain. A cache that is nearly full drops them sooner.
-    fn sweep(&mut self) -> bool {
-        let idle_max = if self.bytes < BYTES_MAX / 4 * 3 { IDLE_SWEEPS_MAX } else { 2 };
+impl Sweep for Entries {
+    fn sweep(&mut self, _: Duration) -> bool {
         self.retain(|_, entry| {
             entry.idle_sweeps += 1;
-            entry.idle_sweeps < idle_max
+            entry.idle_sweeps < IDLE_SWEEPS_MAX
         });
-        self.is_sweeping = !self.by_log.is_empty();
-        self.is_sweeping
+        !self.by_log.is_empty()
     }
 }
 
@@ -77,7 +73,7 @@ pub struct ViewCache {
     appender: Appender,
     pub(super) rpc: Option<Rpc>,
     sweep_interval: Duration,
-    entries: Arc<Mutex<Entries>>,
+    entries: Arc<Swept<Entries>>,
 }
 
 impl ViewCache {
@@ -103,26 +99,12 @@ impl ViewCache {
 
     /// Gives a log an entry under this epoch, unless it has one.
     fn open(&self, entries: &mut Entries, log: &LogId, epoch: u64) {
-        if entries.by_log.get(log).is_some_and(|entry| entry.epoch == epoch) {
+        if entries.by_log.peek(log).is_some_and(|entry| entry.epoch == epoch) {
             return;
         }
-        entries.remove_if(log, |_| true);
         entries.newest_id += 1;
-        let entry = Entry::new(entries.newest_id, epoch);
-        entries.bytes += entry.bytes();
-        entries.by_log.insert(log.clone(), entry);
-        if !std::mem::replace(&mut entries.is_sweeping, true) {
-            let (host, interval, entries) =
-                (self.appender.host.clone(), self.sweep_interval, self.entries.clone());
-            self.appender.host.spawn("view expiry", async move {
-                loop {
-                    host.sleep(interval).await;
-                    if !entries.lock().sweep() {
-                        return;
-                    }
-                }
-            });
-        }
+        entries.by_log.insert(log.clone(), Entry::new(entries.newest_id, epoch));
+        self.entries.keep_sweeping(&self.appender.host, "view expiry", self.sweep_interval);
     }
 
     /// Records a durable append, before it is acknowledged.
@@ -130,13 +112,13 @@ impl ViewCache {
         let (mut entries, log) = (self.entries.lock(), &append.log);
         // Retention and deletions drop rows without a view write, and then append an erasure.
         let erases = append.events.iter().any(|event| matches!(event.body, Some(Body::Erased(_))));
-        let Some(entry) = entries.by_log.get(log) else { return };
+        let Some(entry) = entries.by_log.peek(log) else { return };
         if entry.epoch != append.epoch || entry.tail() > Some(append.tail) {
-            entries.remove_if(log, |_| true);
+            entries.by_log.remove(log);
         } else if entry.tail() == Some(append.tail) && !erases {
             entries.change(log, |entry| entry.apply(append));
         } else {
-            entries.remove_if(log, |_| true);
+            entries.by_log.remove(log);
             self.open(&mut entries, log, append.epoch);
             entries.change(log, |entry| entry.move_head(append));
         }
@@ -205,7 +187,7 @@ impl ViewCache {
         query: &Query,
     ) -> Result<Option<Vec<Row>>, StoreError> {
         // The caller reads the heads of all idle logs at once.
-        if query.view() == View::Head && !self.entries.lock().by_log.contains_key(log) {
+        if query.view() == View::Head && self.entries.lock().by_log.peek(log).is_none() {
             return Ok(None);
         }
         let Some(epoch) = self.fresh_epoch(router, log).await else { return Ok(None) };
