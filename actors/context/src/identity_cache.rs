@@ -11,6 +11,7 @@ use actors_model::command::Operation;
 use actors_store::LogId;
 use actors_store::peer_codec::decode_log;
 use bytes::Bytes;
+use cluster::cache::{FastCache, Sweep, Swept};
 use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::transport::link::Priority;
@@ -18,7 +19,7 @@ use cluster::transport::link::roles::{Role, Roles};
 use cluster::transport::rpc::{LinkedPeer, Rpc, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::MutexGuard;
 use prost::Message;
 use proto::id::{ChannelId, UserId, WorkspaceId};
 use proto::v1::event::Body;
@@ -31,7 +32,7 @@ use std::time::Duration;
 pub const IDENTITY_TTL: Duration = Duration::from_secs(4);
 /// Interval between sweeps of the tokens' users. Each is remembered for one to two intervals after its last read.
 const BEARER_INTERVAL: Duration = Duration::from_secs(300);
-/// Maximum size of each table. Further tokens are read from the store.
+/// Maximum size of each table.
 const ENTRIES_MAX: usize = 65_536;
 /// The RPC service number.
 const IDENTITY_SERVICE: u32 = 150;
@@ -45,11 +46,30 @@ struct Entry {
     owner: (NodeId, u64),
 }
 
-/// All times are monotonic. Nothing here matters for longer than [`IDENTITY_TTL`].
+/// A value for each token hash.
+struct ByToken<V>(FastCache<String, V>);
+
+impl<V> Default for ByToken<V> {
+    fn default() -> Self {
+        Self(FastCache::new(ENTRIES_MAX))
+    }
+}
+
+/// The user of each token, and whether it was read in this interval. It grants nothing.
+type Bearers = ByToken<(WorkspaceId, UserId, bool)>;
+
+impl Sweep for Bearers {
+    fn sweep(&mut self, _: Duration) -> bool {
+        self.0.retain(|_, (.., is_used)| std::mem::take(is_used));
+        !self.0.is_empty()
+    }
+}
+
+/// All times are monotonic. Nothing here matters for longer than [`IDENTITY_TTL`]. Only `entries` may be evicted
+/// sooner, because the other tables invalidate them.
 #[derive(Default)]
 struct Tables {
-    /// By token hash.
-    entries: BTreeMap<String, Arc<Entry>>,
+    entries: ByToken<Arc<Entry>>,
     /// When each user last changed.
     changed: BTreeMap<LogId, Duration>,
     /// When a change last found that table full. It counts as a change of every user.
@@ -60,17 +80,17 @@ struct Tables {
     unlinked: BTreeMap<NodeId, Duration>,
     /// The nodes that cache each user, and when they registered.
     holders: BTreeMap<LogId, BTreeMap<NodeId, Duration>>,
-    is_sweeping: bool,
 }
 
 impl Tables {
     fn changed_at(&self, log: &LogId) -> Option<Duration> {
         self.changed.get(log).max(self.left.get(&log.workspace)).copied().max(self.overflowed)
     }
+}
 
-    /// Drops what has expired, and returns whether anything remains.
+impl Sweep for Tables {
     fn sweep(&mut self, now: Duration) -> bool {
-        self.entries.retain(|_, entry| is_recent(entry.read_at, now));
+        self.entries.0.retain(|_, entry| is_recent(entry.read_at, now));
         self.changed.retain(|_, at| is_recent(*at, now));
         self.left.retain(|_, at| is_recent(*at, now));
         self.unlinked.retain(|_, at| is_recent(*at, now));
@@ -78,8 +98,7 @@ impl Tables {
             nodes.retain(|_, at| is_recent(*at, now));
             !nodes.is_empty()
         });
-        self.is_sweeping = self.entries.len() + self.changed.len() + self.left.len() + self.holders.len() > 0;
-        self.is_sweeping
+        self.entries.0.len() + self.changed.len() + self.left.len() + self.holders.len() > 0
     }
 }
 
@@ -90,9 +109,8 @@ fn is_recent(at: Duration, now: Duration) -> bool {
 struct Shared {
     host: Host,
     rpc: Option<Rpc>,
-    tables: Mutex<Tables>,
-    /// The user of each token hash, and whether it was read in this interval. It grants nothing.
-    bearers: Mutex<BTreeMap<String, (WorkspaceId, UserId, bool)>>,
+    tables: Arc<Swept<Tables>>,
+    bearers: Arc<Swept<Bearers>>,
 }
 
 /// A node's cache of tokens and users. Cheap to clone.
@@ -108,8 +126,8 @@ impl IdentityCache {
         let shared = Arc::new(Shared {
             host: router.host().clone(),
             rpc: rpc.cloned(),
-            tables: Mutex::default(),
-            bearers: Mutex::default(),
+            tables: Arc::default(),
+            bearers: Arc::default(),
         });
         router.extensions().insert(shared.clone());
         let cache = Self { shared: shared.clone(), router: router.clone() };
@@ -142,35 +160,20 @@ impl IdentityCache {
 
     /// Returns the user of a token that was valid in the last minutes, unless the user has just changed.
     pub fn bearer(&self, hash: &str) -> Option<(WorkspaceId, UserId)> {
-        let (workspace, user, _) = self.shared.bearers.lock().get(hash)?.clone();
+        let (workspace, user, _) = self.shared.bearers.lock().0.peek(hash)?.clone();
         let changed = self.shared.tables.lock().changed_at(&LogId::of_user(&workspace, &user));
         changed.is_none_or(|at| !is_recent(at, self.now())).then_some((workspace, user))
     }
 
     fn remember_bearer(&self, hash: &str, log: &LogId) {
         let ChannelId::User(user) = &log.channel else { return };
-        let mut bearers = self.shared.bearers.lock();
-        if bearers.is_empty() {
-            let shared = self.shared.clone();
-            self.shared.host.spawn("bearer expiry", async move {
-                loop {
-                    shared.host.sleep(BEARER_INTERVAL).await;
-                    let mut bearers = shared.bearers.lock();
-                    bearers.retain(|_, (.., is_used)| std::mem::take(is_used));
-                    if bearers.is_empty() {
-                        return;
-                    }
-                }
-            });
-        }
-        if bearers.len() < ENTRIES_MAX || bearers.contains_key(hash) {
-            bearers.insert(hash.to_owned(), (log.workspace.clone(), user.clone(), true));
-        }
+        self.shared.bearers.lock().0.insert(hash.to_owned(), (log.workspace.clone(), user.clone(), true));
+        self.shared.bearers.keep_sweeping(&self.shared.host, "bearer expiry", BEARER_INTERVAL);
     }
 
     fn valid_entry(&self, hash: &str) -> Option<Arc<Entry>> {
         let tables = self.shared.tables.lock();
-        let entry = tables.entries.get(hash)?;
+        let entry = tables.entries.0.peek(hash)?;
         let invalidated = tables.changed_at(&entry.log).max(tables.unlinked.get(&entry.owner.0).copied());
         (is_recent(entry.read_at, self.now()) && invalidated < Some(entry.read_at)).then(|| entry.clone())
     }
@@ -192,10 +195,7 @@ impl IdentityCache {
     }
 
     fn insert(&self, hash: String, entry: Arc<Entry>) {
-        let mut tables = self.tables_to_extend();
-        if tables.entries.len() < ENTRIES_MAX || tables.entries.contains_key(&hash) {
-            tables.entries.insert(hash, entry);
-        }
+        self.tables_to_extend().entries.0.insert(hash, entry);
     }
 
     /// Invalidates a user's entries here, at the owner of the user's log, and at the nodes that the owner lists.
@@ -261,18 +261,8 @@ impl IdentityCache {
 
     /// Locks the tables, and ensures that they are swept until they are empty.
     fn tables_to_extend(&self) -> MutexGuard<'_, Tables> {
-        let mut tables = self.shared.tables.lock();
-        if !std::mem::replace(&mut tables.is_sweeping, true) {
-            let shared = self.shared.clone();
-            self.shared.host.spawn("identity expiry", async move {
-                loop {
-                    shared.host.sleep(IDENTITY_TTL).await;
-                    if !shared.tables.lock().sweep(shared.host.monotonic()) {
-                        return;
-                    }
-                }
-            });
-        }
+        let tables = self.shared.tables.lock();
+        self.shared.tables.keep_sweeping(&self.shared.host, "identity expiry", IDENTITY_TTL);
         tables
     }
 

@@ -6,8 +6,9 @@
 //! recorded in the conversation's log, after the position from which the client resumes.
 
 use actors_model::login::Login;
+use cluster::cache::{Expiring, FastCache};
 use cluster::host::Host;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use proto::id::{ChannelId, WorkspaceId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -54,56 +55,39 @@ impl ResumeState {
     }
 }
 
-struct CacheEntry {
-    until: Duration,
-    state: Arc<ResumeState>,
-}
-
 /// This node's resume states, keyed by token hash. Cheap to clone.
 #[derive(Clone)]
 pub struct ResumeCache {
     host: Host,
-    max: usize,
-    entries: Arc<Mutex<BTreeMap<String, CacheEntry>>>,
+    entries: Arc<Mutex<FastCache<String, Expiring<Arc<ResumeState>>>>>,
 }
 
 impl ResumeCache {
     /// Creates an empty cache for at most `max` entries.
     pub fn new(host: Host, max: usize) -> Self {
-        Self { host, max, entries: Arc::default() }
+        Self { host, entries: Arc::new(Mutex::new(FastCache::new(max))) }
     }
 
-    /// Caches a state. If the cache is full, evicts the entry with the lowest token hash, which is in effect a random
-    /// one.
+    /// Caches a state.
     pub fn insert(&self, state: ResumeState) {
-        let (until, mut entries) = (self.host.monotonic() + RESUME_TTL, self.entries());
-        if entries.len() >= self.max {
-            entries.pop_first();
-        }
-        entries.insert(state.login.token_hash.clone(), CacheEntry { until, state: Arc::new(state) });
+        let until = self.host.monotonic() + RESUME_TTL;
+        self.entries.lock().insert_until(state.login.token_hash.clone(), Arc::new(state), until);
     }
 
     /// Returns the unexpired state for a token hash.
     pub fn find(&self, token_hash: &str) -> Option<Arc<ResumeState>> {
-        let (now, mut entries) = (self.host.monotonic(), self.entries());
-        if entries.get(token_hash)?.until <= now {
-            entries.remove(token_hash);
-        }
-        entries.get(token_hash).map(|entries| entries.state.clone())
+        self.entries.lock().get_fresh(token_hash, self.host.monotonic()).cloned()
     }
 
     /// Removes an entry, because its token was revoked or a client has connected with it.
     pub fn forget(&self, token_hash: &str) {
-        self.entries().remove(token_hash);
+        self.entries.lock().remove(token_hash);
     }
 
     /// Removes the entries of these workspaces.
     pub(crate) fn forget_workspaces(&self, workspaces: &BTreeSet<WorkspaceId>) {
-        self.entries().retain(|_, entry| !workspaces.contains(&entry.state.login.workspace));
-    }
-
-    fn entries(&self) -> MutexGuard<'_, BTreeMap<String, CacheEntry>> {
-        self.entries.lock()
+        let now = self.host.monotonic();
+        self.entries.lock().retain_fresh(now, |state| !workspaces.contains(&state.login.workspace));
     }
 }
 

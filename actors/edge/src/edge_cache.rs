@@ -12,12 +12,12 @@ mod refresh;
 use actors_context::Context;
 use actors_context::dormancy::Dormancy;
 use actors_store::{Store, StoreError};
+use cluster::cache::FastCache;
 use cluster::host::Host;
 use directory::Directory;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 pub use refresh::Snapshot;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
@@ -32,48 +32,17 @@ pub async fn current(context: &Context, workspace: &WorkspaceId) -> Result<Snaps
     EdgeCache::of(context).current(workspace).await
 }
 
-struct Entry {
-    snapshot: Snapshot,
-    /// The directory's size, as included in the total.
-    bytes: usize,
-    /// The number of the last access.
-    used: u64,
-}
-
-#[derive(Default)]
 struct Table {
-    entries: BTreeMap<WorkspaceId, Entry>,
-    bytes: usize,
-    accesses: u64,
+    /// Each directory with its size, which is 0 until it is loaded.
+    entries: FastCache<WorkspaceId, (Snapshot, usize)>,
     hits: u32,
     lookups: u32,
-}
-
-impl Table {
-    fn remove(&mut self, workspace: &WorkspaceId) {
-        self.bytes -= self.entries.remove(workspace).map_or(0, |entry| entry.bytes);
-        metrics::gauge!("waggle_edge_cache_bytes").set(self.bytes as f64);
-    }
-
-    /// Evicts the least recently used workspaces other than `kept`, until the cache is no larger than `bytes`.
-    fn evict_to(&mut self, bytes: usize, kept: &WorkspaceId) {
-        let others = self.entries.iter().filter(|(workspace, entry)| *workspace != kept && entry.bytes > 0);
-        let by_age: BTreeMap<u64, WorkspaceId> = others.map(|(id, entry)| (entry.used, id.clone())).collect();
-        for workspace in by_age.values() {
-            if self.bytes <= bytes {
-                return;
-            }
-            self.remove(workspace);
-            metrics::counter!("waggle_edge_cache_evictions_total").increment(1);
-        }
-    }
 }
 
 struct Shared {
     host: Host,
     store: Arc<dyn Store>,
     dormancy: Dormancy,
-    bytes_max: usize,
     table: Arc<Mutex<Table>>,
     loads: Semaphore,
     hits: metrics::Counter,
@@ -92,15 +61,18 @@ impl EdgeCache {
     }
 
     fn start(context: &Context) -> Self {
-        let (dormancy, table) = (Dormancy::of(context), Arc::new(Mutex::new(Table::default())));
-        let swept = table.clone();
-        dormancy
-            .on_dormant(move |dormant| dormant.iter().for_each(|workspace| swept.lock().remove(workspace)));
+        let entries = FastCache::weighted(context.config.edge_cache_bytes_max, |(_, bytes)| *bytes);
+        let table = Arc::new(Mutex::new(Table { entries, hits: 0, lookups: 0 }));
+        let (dormancy, swept) = (Dormancy::of(context), table.clone());
+        dormancy.on_dormant(move |dormant| {
+            let entries = &mut swept.lock().entries;
+            entries.retain(|workspace, _| !dormant.contains(workspace));
+            metrics::gauge!("waggle_edge_cache_bytes").set(entries.weight() as f64);
+        });
         let this = Self(Arc::new(Shared {
             host: context.host.clone(),
             store: context.store.clone(),
             dormancy,
-            bytes_max: context.config.edge_cache_bytes_max,
             table,
             loads: Semaphore::new(LOADS_MAX),
             hits: metrics::counter!("waggle_edge_cache_lookups_total", "result" => "hit"),
@@ -144,18 +116,12 @@ impl EdgeCache {
 
     /// Returns the estimated size of the cache.
     pub fn bytes(&self) -> usize {
-        self.0.table.lock().bytes
+        self.0.table.lock().entries.weight()
     }
 
     fn entry(&self, workspace: &WorkspaceId) -> Snapshot {
-        let mut table = self.0.table.lock();
-        table.accesses += 1;
-        let used = table.accesses;
-        let new = || Entry { snapshot: Snapshot::new(workspace.clone()), bytes: 0, used };
-        let entry = table.entries.entry(workspace.clone()).or_insert_with(new);
-        entry.used = used;
-        let snapshot = entry.snapshot.clone();
-        drop(table);
+        let new = || (Snapshot::new(workspace.clone()), 0);
+        let (snapshot, _) = self.0.table.lock().entries.get_or_insert_with(workspace, new);
         // This comes last, so that an entry never remains without an awake workspace.
         self.0.dormancy.record_use(workspace);
         snapshot
@@ -172,17 +138,13 @@ impl EdgeCache {
 
     /// Records a directory's new size, and evicts others if the cache is too large.
     fn record_size(&self, snapshot: &Snapshot) {
-        let (bytes, mut table) = (snapshot.read(Directory::bytes), self.0.table.lock());
-        let entry = table.entries.get_mut(snapshot.workspace());
-        let Some(entry) = entry.filter(|entry| entry.snapshot.is(snapshot) && entry.bytes != bytes) else {
-            return;
-        };
-        let before = std::mem::replace(&mut entry.bytes, bytes);
-        table.bytes = table.bytes - before + bytes;
-        if table.bytes > self.0.bytes_max {
-            // The margin keeps evictions, which sort all entries, rare.
-            table.evict_to(self.0.bytes_max - self.0.bytes_max / 10, snapshot.workspace());
+        let (workspace, bytes) = (snapshot.workspace(), snapshot.read(Directory::bytes));
+        let entries = &mut self.0.table.lock().entries;
+        if entries.peek(workspace).is_some_and(|(cached, size)| cached.is(snapshot) && *size != bytes) {
+            let before = entries.len();
+            entries.update(workspace, |(_, size)| *size = bytes);
+            metrics::counter!("waggle_edge_cache_evictions_total").increment((before - entries.len()) as u64);
+            metrics::gauge!("waggle_edge_cache_bytes").set(entries.weight() as f64);
         }
-        metrics::gauge!("waggle_edge_cache_bytes").set(table.bytes as f64);
     }
 }

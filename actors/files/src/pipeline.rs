@@ -16,6 +16,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
+use cluster::cache::FastCache;
 use cluster::jobs::{self, JobError, Next, Work};
 use job::Job;
 use parking_lot::{Mutex, MutexGuard};
@@ -41,7 +42,7 @@ pub(super) struct Pipeline {
     pub(super) thumbnails: Pool,
     pub(super) texts: Pool,
     pub(super) transfers: import::Transfers,
-    pub(super) usage: usage::UsageCache,
+    pub(super) usage: Mutex<FastCache<WorkspaceId, usage::SharedCounts>>,
     jobs: Mutex<Jobs>,
 }
 
@@ -67,7 +68,7 @@ impl Pipeline {
             thumbnails: Pool::new(options.thumbnail_workers, metrics::gauge!("waggle_thumbnail_queue_depth")),
             texts: Pool::new(TEXT_WORKERS, depth("text")),
             transfers: import::Transfers::default(),
-            usage: usage::UsageCache::default(),
+            usage: Mutex::new(FastCache::new(usage::WORKSPACES_MAX)),
             jobs: Mutex::default(),
         }
     }

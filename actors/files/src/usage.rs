@@ -7,17 +7,16 @@ use super::pipeline::Pipeline;
 use actors_context::Context;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError, erasure};
 use futures::{StreamExt, stream};
-use parking_lot::Mutex;
 use proto::id::{FileId, UserId, WorkspaceId};
 use proto::v1::event::Body;
 use proto::v1::item_row::What;
 use proto::v1::{Head, ItemKind, ItemRow};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum number of workspaces whose counts a node keeps. A further one evicts the least recently used.
-const WORKSPACES_MAX: usize = 256;
+pub(super) const WORKSPACES_MAX: usize = 256;
 /// Number of users whose logs are read concurrently.
 const READS_MAX: usize = 16;
 /// In a workspace with more than one page of users, an upload accepts counts of the other users that are this old.
@@ -57,11 +56,7 @@ pub(super) struct Counts {
     all_read_at: Option<Duration>,
 }
 
-type SharedCounts = Arc<tokio::sync::Mutex<Counts>>;
-
-/// A node's counts, the most recently used last.
-#[derive(Default)]
-pub(super) struct UsageCache(Mutex<VecDeque<(WorkspaceId, SharedCounts)>>);
+pub(super) type SharedCounts = Arc<tokio::sync::Mutex<Counts>>;
 
 /// Returns the current usage of each user of a workspace.
 pub async fn by_user(context: &Context, workspace: &WorkspaceId) -> Result<Vec<(UserId, Usage)>, StoreError> {
@@ -73,14 +68,7 @@ pub async fn by_user(context: &Context, workspace: &WorkspaceId) -> Result<Vec<(
 impl Counts {
     pub(super) fn of(context: &Context, workspace: &WorkspaceId) -> SharedCounts {
         let Some(store) = context.files.store() else { return SharedCounts::default() };
-        let mut all = Pipeline::of(store).usage.0.lock();
-        let known = all.iter().position(|(id, _)| id == workspace).and_then(|at| all.remove(at));
-        let counts = known.map(|(_, counts)| counts).unwrap_or_default();
-        if all.len() == WORKSPACES_MAX {
-            all.pop_front();
-        }
-        all.push_back((workspace.clone(), counts.clone()));
-        counts
+        Pipeline::of(store).usage.lock().get_or_insert_with(workspace, SharedCounts::default)
     }
 
     /// Brings the counts up to date for an upload: its owner's, and everybody's if `needs_total` is set.

@@ -13,6 +13,7 @@ use actors_channel::home::{self, Position};
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{BUCKET_ROWS, LogId, StoreError};
+use cluster::cache::FastCache;
 use cluster::ownership::slots::Slot;
 use futures::FutureExt;
 use futures::future::join_all;
@@ -55,11 +56,10 @@ struct Cursor {
 /// The cursors that are to be stored, by workspace and slot.
 type Moved = BTreeMap<(WorkspaceId, Slot), Vec<(LogId, Position)>>;
 
-#[derive(Default)]
 struct State {
     cursors: BTreeMap<LogId, Cursor>,
     /// Each directory, and whether it was used in this interval.
-    directories: BTreeMap<WorkspaceId, (Arc<Directory>, bool)>,
+    directories: FastCache<WorkspaceId, (Arc<Directory>, bool)>,
     is_saver_running: bool,
 }
 
@@ -72,7 +72,8 @@ pub(super) struct Cursors {
 
 impl Cursors {
     pub(super) fn new(context: &Context) -> Self {
-        let state = Arc::new(Mutex::new(State::default()));
+        let (cursors, directories) = (BTreeMap::new(), FastCache::new(ENTRIES_MAX));
+        let state = Arc::new(Mutex::new(State { cursors, directories, is_saver_running: false }));
         let this = Self { context: context.clone(), state: state.clone() };
         context.router.on_home_change(move |workspace, standing| {
             let mut state = state.lock();
@@ -125,9 +126,7 @@ impl Cursors {
 
     /// Asks the owner of a directory that is in use for its tail. For any other, reading the head is cheaper.
     async fn tail_at_owner(&self, workspace: WorkspaceId) -> Option<u64> {
-        if !self.lock().directories.contains_key(&workspace) {
-            return None;
-        }
+        self.lock().directories.peek(&workspace)?;
         let log = logs::listeners(&workspace);
         let read = Box::pin(self.context.router.read(&log, NO_EVENTS, 1));
         let replay = self.context.host.timeout(OWNER_TIMEOUT, read).await.ok()?.ok()?;
@@ -166,9 +165,6 @@ impl Cursors {
 
     fn cache(&self, workspace: &WorkspaceId, directory: &Arc<Directory>) {
         let mut state = self.lock();
-        if state.directories.len() >= ENTRIES_MAX {
-            state.directories.pop_first();
-        }
         state.directories.insert(workspace.clone(), (directory.clone(), true));
         self.start_saver(&mut state);
     }

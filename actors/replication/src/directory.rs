@@ -8,12 +8,13 @@ use crate::{HomeRecord, Replication, Result, from_json, malformed, to_json};
 use actors_channel::home::{Homes, LocalCopy, Standing};
 use actors_channel::router::Router;
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, Store, StoreError, StoreFuture};
+use cluster::cache::FastCache;
 use cluster::host::Host;
 use cluster::node::RegionId;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::broadcast;
@@ -48,10 +49,8 @@ pub(crate) struct Directory {
     router: OnceLock<Weak<Router>>,
 }
 
-#[derive(Default)]
 struct Cache {
-    records: BTreeMap<WorkspaceId, Found>,
-    oldest_first: VecDeque<WorkspaceId>,
+    records: FastCache<WorkspaceId, Found>,
     /// The last event that the cache reflects, or `None` before the first poll.
     tail: Option<u64>,
     valid_until: Duration,
@@ -60,27 +59,21 @@ struct Cache {
 
 impl Cache {
     fn insert(&mut self, workspace: &WorkspaceId, found: Found) {
-        if let Some(Some(cached)) = self.records.get(workspace)
+        if let Some(Some(cached)) = self.records.peek(workspace)
             && !found.as_ref().is_some_and(|found| found.is_newer_than(cached))
         {
             return;
         }
-        if self.records.insert(workspace.clone(), found).is_none() {
-            self.oldest_first.push_back(workspace.clone());
-        }
-        if self.records.len() > CACHED_MAX
-            && let Some(oldest) = self.oldest_first.pop_front()
-        {
-            self.records.remove(&oldest);
-        }
+        self.records.insert(workspace.clone(), found);
     }
 }
 
 impl Directory {
     pub(crate) fn new(host: &Host, store: &Arc<dyn Store>) -> Self {
+        let records = FastCache::new(CACHED_MAX);
         Self {
             table: Table::new(host, store, LOG_NAME).with_history(),
-            cache: Mutex::default(),
+            cache: Mutex::new(Cache { records, tail: None, valid_until: Duration::ZERO, polls_started: 0 }),
             polled: tokio::sync::Mutex::new((0, Ok(()))),
             heard: Mutex::default(),
             changes: broadcast::Sender::new(CHANGES_MAX),
@@ -142,7 +135,7 @@ impl Replication {
         let directory = &self.0.directory;
         let tail = {
             let cache = directory.cache.lock();
-            if let Some(found) = cache.records.get(workspace) {
+            if let Some(found) = cache.records.peek(workspace) {
                 return Ok(found.clone());
             }
             cache.tail
@@ -344,7 +337,7 @@ impl Replication {
 impl Homes for Replication {
     fn cached(&self, workspace: &WorkspaceId) -> Option<Standing> {
         let cache = self.0.directory.cache.lock();
-        let found = cache.records.get(workspace).filter(|_| self.0.host.monotonic() < cache.valid_until)?;
+        let found = cache.records.peek(workspace).filter(|_| self.0.host.monotonic() < cache.valid_until)?;
         Some(self.standing_by(found.as_deref()))
     }
 

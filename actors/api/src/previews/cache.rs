@@ -5,7 +5,6 @@ use futures::FutureExt;
 use futures::channel::oneshot;
 use futures::future::Shared;
 use proto::id::{UserId, WorkspaceId};
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,11 +32,8 @@ pub(super) enum Lookup {
     Limited,
 }
 
-/// Workspaces share no entry, because a quick answer would tell one what the other has linked to.
 struct Entry {
-    workspace: WorkspaceId,
     reader: UserId,
-    url: String,
     started: Duration,
     outcome: Outcome,
 }
@@ -54,9 +50,15 @@ impl Entry {
     }
 }
 
-/// The entries, oldest first.
-#[derive(Default)]
-pub(super) struct Cache(VecDeque<Entry>);
+/// The entries by workspace and URL, in the order of their start. Workspaces share no entry, because a quick answer
+/// would tell one what the other has linked to.
+pub(super) struct Cache(cluster::cache::Cache<(WorkspaceId, String), Entry>);
+
+impl Default for Cache {
+    fn default() -> Self {
+        Self(cluster::cache::Cache::new(ENTRIES_MAX))
+    }
+}
 
 impl Cache {
     pub(super) fn look_up(
@@ -66,35 +68,26 @@ impl Cache {
         url: &str,
         now: Duration,
     ) -> Lookup {
-        let known = self.0.iter().rev().find(|entry| entry.url == url && entry.workspace == *workspace);
-        if let Some(entry) = known.filter(|entry| entry.is_fresh(now)) {
+        let key = (workspace.clone(), url.to_owned());
+        if let Some(entry) = self.0.peek(&key).filter(|entry| entry.is_fresh(now)) {
             return Lookup::Known(entry.outcome.clone());
         }
-        self.0.retain(|entry| entry.is_fresh(now));
+        self.0.retain(|_, entry| entry.is_fresh(now));
         if !self.may_start(workspace, reader, now) {
             return Lookup::Limited;
         }
-        if self.0.len() == ENTRIES_MAX {
-            self.0.pop_front();
-        }
         let (sender, receiver) = oneshot::channel();
-        let (workspace, reader, outcome) = (workspace.clone(), reader.clone(), receiver.shared());
-        self.0.push_back(Entry {
-            workspace,
-            reader,
-            url: url.to_owned(),
-            started: now,
-            outcome: outcome.clone(),
-        });
+        let outcome = receiver.shared();
+        self.0.insert(key, Entry { reader: reader.clone(), started: now, outcome: outcome.clone() });
         Lookup::New(outcome, sender)
     }
 
     fn may_start(&self, workspace: &WorkspaceId, reader: &UserId, now: Duration) -> bool {
-        let recent = || self.0.iter().rev().take_while(|entry| now < entry.started + RATE_PERIOD);
-        let own = || recent().filter(|entry| entry.workspace == *workspace);
+        let recent = || self.0.newest_first().take_while(|(_, entry)| now < entry.started + RATE_PERIOD);
+        let own = || recent().filter(|((of, _), _)| of == workspace).map(|(_, entry)| entry);
         let is_running = |entry: &&Entry| entry.has_preview().is_none();
         recent().count() < ENTRIES_MAX
-            && recent().filter(is_running).count() < RUNNING_MAX
+            && recent().filter(|(_, entry)| is_running(entry)).count() < RUNNING_MAX
             && own().filter(is_running).count() < RUNNING_PER_WORKSPACE_MAX
             && own().count() < STARTS_PER_WORKSPACE_MAX
             && own().filter(|entry| entry.reader == *reader).count() < STARTS_PER_READER_MAX

@@ -9,6 +9,7 @@ use actors_channel::consumer::{Batch, Consumer, ConsumerError, Sink, SinkFuture}
 use actors_channel::router::Router;
 use actors_context::Context;
 use actors_store::{LogId, Store, StoreError};
+use cluster::cache::FastCache;
 use cluster::host::Host;
 use cluster::ownership::slots::Slot;
 use futures::{FutureExt, StreamExt, TryFutureExt, TryStreamExt, stream};
@@ -35,7 +36,7 @@ pub(crate) struct StemmingIndexer {
     index: Arc<dyn Index>,
     stems: Arc<Mutex<Stems>>,
     /// Each workspace's newest known generation, and the time at which it expires.
-    known: Mutex<BTreeMap<WorkspaceId, (Generation, Duration)>>,
+    known: Mutex<FastCache<WorkspaceId, (Generation, Duration)>>,
 }
 
 impl StemmingIndexer {
@@ -47,7 +48,7 @@ impl StemmingIndexer {
             store,
             index,
             stems: Arc::default(),
-            known: Mutex::default(),
+            known: Mutex::new(FastCache::new(WORKSPACES_MAX)),
         }
     }
 
@@ -56,9 +57,6 @@ impl StemmingIndexer {
         let mut known = self.known.lock();
         let newest =
             known.remove(workspace).map(|(known, _)| known).filter(|known| known.number > read.number);
-        if known.len() >= WORKSPACES_MAX {
-            known.clear();
-        }
         let newest = newest.unwrap_or(read);
         known.insert(workspace.clone(), (newest, self.host.monotonic() + LANGUAGE_LIFETIME));
         newest
@@ -71,9 +69,7 @@ impl StemmingIndexer {
     }
 
     fn expire(&self, workspace: &WorkspaceId) {
-        if let Some((_, until)) = self.known.lock().get_mut(workspace) {
-            *until = Duration::ZERO;
-        }
+        self.known.lock().update(workspace, |(_, until)| *until = Duration::ZERO);
     }
 
     fn plain(&self) -> Indexer {

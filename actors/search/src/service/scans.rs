@@ -13,6 +13,7 @@ use crate::stems::Stems;
 use actors_channel::consumer::Batch;
 use actors_context::Context;
 use actors_store::{LogId, READ_ROWS_MAX, StoreError};
+use cluster::cache::FastCache;
 use futures::TryStreamExt;
 use parking_lot::Mutex;
 use proto::ts::Micros;
@@ -59,17 +60,10 @@ enum Entry {
     Newest(Arc<Newest>),
 }
 
-#[derive(Default)]
-struct Cache {
-    /// The entries and their sizes, by log and generation.
-    entries: BTreeMap<(LogId, u64), (Entry, usize)>,
-    size: usize,
-}
-
 /// The state that is dropped after its [`LIFETIME`].
-#[derive(Default)]
 struct Shared {
-    cache: Mutex<Cache>,
+    /// The entries and their sizes, by log and generation.
+    cache: Mutex<FastCache<(LogId, u64), (Entry, usize)>>,
     stems: Mutex<Stems>,
 }
 
@@ -103,7 +97,8 @@ impl<'a> Scan<'a> {
                 host.sleep(LIFETIME).await;
                 current.lock().take();
             });
-            Arc::default()
+            let cache = Mutex::new(FastCache::weighted(SIZE_MAX, |(_, size)| *size));
+            Arc::new(Shared { cache, stems: Mutex::default() })
         };
         let shared = current.lock().get_or_insert_with(start).clone();
         Self { context, log, generation, shared }
@@ -111,16 +106,16 @@ impl<'a> Scan<'a> {
 
     fn cached(&self) -> Option<Entry> {
         let cache = self.shared.cache.lock();
-        cache.entries.get(&(self.log.clone(), self.generation.number)).map(|(entry, _)| entry.clone())
+        cache.peek(&(self.log.clone(), self.generation.number)).map(|(entry, _)| entry.clone())
     }
 
-    /// Replaces the conversation's entry, or removes it if the new one does not fit.
+    /// Replaces the conversation's entry, or removes it if the new one does not fit. It evicts no other, because
+    /// a search that reads more than fits would then lose each entry before its next use.
     fn keep(&self, entry: Entry, size: usize) {
         let (cache, key) = (&mut *self.shared.cache.lock(), (self.log.clone(), self.generation.number));
-        cache.size -= cache.entries.remove(&key).map_or(0, |(_, size)| size);
-        if size <= ENTRY_SIZE_MAX && cache.size + size <= SIZE_MAX {
-            cache.size += size;
-            cache.entries.insert(key, (entry, size));
+        cache.remove(&key);
+        if size <= ENTRY_SIZE_MAX && cache.weight() + size <= SIZE_MAX {
+            cache.insert(key, (entry, size));
         }
     }
 
