@@ -9,12 +9,13 @@ use actors_admin::audit::policy::Recording;
 use actors_admin::command::Right;
 use actors_store::StoreError;
 use cells_http::{Console, ConsoleRequest, ConsoleResponse};
+use cluster::cache::{Cache, Expiring};
 use cluster::host::Host;
 use futures::FutureExt;
 use hyper::StatusCode;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use tokio::sync::{Semaphore, oneshot};
 
 /// The rights of a console session. No command with one of them issues a credential, so a stolen session cannot outlast
@@ -31,18 +32,12 @@ const KNOWN_MAX: usize = 64;
 /// A session is remembered until it has been unused for this long.
 const KNOWN_IDLE_MAX: Duration = Duration::from_secs(300);
 
-/// A session that the store has confirmed. It stays usable while the store is down, which is when it is needed most.
-struct Known {
-    key: String,
-    grant: Grant,
-    used_at: Duration,
-}
-
 struct Server {
     host: Host,
     access: ConsoleAccess,
     dispatcher: Dispatcher,
-    known: Mutex<VecDeque<Known>>,
+    /// The sessions that the store has confirmed. They stay usable while it is down, when they are needed most.
+    known: Mutex<Cache<String, Expiring<Grant>>>,
     operators: Arc<Semaphore>,
     strangers: Arc<Semaphore>,
 }
@@ -53,7 +48,7 @@ pub fn new(host: &Host, service: &OperatorService) -> Console {
         host: host.clone(),
         access: ConsoleAccess::new(service.node.context.clone()),
         dispatcher: Dispatcher::new(host.clone(), service.clone()),
-        known: Mutex::default(),
+        known: Mutex::new(Cache::new(KNOWN_MAX)),
         operators: Arc::new(Semaphore::new(REQUESTS_MAX)),
         strangers: Arc::new(Semaphore::new(REQUESTS_MAX)),
     });
@@ -63,7 +58,7 @@ pub fn new(host: &Host, service: &OperatorService) -> Console {
 impl Server {
     /// Runs a request in a task of its own, so that it is finished and recorded even if the browser leaves.
     async fn serve(self: Arc<Self>, request: ConsoleRequest) -> ConsoleResponse {
-        let is_known = self.known().iter().any(|known| known.key == request.key);
+        let is_known = self.known.lock().get_fresh(&request.key, self.host.monotonic()).is_some();
         let permits = if is_known { &self.operators } else { &self.strangers };
         let Ok(permit) = permits.clone().try_acquire_owned() else {
             let why = format!(
@@ -103,7 +98,7 @@ impl Server {
             ),
             "sign-out" => {
                 self.access.sign_out(&request.key, &from).await?;
-                self.known().retain(|known| known.key != request.key);
+                self.known.lock().remove(&request.key);
                 ConsoleResponse::SetCookie(String::new(), Duration::ZERO)
             }
             "run" => Box::pin(self.run(&caller(&grant, &from), &request.body)).await,
@@ -138,26 +133,16 @@ impl Server {
         let checked = self.host.timeout(CHECK_TIMEOUT, self.access.session(key)).await;
         let checked =
             checked.unwrap_or_else(|_| Err(StoreError::Unavailable("it did not respond in time".to_owned())));
-        let mut known = self.known();
-        let remembered = known.iter().position(|known| known.key == key).and_then(|at| known.remove(at));
-        let grant = match (checked, remembered) {
-            (Err(_), Some(Known { grant, .. })) => (self.host.now_us() < grant.ends_us).then_some(grant),
+        let (mut known, now) = (self.known.lock(), self.host.monotonic());
+        let grant = match (checked, known.get_fresh(key, now)) {
+            (Err(_), Some(grant)) => (self.host.now_us() < grant.ends_us).then(|| grant.clone()),
             (checked, _) => checked?,
         };
-        let used_at = self.host.monotonic();
-        known.extend(grant.clone().map(|grant| Known { key: key.to_owned(), grant, used_at }));
-        Ok(grant)
-    }
-
-    /// Returns the remembered sessions, least recently used first.
-    fn known(&self) -> MutexGuard<'_, VecDeque<Known>> {
-        let (mut known, now) = (self.known.lock(), self.host.monotonic());
-        while known.len() > KNOWN_MAX
-            || known.front().is_some_and(|known| known.used_at + KNOWN_IDLE_MAX < now)
-        {
-            known.pop_front();
+        match &grant {
+            Some(grant) => known.insert_until(key.to_owned(), grant.clone(), now + KNOWN_IDLE_MAX),
+            None => _ = known.remove(key),
         }
-        known
+        Ok(grant)
     }
 }
 

@@ -9,11 +9,12 @@ use actors_admin::audit::{Action, AuditLog, Caller, OpenEntry, Outcome};
 use actors_admin::command::{Command, define};
 use actors_audit::report_failure;
 use actors_store::StoreError;
+use cluster::cache::{Cache, Expiring};
 use cluster::host::Host;
 use futures::future::OptionFuture;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use serde_json::Value;
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 /// One entry covers the successful requests of a series for this long.
 const SERIES_SPAN: Duration = Duration::from_secs(60);
@@ -21,7 +22,7 @@ const SERIES_SPAN: Duration = Duration::from_secs(60);
 const SERIES_MAX: usize = 64;
 
 /// The requests with one verb that a caller sends for one workspace, such as the batches of an import.
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 struct Series {
     caller: Caller,
     verb: String,
@@ -34,14 +35,14 @@ pub(super) struct Dispatcher {
     host: Host,
     service: OperatorService,
     audit: AuditLog,
-    /// The recorded series, each with the time of its entry, oldest first.
-    series: Arc<Mutex<VecDeque<(Series, Duration)>>>,
+    /// The series whose entry still covers new requests.
+    series: Arc<Mutex<Cache<Series, Expiring<()>>>>,
 }
 
 impl Dispatcher {
     pub(super) fn new(host: Host, service: OperatorService) -> Self {
         let audit = AuditLog::new(host.clone(), service.node.context.store.clone());
-        Self { host, service, audit, series: Arc::default() }
+        Self { host, service, audit, series: Arc::new(Mutex::new(Cache::new(SERIES_MAX))) }
     }
 
     pub(super) fn context(&self) -> &actors_context::Context {
@@ -138,10 +139,10 @@ impl Dispatcher {
     async fn change_in_series(&self, caller: &Caller, request: &Request) -> Reply {
         let workspace = request.args["workspace"].clone();
         let series = Series { caller: caller.clone(), verb: request.verb.clone(), workspace };
-        if !self.recent_series().iter().any(|(recorded, _)| *recorded == series) {
+        if self.series.lock().get_fresh(&series, self.host.monotonic()).is_none() {
             let reply = self.change(caller, request).await;
             if reply.ok {
-                self.recent_series().push_back((series, self.host.monotonic()));
+                self.series.lock().insert_until(series, (), self.host.monotonic() + SERIES_SPAN);
             }
             return reply;
         }
@@ -152,15 +153,6 @@ impl Dispatcher {
             report_failure(&request.verb, &error);
         }
         reply
-    }
-
-    /// Returns the series whose entry still covers new requests, with room for one more.
-    fn recent_series(&self) -> MutexGuard<'_, VecDeque<(Series, Duration)>> {
-        let (mut series, now) = (self.series.lock(), self.host.monotonic());
-        while series.len() >= SERIES_MAX || series.front().is_some_and(|(_, at)| *at + SERIES_SPAN <= now) {
-            series.pop_front();
-        }
-        series
     }
 
     fn action(&self, caller: &Caller, request: &Request) -> Action {

@@ -26,7 +26,7 @@ const TOKEN_PREFIXES: [&str; 2] = ["xox", "xapp-"];
 const TOKEN_BYTES_MIN: usize = 24;
 
 /// The origin of an action.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Caller {
     /// The name of the operator, of the operating system's user, or of the mechanism.
     pub who: String,

@@ -5,16 +5,17 @@ use super::questions::Question;
 use super::routing_key::RoutingKey;
 use actors_channel::home::Standing;
 use actors_slack::failure::Failure;
+use cluster::cache::{Cache, Expiring};
 use cluster::region::RegionId;
 use futures::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The maximum number of keys in each half of the cache.
-const KEYS_MAX: usize = 32_768;
+/// The maximum number of keys in the cache.
+const KEYS_MAX: usize = 65_536;
 /// How long a token or an id is cached. An outdated home rejects the request, which corrects the entry.
 const PLACE_TTL: Duration = Duration::from_secs(300);
 /// The same for a name, which can pass to another workspace, and for a key that no region knows.
@@ -54,32 +55,25 @@ impl Match {
     }
 }
 
-type Entries = BTreeMap<RoutingKey, (Place, Duration)>;
+/// The places of recent keys.
+pub(super) struct PlaceCache(Mutex<Cache<RoutingKey, Expiring<Place>>>);
 
-/// Places with their expiry times. When the newer half is full, it replaces the older.
-#[derive(Default)]
-pub(super) struct PlaceCache(Mutex<[Entries; 2]>);
+impl Default for PlaceCache {
+    fn default() -> Self {
+        Self(Mutex::new(Cache::new(KEYS_MAX)))
+    }
+}
 
 impl PlaceCache {
-    fn get(&self, key: &RoutingKey, now: Duration) -> Option<Place> {
-        let (place, until) = self.0.lock().iter().find_map(|half| half.get(key).cloned())?;
-        (now < until).then_some(place)
-    }
-
     fn insert(&self, key: &RoutingKey, place: &Place, now: Duration) {
         let is_lasting =
             place.workspace.is_some() && matches!(key, RoutingKey::Token(_) | RoutingKey::Workspace(_));
-        let [newer, older] = &mut *self.0.lock();
-        if newer.len() >= KEYS_MAX {
-            *older = std::mem::take(newer);
-        }
-        newer.insert(key.clone(), (place.clone(), now + if is_lasting { PLACE_TTL } else { SHORT_TTL }));
+        let until = now + if is_lasting { PLACE_TTL } else { SHORT_TTL };
+        self.0.lock().insert_until(key.clone(), place.clone(), until);
     }
 
     pub(super) fn forget(&self, key: &RoutingKey) {
-        for half in self.0.lock().iter_mut() {
-            half.remove(key);
-        }
+        self.0.lock().remove(key);
     }
 }
 
@@ -87,7 +81,7 @@ impl Forwarder<'_> {
     /// Fails if the store, or a region that may know the key, does not answer.
     pub(super) async fn locate(self, key: &RoutingKey) -> Result<Place, Failure> {
         let (places, host) = (&self.state.places, &self.context.host);
-        let cached = places.get(key, host.monotonic());
+        let cached = places.0.lock().get_fresh(key, host.monotonic()).cloned();
         let mut is_new = cached.is_none();
         let mut place = match cached {
             Some(place) => place,

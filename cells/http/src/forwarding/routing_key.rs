@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 const NAME_BYTES_MAX: usize = 512;
 
 /// A value by which a region recognises one of its workspaces.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RoutingKey {
     /// A workspace's id.

@@ -9,24 +9,26 @@ use super::{CassandraStore, keys, outbox};
 use crate::statement::{Get, ReadMode, Register, Table, Versioned};
 use actors_store::row_keys::bucket_of;
 use actors_store::{LogId, StoreError, StoreFuture};
+use cluster::cache::FastCache;
 use cluster::planted;
 use proto::record::{RecordError, open_at};
 use proto::v1::LogRow;
-use std::collections::BTreeMap;
 
-/// The cache holds up to twice this number of heads.
-const CACHED_HEADS_MAX: usize = 32 * 1024;
+/// Maximum number of cached heads.
+const CACHED_HEADS_MAX: usize = 64 * 1024;
 
 /// The newest settled heads that this process has seen. Another process may have appended since.
-#[derive(Default)]
-pub struct SettledHeads {
-    recent: BTreeMap<LogId, LogHead>,
-    older: BTreeMap<LogId, LogHead>,
+pub struct SettledHeads(FastCache<LogId, LogHead>);
+
+impl Default for SettledHeads {
+    fn default() -> Self {
+        Self(FastCache::new(CACHED_HEADS_MAX))
+    }
 }
 
 impl SettledHeads {
     pub fn get(&self, log: &LogId) -> Option<&LogHead> {
-        self.recent.get(log).or_else(|| self.older.get(log))
+        self.0.peek(log)
     }
 
     fn covers(&self, log: &LogId, head: &LogHead) -> bool {
@@ -41,10 +43,7 @@ impl SettledHeads {
 
     /// Caches a head that may have the position of the cached one. The caller has the log's turn.
     pub fn replace(&mut self, log: &LogId, head: &LogHead) {
-        if self.recent.len() >= CACHED_HEADS_MAX {
-            self.older = std::mem::take(&mut self.recent);
-        }
-        self.recent.insert(log.clone(), head.clone());
+        self.0.insert(log.clone(), head.clone());
     }
 }
 

@@ -9,8 +9,9 @@ use super::rows::{APPLIED, Writes};
 use super::{CassandraStore, keys};
 use crate::statement::{Partition, Table};
 use actors_store::StoreError;
+use cluster::cache::FastCache;
 use parking_lot::Mutex;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,10 +23,15 @@ const INCOMPLETE_MAX: usize = 1024;
 const CACHED_MAX: usize = 1024;
 
 /// This process's series, and the watermarks that it has read.
-#[derive(Default)]
 pub struct Watermarks {
     own: Mutex<Option<Arc<Mutex<Series>>>>,
-    cached: Mutex<BTreeMap<u64, Watermark>>,
+    cached: Mutex<FastCache<u64, Watermark>>,
+}
+
+impl Default for Watermarks {
+    fn default() -> Self {
+        Self { own: Mutex::default(), cached: Mutex::new(FastCache::new(CACHED_MAX)) }
+    }
 }
 
 #[derive(Default)]
@@ -116,11 +122,8 @@ impl CassandraStore {
         }
         let stored = self.record::<Watermark>(of_series(head.series), keys::text(APPLIED)).await?;
         let Some(stored) = stored else { return Ok(false) };
-        let (covers, mut cached) = (stored.covers(head.number), self.0.watermarks.cached.lock());
-        if cached.len() >= CACHED_MAX {
-            cached.clear();
-        }
-        cached.insert(head.series, stored);
+        let covers = stored.covers(head.number);
+        self.0.watermarks.cached.lock().insert(head.series, stored);
         Ok(covers)
     }
 }

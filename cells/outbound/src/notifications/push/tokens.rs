@@ -2,9 +2,9 @@
 
 use super::{BASE64, crypto};
 use base64::Engine;
+use cluster::cache::Cache;
 use parking_lot::Mutex;
 use serde_json::json;
-use std::collections::BTreeMap;
 use url::Url;
 
 /// Lifetime of a token, in seconds.
@@ -17,14 +17,13 @@ const TOKENS_MAX: usize = 1024;
 struct Token {
     text: String,
     signed_s: u64,
-    used_s: u64,
 }
 
 pub(super) struct Tokens {
     /// The URL by which push services can contact the operator.
     contact: String,
     /// The tokens by their key and their push service's origin.
-    kept: Mutex<BTreeMap<([u8; 32], String), Token>>,
+    kept: Mutex<Cache<([u8; 32], String), Token>>,
 }
 
 impl Tokens {
@@ -40,26 +39,21 @@ impl Tokens {
             Ok(url) => format!("mailto:postmaster@{}", url.host_str().unwrap_or_default()),
             Err(_) => public_url.to_owned(),
         };
-        Ok(Self { contact, kept: Mutex::default() })
+        Ok(Self { contact, kept: Mutex::new(Cache::new(TOKENS_MAX)) })
     }
 
     /// Returns a token for an endpoint, or `None` if the key is invalid.
     pub(super) fn get(&self, key: &[u8; 32], endpoint: &Url, now_s: u64) -> Option<String> {
         let (id, mut kept) = ((*key, endpoint.origin().ascii_serialization()), self.kept.lock());
-        if let Some(token) = kept.get_mut(&id)
+        if let Some(token) = kept.get(&id)
             && (token.signed_s..token.signed_s + RENEWAL_S).contains(&now_s)
         {
-            token.used_s = now_s;
             return Some(token.text.clone());
         }
         let claims = json!({ "aud": id.1, "exp": now_s + TTL_S, "sub": self.contact }).to_string();
         let signed = format!("{}.{}", BASE64.encode(r#"{"typ":"JWT","alg":"ES256"}"#), BASE64.encode(claims));
         let text = format!("{signed}.{}", BASE64.encode(crypto::sign(key, signed.as_bytes())?));
-        kept.insert(id, Token { text: text.clone(), signed_s: now_s, used_s: now_s });
-        if kept.len() > TOKENS_MAX {
-            let unused = kept.iter().min_by_key(|(_, token)| token.used_s)?.0.clone();
-            kept.remove(&unused);
-        }
+        kept.insert(id, Token { text: text.clone(), signed_s: now_s });
         Some(text)
     }
 }
