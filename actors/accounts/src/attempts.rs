@@ -3,11 +3,11 @@
 
 use actors_access::auth;
 use actors_context::Context;
-use actors_model::limits::TokenBucket;
+use actors_model::limits::{Pacer, Rate};
 use actors_slack::failure::Failure;
-use parking_lot::{Mutex, MutexGuard};
+use cluster::cache::Cache;
+use parking_lot::Mutex;
 use proto::refusal::Refusal;
-use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -15,46 +15,23 @@ use std::time::Duration;
 const PER_NAME_PER_MINUTE: u64 = 5;
 /// Wrong passwords per minute from one address.
 const PER_ADDRESS_PER_MINUTE: u64 = 60;
-/// Maximum number of buckets in a generation. Each new name costs its sender a hash, so filling a generation takes
-/// longer than the minute in which a bucket refills.
-const GENERATION_MAX: usize = 50_000;
+/// Maximum number of buckets. Each new name costs its sender a hash, and a refused attempt adds no bucket. Evicting a
+/// bucket therefore takes longer than the minute in which it refills.
+const BUCKETS_MAX: usize = 100_000;
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 enum Key {
     /// A hash of the name, whose size the client does not control.
     Name(String),
     Address(IpAddr),
 }
 
-/// Buckets in two generations. When the newer one is full, the older one is dropped.
-#[derive(Default)]
-struct Buckets {
-    newer: BTreeMap<Key, TokenBucket>,
-    older: BTreeMap<Key, TokenBucket>,
-}
-
 /// A node's count of recent attempts.
-#[derive(Default)]
-pub(crate) struct Attempts(Mutex<Buckets>);
+pub(crate) struct Attempts(Mutex<Cache<Key, Pacer>>);
 
-impl Buckets {
-    /// Returns a copy of a key's bucket with one more attempt counted, or fails with `ratelimited`.
-    fn counted(&self, key: &Key, now: Duration) -> Result<TokenBucket, Failure> {
-        let (limit, rate) = match key {
-            Key::Name(_) => ("name", PER_NAME_PER_MINUTE),
-            Key::Address(_) => ("address", PER_ADDRESS_PER_MINUTE),
-        };
-        let known = self.newer.get(key).or_else(|| self.older.get(key));
-        let mut bucket = known.copied().unwrap_or_else(|| TokenBucket::per_minute(rate, now));
-        bucket.take(now).map(|()| bucket).map_err(|retry_after_ms| refusal(limit, retry_after_ms))
-    }
-
-    fn put(&mut self, key: Key, bucket: TokenBucket) {
-        if self.newer.len() >= GENERATION_MAX && !self.newer.contains_key(&key) {
-            self.older = std::mem::take(&mut self.newer);
-        }
-        self.older.remove(&key);
-        self.newer.insert(key, bucket);
+impl Default for Attempts {
+    fn default() -> Self {
+        Self(Mutex::new(Cache::new(BUCKETS_MAX)))
     }
 }
 
@@ -98,29 +75,30 @@ impl Attempts {
         now: Duration,
         take_shared: impl FnOnce() -> Result<(), u32>,
     ) -> Result<(), Failure> {
-        let mut buckets = self.buckets();
-        let keys = [Key::Name(auth::hash(name))].into_iter().chain(address.map(Key::Address));
-        let counted = keys.map(|key| Ok((buckets.counted(&key, now)?, key)));
-        let counted = counted.collect::<Result<Vec<_>, Failure>>()?;
+        let mut buckets = self.0.lock();
+        let counted = |key: Key, limit, per_minute| -> Result<(Key, Pacer), Failure> {
+            let mut bucket = buckets.peek(&key).copied().unwrap_or_default();
+            bucket.take(now, Rate::per_minute(per_minute)).map_err(|wait_ms| refusal(limit, wait_ms))?;
+            Ok((key, bucket))
+        };
+        let of_name = counted(Key::Name(auth::hash(name)), "name", PER_NAME_PER_MINUTE)?;
+        let of_address =
+            address.map(|from| counted(Key::Address(from), "address", PER_ADDRESS_PER_MINUTE)).transpose()?;
         take_shared().map_err(|retry_after_ms| refusal("name", retry_after_ms))?;
-        for (bucket, key) in counted {
-            buckets.put(key, bucket);
+        for (key, bucket) in [of_name].into_iter().chain(of_address) {
+            buckets.insert(key, bucket);
         }
         Ok(())
     }
 
     /// Forgets the attempts for a name, and the last one from its address, because that had the right password.
     fn succeeded(&self, name: &str, address: Option<IpAddr>) {
-        let (key, mut buckets) = (Key::Name(auth::hash(name)), self.buckets());
-        buckets.newer.remove(&key);
-        buckets.older.remove(&key);
-        if let Some(bucket) = address.and_then(|address| buckets.newer.get_mut(&Key::Address(address))) {
-            bucket.give_back();
+        let (key, mut buckets) = (Key::Name(auth::hash(name)), self.0.lock());
+        buckets.remove(&key);
+        if let Some(address) = address {
+            let token = Rate::per_minute(PER_ADDRESS_PER_MINUTE).interval();
+            buckets.update(&Key::Address(address), |bucket| bucket.refund(token));
         }
-    }
-
-    fn buckets(&self) -> MutexGuard<'_, Buckets> {
-        self.0.lock()
     }
 }
 
@@ -160,6 +138,8 @@ mod tests {
         let allowed = |address| {
             (0..100).filter(|name| attempts.take(&name.to_string(), address, Duration::ZERO).is_ok()).count()
         };
-        assert_eq!([allowed(Some([192, 0, 2, 1].into())), allowed(None)], [60, 100]);
+        assert_eq!(allowed(Some([192, 0, 2, 1].into())), 60);
+        assert_eq!(attempts.0.lock().len(), 61, "a refused attempt adds no bucket, so it evicts none");
+        assert_eq!(allowed(None), 100);
     }
 }

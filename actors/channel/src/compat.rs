@@ -1,6 +1,13 @@
 //! Names of earlier releases that have moved or were renamed. They keep existing programs compiling; new code
 //! uses the names that they point to.
 
+pub mod fairness {
+    #[doc(hidden)]
+    pub mod pacer {
+        pub use actors_model::limits::Pacer;
+    }
+}
+
 impl crate::channel::append::Appender {
     #[deprecated(note = "renamed to `append`")]
     #[doc(hidden)]

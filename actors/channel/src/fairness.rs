@@ -8,8 +8,10 @@ pub mod commits;
 pub mod fair_queue;
 pub mod limits;
 mod neighbours;
-pub mod pacer;
 pub mod rate_limiter;
+
+#[doc(hidden)]
+pub use crate::compat::fairness::*;
 
 use crate::config::Config;
 use crate::overload::Overload;

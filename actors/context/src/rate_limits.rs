@@ -2,14 +2,15 @@
 //! least recently active callers first. With a bus, a call must also pass the count of all nodes.
 
 use actors_channel::bus::Bus;
-use actors_model::limits::TokenBucket;
+use actors_model::limits::{Pacer, Rate};
 use actors_model::login::Login;
 use actors_slack::failure::Failure;
+use cluster::cache::Cache;
 use cluster::host::Host;
 use parking_lot::Mutex;
 use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Posts per minute to one conversation, by method or webhook (Slack's limit is one per second).
@@ -56,12 +57,9 @@ pub trait RateLimited {
 /// The key of a bucket: workspace, caller, method and, for posts, the conversation.
 type BucketKey = (WorkspaceId, UserId, &'static str, Option<Arc<str>>);
 
-/// The buckets of recent callers, in two generations. When the newer one is full, the older one is dropped, and its
-/// callers start again with full buckets.
-#[derive(Default)]
+/// The buckets of recent callers. An evicted caller starts again with a full one.
 struct Buckets {
-    newer: BTreeMap<BucketKey, TokenBucket>,
-    older: BTreeMap<BucketKey, TokenBucket>,
+    by_key: Cache<BucketKey, Pacer>,
     bus: Option<Arc<Bus>>,
 }
 
@@ -70,7 +68,6 @@ struct Buckets {
 pub struct RateLimiter {
     host: Host,
     factor: u64,
-    buckets_max: usize,
     buckets: Arc<Mutex<Buckets>>,
 }
 
@@ -78,7 +75,8 @@ impl RateLimiter {
     /// Creates a limiter with Slack's rates times `factor` and at most `buckets_max` buckets. A factor of 0 disables
     /// limiting.
     pub fn new(host: Host, factor: u32, buckets_max: usize) -> Self {
-        Self { host, factor: factor.into(), buckets_max, buckets: Arc::default() }
+        let buckets = Buckets { by_key: Cache::new(buckets_max), bus: None };
+        Self { host, factor: factor.into(), buckets: Arc::new(Mutex::new(buckets)) }
     }
 
     /// Counts calls together with the other nodes of this bus from now on.
@@ -114,9 +112,7 @@ impl RateLimiter {
 
     /// Removes the buckets of these workspaces.
     pub(crate) fn forget_workspaces(&self, workspaces: &BTreeSet<WorkspaceId>) {
-        let mut buckets = self.buckets.lock();
-        buckets.newer.retain(|(workspace, ..), _| !workspaces.contains(workspace));
-        buckets.older.retain(|(workspace, ..), _| !workspaces.contains(workspace));
+        self.buckets.lock().by_key.retain(|(workspace, ..), _| !workspaces.contains(workspace));
     }
 
     fn take(
@@ -129,25 +125,15 @@ impl RateLimiter {
         if self.factor == 0 {
             return Ok(());
         }
-        let now = self.host.monotonic();
-        let key = (login.workspace.clone(), login.user.clone(), method, channel);
-        let mut buckets = self.buckets.lock();
-        let Buckets { newer, older, bus } = &mut *buckets;
-        let shared = bus.as_ref().map(|bus| {
-            let (workspace, user, _, channel) = &key;
-            (bus, format!("api/{workspace}/{user}/{method}/{channel:?}"))
-        });
-        if newer.len() >= self.buckets_max / 2 && !newer.contains_key(&key) {
-            *older = std::mem::take(newer);
-        }
         let per_minute = per_minute.saturating_mul(self.factor);
-        let full_bucket = || TokenBucket::per_minute(per_minute, now);
-        let bucket = newer.entry(key).or_insert_with_key(|key| older.remove(key).unwrap_or_else(full_bucket));
-        let taken = bucket.take(now).and_then(|()| match shared {
-            Some((bus, name)) => bus.take_token(&name, per_minute).inspect_err(|_| bucket.give_back()),
-            None => Ok(()),
+        let key = (login.workspace.clone(), login.user.clone(), method, channel);
+        let Buckets { by_key, bus } = &mut *self.buckets.lock();
+        let mut bucket = by_key.get(&key).copied().unwrap_or_default();
+        let taken = bucket.take(self.host.monotonic(), Rate::per_minute(per_minute)).and_then(|()| {
+            let (Some(bus), (workspace, user, _, channel)) = (bus, &key) else { return Ok(()) };
+            bus.take_token(&format!("api/{workspace}/{user}/{method}/{channel:?}"), per_minute)
         });
-        taken.map_err(|retry_after_ms| {
+        taken.map(|()| by_key.insert(key, bucket)).map_err(|retry_after_ms| {
             metrics::counter!("waggle_api_rate_limited_total", "method" => method).increment(1);
             Refusal::Busy { retry_after_ms }.into()
         })

@@ -1,48 +1,104 @@
-//! Rate limiting.
+//! Rate limiting with token buckets. It is pure: the caller passes in the time.
+//!
+//! [`Pacer`] is the algorithm. A limit for each of many keys is a [`cluster::cache::Cache`] of pacers.
 
 use std::time::Duration;
 
-/// One token in the bucket's internal unit. The unit is exact, so refills are never lost to rounding.
-const TOKEN: u64 = 60_000_000_000;
+const SECOND_NS: u64 = 1_000_000_000;
 
-/// A token bucket with an average rate per minute and a maximum `burst`. The caller passes in the time.
+fn nanos(time: Duration) -> u64 {
+    time.as_nanos().try_into().unwrap_or(u64::MAX)
+}
+
+/// How fast a bucket refills, and how many tokens it holds.
+#[derive(Debug, Clone, Copy)]
+#[non_exhaustive]
+pub struct Rate {
+    token_ns: u64,
+    burst: u64,
+}
+
+impl Rate {
+    /// Returns a rate per second.
+    pub fn per_s(per_s: u64, burst: u64) -> Self {
+        Self { burst: burst.max(1), ..Self::per_minute(per_s.saturating_mul(60)) }
+    }
+    /// Returns a rate whose burst equals one minute's refill.
+    pub fn per_minute(per_minute: u64) -> Self {
+        Self { token_ns: 60 * SECOND_NS / per_minute.max(1), burst: per_minute.max(1) }
+    }
+    /// Returns the time in which a bucket gains one token.
+    pub fn interval(self) -> Duration {
+        Duration::from_nanos(self.token_ns)
+    }
+}
+
+/// A token bucket, stored as the time at which it is full again. The caller passes in the rate, which may change.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Pacer {
+    full_at_ns: u64,
+}
+
+impl Pacer {
+    /// Returns a bucket that is full from this time on. The default is a full one.
+    pub fn full_at(time: Duration) -> Self {
+        Self { full_at_ns: nanos(time) }
+    }
+    /// Takes one token, or returns the number of milliseconds until one is available.
+    pub fn take(&mut self, now: Duration, rate: Rate) -> Result<(), u32> {
+        let wait = self.wait(now, Duration::from_nanos(rate.token_ns.saturating_mul(rate.burst - 1)));
+        if !wait.is_zero() {
+            return Err(nanos(wait).div_ceil(1_000_000).try_into().unwrap_or(u32::MAX));
+        }
+        self.spend(now, rate.token_ns);
+        Ok(())
+    }
+    /// Adds the tokens of this much time, as far as they fit.
+    pub fn refund(&mut self, time: Duration) {
+        self.full_at_ns = self.full_at_ns.saturating_sub(nanos(time));
+    }
+    /// Takes `cost` tokens from a bucket that gains `per_s` each second, even into debt. A rate of 0 is unlimited.
+    pub fn charge(&mut self, now: Duration, cost: u64, per_s: u64) {
+        self.spend(now, cost.saturating_mul(SECOND_NS).checked_div(per_s).unwrap_or(0));
+    }
+    /// Returns the time until the bucket is out of debt. It holds the tokens of the time `burst`.
+    pub fn wait(&self, now: Duration, burst: Duration) -> Duration {
+        Duration::from_nanos(self.full_at_ns).saturating_sub(now.saturating_add(burst))
+    }
+    /// Cancels any debt, which leaves the bucket empty.
+    pub fn cancel_debt(&mut self, now: Duration, burst: Duration) {
+        self.refund(self.wait(now, burst));
+    }
+    fn spend(&mut self, now: Duration, ns: u64) {
+        self.full_at_ns = self.full_at_ns.max(nanos(now)).saturating_add(ns);
+    }
+}
+
+/// A [`Pacer`] with a fixed rate.
 #[derive(Debug, Clone, Copy)]
 pub struct TokenBucket {
-    per_minute: u64,
-    burst: u64,
-    /// The current fill. One unit is the refill per nanosecond at a rate of one token per minute.
-    held: u64,
-    at: Duration,
+    pacer: Pacer,
+    rate: Rate,
+    latest: Duration,
 }
 
 impl TokenBucket {
     /// Creates a full bucket.
     pub fn new(per_s: u32, burst: u32, now: Duration) -> Self {
-        Self::with_rate(u64::from(per_s) * 60, burst.into(), now)
+        Self { pacer: Pacer::default(), rate: Rate::per_s(per_s.into(), burst.into()), latest: now }
     }
     /// Creates a full bucket whose burst equals one minute's refill.
     pub fn per_minute(per_minute: u64, now: Duration) -> Self {
-        Self::with_rate(per_minute, per_minute, now)
-    }
-    fn with_rate(per_minute: u64, burst: u64, now: Duration) -> Self {
-        let burst = burst.max(1).saturating_mul(TOKEN);
-        Self { per_minute: per_minute.max(1), burst, held: burst, at: now }
+        Self { pacer: Pacer::default(), rate: Rate::per_minute(per_minute), latest: now }
     }
     /// Returns a token that was taken.
     pub fn give_back(&mut self) {
-        self.held = self.held.saturating_add(TOKEN).min(self.burst);
+        self.pacer.refund(self.rate.interval());
     }
     /// Takes one token, or returns the number of milliseconds until one is available.
     pub fn take(&mut self, now: Duration) -> Result<(), u32> {
-        let passed = u64::try_from(now.saturating_sub(self.at).as_nanos()).unwrap_or(u64::MAX);
-        self.at = self.at.max(now);
-        self.held = self.held.saturating_add(passed.saturating_mul(self.per_minute)).min(self.burst);
-        if let Some(rest) = self.held.checked_sub(TOKEN) {
-            self.held = rest;
-            return Ok(());
-        }
-        let wait_ms = (TOKEN - self.held).div_ceil(self.per_minute).div_ceil(1_000_000);
-        Err(u32::try_from(wait_ms).unwrap_or(u32::MAX))
+        self.latest = self.latest.max(now);
+        self.pacer.take(self.latest, self.rate)
     }
 }
 

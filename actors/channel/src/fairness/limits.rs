@@ -1,7 +1,7 @@
 //! A workspace's rate limits: the defaults, an operator's overrides, and the token buckets that enforce them.
 
-use super::pacer::Pacer;
 use crate::config::Config;
+use actors_model::limits::Pacer;
 use proto::v1::ItemRow;
 use proto::v1::item_row::What;
 use serde::{Deserialize, Serialize};

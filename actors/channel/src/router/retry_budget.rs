@@ -4,6 +4,7 @@
 //! "Metastable failures in distributed systems", HotOS 2021). First attempts earn tokens and retries spend them. When
 //! the budget is empty, a retry is delayed but never refused.
 
+use actors_model::limits::{Pacer, Rate};
 use cluster::host::Host;
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -20,17 +21,12 @@ const WAIT_MAX: Duration = Duration::from_secs(5);
 /// Interval at which a waiting retry checks the budget.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A token bucket in which one retry costs [`ATTEMPTS_PER_RETRY`] tokens.
+/// A token bucket with one token for each retry.
 #[derive(Debug, Default)]
 pub(super) struct RetryBudget {
+    /// The first attempts that the bucket does not reflect yet.
     earned: AtomicU64,
-    balance: Mutex<Balance>,
-}
-
-#[derive(Debug, Default)]
-struct Balance {
-    left: Option<u64>,
-    at: Duration,
+    bucket: Mutex<Pacer>,
 }
 
 impl RetryBudget {
@@ -50,23 +46,10 @@ impl RetryBudget {
     }
 
     fn try_acquire(&self, now: Duration) -> bool {
-        let mut balance = self.balance.lock();
-        let by_time =
-            now.saturating_sub(balance.at).as_millis() as u64 * RETRIES_PER_SECOND * ATTEMPTS_PER_RETRY
-                / 1000;
-        let max = BURST_MAX * ATTEMPTS_PER_RETRY;
-        let mut left = match balance.left {
-            None => max,
-            // Time that earns less than one token is credited on a later call.
-            Some(left) => (left + self.earned.swap(0, Relaxed)).saturating_add(by_time).min(max),
-        };
-        if by_time > 0 || balance.left.is_none() {
-            balance.at = now;
-        }
-        let is_paid = left >= ATTEMPTS_PER_RETRY;
-        left -= if is_paid { ATTEMPTS_PER_RETRY } else { 0 };
-        balance.left = Some(left);
-        is_paid
+        let (mut bucket, rate) = (self.bucket.lock(), Rate::per_s(RETRIES_PER_SECOND, BURST_MAX));
+        let earned = u32::try_from(self.earned.swap(0, Relaxed)).unwrap_or(u32::MAX);
+        bucket.refund(rate.interval() * earned / ATTEMPTS_PER_RETRY as u32);
+        bucket.take(now, rate).is_ok()
     }
 }
 

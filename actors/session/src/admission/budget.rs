@@ -1,6 +1,6 @@
 //! A gateway's subscription budget, which paces connecting clients. It is pure.
 
-use actors_channel::fairness::pacer::Pacer;
+use actors_model::limits::Pacer;
 use proto::id::WorkspaceId;
 use std::collections::BTreeMap;
 use std::time::Duration;
