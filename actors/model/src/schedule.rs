@@ -10,6 +10,7 @@
 
 pub mod recurrence;
 
+use crate::calendar::DAY_US;
 use crate::user_log::notification_queue;
 use actors_store::row_keys::ALWAYS;
 use proto::ts::Micros;
@@ -17,7 +18,6 @@ use proto::v1::item_row::What;
 use proto::v1::{App, Due, DueRow, ItemKind, ItemRow, Reminder};
 use std::collections::BTreeMap;
 
-const DAY_US: Micros = 24 * 3600 * 1_000_000;
 /// The weekday of 1 January 1970, a Thursday. Monday is 0.
 const FIRST_WEEKDAY: u64 = 3;
 

@@ -6,6 +6,7 @@
 use crate::{PassResult, Period, due};
 use actors_channel::router::Router;
 use actors_context::Context;
+use actors_model::calendar::DAY_US;
 use actors_store::StoreError;
 use futures::FutureExt;
 use futures::future::try_join_all;
@@ -17,7 +18,6 @@ use proto::v1::item_row::What;
 const ITEM_ID: &str = "scan";
 /// Number of workspaces that are checked concurrently, before the progress is stored.
 const PAGE_WORKSPACES: usize = 64;
-const DAY_US: Micros = 24 * 3600 * 1_000_000;
 /// The pauses before the repeats of a scan. They find what nodes of the previous release have changed meanwhile.
 const REPEATS_US: [Micros; 2] = [DAY_US, 7 * DAY_US];
 

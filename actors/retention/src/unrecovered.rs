@@ -5,6 +5,7 @@
 
 use crate::{PassResult, due, period};
 use actors_context::Context;
+use actors_model::calendar::DAY_US;
 use actors_model::command::{Command, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::live::with_deleted;
@@ -18,7 +19,6 @@ use proto::v1::item_row::What;
 use proto::v1::{Content, FileRecord, ItemKind, ItemRow, MessageKind};
 use serde::{Deserialize, Serialize};
 
-const DAY_US: Micros = 24 * 3600 * 1_000_000;
 /// The time for which a text is kept, unless the workspace's retention period ends sooner.
 const KEPT_US: Micros = 30 * DAY_US;
 /// Maximum size of a part's chunk. Escaping can double it, and it must then fit in an item.

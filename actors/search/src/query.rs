@@ -166,7 +166,7 @@ fn span(text: &str, now_us: Micros) -> Option<Range<Micros>> {
     if let Some((month, _)) =
         (1..).zip(MONTHS.split(' ')).find(|(_, name)| text.len() >= 3 && name.starts_with(text))
     {
-        let year: u64 = calendar::format_day(now_us).split('-').next()?.parse().ok()?;
+        let year = Zone::UTC.local(now_us).year() as u64;
         return calendar::month(year, month)
             .filter(|span| span.start <= now_us)
             .or(calendar::month(year - 1, month));

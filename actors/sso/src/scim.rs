@@ -13,7 +13,7 @@ pub(crate) mod users;
 
 use actors_api::account;
 use actors_context::{Context, changes};
-use actors_model::calendar;
+use actors_model::time_zone::Zone;
 use error::Error;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
@@ -140,14 +140,7 @@ pub fn base_url(context: &Context) -> String {
 }
 
 fn date_time(us: Micros) -> String {
-    let seconds = us % calendar::DAY_US / 1_000_000;
-    format!(
-        "{}T{:02}:{:02}:{:02}Z",
-        calendar::format_day(us),
-        seconds / 3600,
-        seconds / 60 % 60,
-        seconds % 60
-    )
+    Zone::UTC.local(us).strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
 /// Returns a field of an object, or null. SCIM's names are case-insensitive.

@@ -6,12 +6,12 @@
 use super::OpenSearchIndex;
 use actors_channel::consumer::ConsumerError;
 use actors_search::index::FORMAT;
+use jiff::{Timestamp, tz::Offset};
 use proto::ts::Micros;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
-use time::OffsetDateTime;
 
 /// The id of the document that lists the quarters.
 const DOCUMENT: &str = "quarters";
@@ -35,8 +35,8 @@ pub(super) struct Quarters {
 }
 
 fn quarter_of(us: Micros) -> u32 {
-    let time = OffsetDateTime::from_unix_timestamp((us / 1_000_000) as i64);
-    time.map_or(0, |time| time.year() as u32 * 4 + (u32::from(u8::from(time.month())) - 1) / 3)
+    let time = Timestamp::from_second((us / 1_000_000) as i64).map(|at| Offset::UTC.to_datetime(at));
+    time.map_or(0, |time| time.year() as u32 * 4 + (time.month() as u32 - 1) / 3)
 }
 
 impl Quarters {

@@ -9,9 +9,9 @@ use actors_admin::audit::workspace::Entries;
 use actors_admin::command::Command;
 use cells_operator::Request;
 use clap::Args;
+use jiff::Timestamp;
 use serde_json::Value;
 use std::{path::PathBuf, process::ExitCode};
-use time::OffsetDateTime;
 
 #[derive(Debug, Args)]
 pub(super) struct Audit {
@@ -80,8 +80,8 @@ fn text(entries: &Value) -> String {
 }
 
 fn utc(at_us: &Value) -> String {
-    match at_us.as_i64().and_then(|us| OffsetDateTime::from_unix_timestamp(us / 1_000_000).ok()) {
-        Some(at) => format!("{} {:02}:{:02}:{:02}", at.date(), at.hour(), at.minute(), at.second()),
+    match at_us.as_i64().and_then(|us| Timestamp::from_second(us / 1_000_000).ok()) {
+        Some(at) => at.strftime("%Y-%m-%d %H:%M:%S").to_string(),
         None => "-".to_owned(),
     }
 }

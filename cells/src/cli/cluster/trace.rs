@@ -2,6 +2,7 @@
 
 use super::list;
 use crate::cli::table::{cell, table};
+use jiff::{SignedDuration, civil::Time};
 use serde_json::Value;
 
 /// Formats a trace as a table followed by notes.
@@ -24,8 +25,7 @@ pub(super) fn text(trace: &Value) -> String {
 
 /// Formats a time of day with microsecond precision.
 pub(super) fn clock(at_us: i64) -> String {
-    let (day_s, us) = (at_us.div_euclid(1_000_000).rem_euclid(86_400), at_us.rem_euclid(1_000_000));
-    format!("{:02}:{:02}:{:02}.{us:06}", day_s / 3600, day_s / 60 % 60, day_s % 60)
+    format!("{:.6}", Time::midnight().wrapping_add(SignedDuration::from_micros(at_us)))
 }
 
 fn after(us: i64) -> String {
