@@ -9,6 +9,7 @@ mod status;
 
 pub(crate) use status::Registry;
 
+use crate::backoff::Backoff;
 use crate::host::Host;
 use futures::FutureExt;
 use status::Reporter;
@@ -84,7 +85,7 @@ impl Job {
     /// Runs the job in the caller's task, until it stops.
     pub async fn run(self, host: Host, mut work: impl Work) {
         let reporter = Reporter::register(&host, self.name, self.interval);
-        let (mut pause, mut backoff) = (self.first_delay, None::<Duration>);
+        let (mut pause, mut backoff) = (self.first_delay, None::<Backoff>);
         loop {
             if !pause.is_zero() {
                 host.sleep(pause).await;
@@ -100,12 +101,12 @@ impl Job {
             let result = result.unwrap_or_else(|_| Err("it panicked; the node's log has the place".into()));
             reporter.finished(result.as_ref().err());
             let (first, max) = self.backoff;
-            backoff = result.is_err().then(|| backoff.map_or(first, |last| last.saturating_mul(2).min(max)));
+            backoff = backoff.filter(|_| result.is_err());
             pause = match result {
                 Ok(Next::AsScheduled) => self.interval,
                 Ok(Next::After(pause)) => pause,
                 Ok(Next::Stop) => return,
-                Err(_) => backoff.unwrap_or(first),
+                Err(_) => backoff.get_or_insert(Backoff::new(first, max)).next_delay(),
             };
         }
     }

@@ -5,6 +5,7 @@
 //!
 //! This crate does not know what a channel or a user is. It hashes bytes to slots and moves bytes over links.
 
+pub mod backoff;
 pub mod breaker;
 pub mod cache;
 pub mod charm;

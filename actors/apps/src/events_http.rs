@@ -20,6 +20,7 @@ use actors_model::login::Login;
 use actors_model::schedule::uses_http;
 use actors_slack::json::stored;
 use actors_store::LogId;
+use cluster::backoff::Backoff;
 use form_urlencoded::Serializer;
 use futures::future::{join3, try_join};
 use hmac::{Hmac, KeyInit, Mac};
@@ -36,7 +37,7 @@ use tokio_util::sync::CancellationToken;
 const CONCURRENT_REQUESTS_MAX: usize = 16;
 /// Initial and maximum backoff for an unreachable app.
 const BACKOFF_INITIAL: Duration = Duration::from_millis(500);
-const BACKOFF_MAX: Duration = Duration::from_secs(60);
+const BACKOFF: Backoff = Backoff::new(BACKOFF_INITIAL, Duration::from_secs(60));
 /// Interval between checks that this node still owns the log and that the app's settings are unchanged.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Number of random bytes in a verification challenge.
@@ -82,15 +83,14 @@ impl HttpDelivery {
         stop: &CancellationToken,
     ) {
         let (bot, url) = (&self.login.user, &app.request_url);
-        let (mut backoff, failure_rate) = (BACKOFF_INITIAL, Arc::new(Mutex::new(FailureRate::default())));
+        let (mut backoff, failure_rate) = (BACKOFF, Arc::new(Mutex::new(FailureRate::default())));
         while self.should_continue(log, stop) {
             if let Err(why) = self.verify(app).await {
                 tracing::info!(%bot, url, %why, "failed to verify an app's request URL; will retry");
-                self.pause(backoff, stop).await;
-                backoff = (backoff * 2).min(BACKOFF_MAX);
+                self.pause(backoff.next_delay(), stop).await;
                 continue;
             }
-            backoff = BACKOFF_INITIAL;
+            backoff = BACKOFF;
             self.serve(Lane::Events, app, dispatcher(), Some(&failure_rate), stop).await;
             if lock(&failure_rate).is_hopeless() {
                 tracing::warn!(%bot, url, "an app rejects almost all events; suspending them for one hour");

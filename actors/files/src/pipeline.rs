@@ -16,6 +16,7 @@ use actors_context::Context;
 use actors_model::item_table::PutCondition;
 use actors_slack::failure::Failure;
 use actors_store::{READ_ROWS_MAX, StoreError};
+use cluster::backoff::Backoff;
 use cluster::cache::FastCache;
 use cluster::jobs::{self, JobError, Next, Work};
 use job::Job;
@@ -221,16 +222,16 @@ fn submit(context: &Context, store: &FileStore, file: (WorkspaceId, FileId), ori
 /// Repeats a job until it succeeds.
 async fn run(mut job: Job) {
     let file = (job.workspace.clone(), job.id.clone());
-    let mut backoff = BACKOFF_MIN;
+    let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX);
     let is_refill_due = loop {
         let result = Box::pin(job.run()).await;
         if let Err(error) = &result {
             metrics::counter!("waggle_file_job_failures_total").increment(1);
-            if backoff < BACKOFF_MAX {
+            let delay = backoff.next_delay();
+            if delay < BACKOFF_MAX {
                 tracing::warn!(file = %job.id, %error, "cannot process a file; will retry");
             }
-            job.context.host.sleep(backoff).await;
-            backoff = BACKOFF_MAX.min(backoff * 2);
+            job.context.host.sleep(delay).await;
             continue;
         }
         let mut jobs = Pipeline::of(&job.store).jobs();

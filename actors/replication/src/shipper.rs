@@ -6,6 +6,7 @@ use crate::follower::Shipment;
 use crate::position::Position;
 use crate::{HomeRecord, Replication, Result, Stage};
 use actors_store::{Append, LogId, READ_ROWS_MAX, StoreError, replica};
+use cluster::backoff::Backoff;
 use cluster::node::RegionId;
 use parking_lot::Mutex;
 use proto::id::WorkspaceId;
@@ -28,7 +29,7 @@ const REPLAYS_MAX: usize = 128;
 /// A task ends after this time without work.
 const IDLE_TIME: Duration = Duration::from_secs(3);
 /// The first and the longest pause after a failed round.
-const BACKOFF: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(2));
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(2));
 /// A caller waits at most this long for a confirmation.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// After this lag, the standby needs a comparison of all logs: the feed that the sweep reads ends after seven days.
@@ -214,7 +215,7 @@ impl Replication {
     }
 
     async fn run_rounds(self, log: LogId) {
-        let (shipper, mut backoff) = (&self.0.shipper, BACKOFF.0);
+        let (shipper, mut backoff) = (&self.0.shipper, BACKOFF);
         let (workspace, wake) =
             shipper.with(&log, |progress| (progress.workspace.clone(), progress.wake.clone()));
         loop {
@@ -237,11 +238,10 @@ impl Replication {
             let is_done = self.end_round(&workspace, &log, &outcome);
             waiters.into_iter().for_each(|waiter| _ = waiter.send(outcome.clone()));
             if is_done || shipper.with(&log, |progress| progress.confirmed) != confirmed {
-                backoff = BACKOFF.0;
+                backoff = BACKOFF;
             }
             if !is_done {
-                self.0.host.sleep(backoff).await;
-                backoff = (backoff * 2).min(BACKOFF.1);
+                self.0.host.sleep(backoff.next_delay()).await;
             }
         }
     }

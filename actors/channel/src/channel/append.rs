@@ -8,6 +8,7 @@ use crate::home;
 use crate::ownership::OwnershipCheck;
 use crate::views::ViewCache;
 use actors_store::{Append, Appended, Store, StoreError};
+use cluster::backoff::Backoff;
 use cluster::host::{FaultPoint, Host};
 use cluster::ownership::claims::{ClaimOutcome, Claims};
 use cluster::ownership::fence::{
@@ -126,7 +127,7 @@ impl Appender {
     async fn append_shared(&self, append: Arc<Append>, stalled: impl FnOnce(StoreError)) -> AppendOutcome {
         let (slot, mut pending) = (append.slot, PendingAppend::new(to_attempt(&append)));
         let mut claim = ClaimStatus::Believed { epoch: pending.attempt().epoch };
-        let mut wait = RESEND_FIRST;
+        let mut backoff = Backoff::new(RESEND_FIRST, RESEND_MAX);
         if !self.may_write(slot).await {
             return AppendOutcome::StepDown;
         }
@@ -152,8 +153,7 @@ impl Appender {
                 AppendStep::Resend => {
                     metrics::counter!("waggle_append_resends_total").increment(1);
                     self.host.fault(FaultPoint::OutcomeUnknown);
-                    self.host.sleep(wait).await;
-                    wait = (wait * 2).min(RESEND_MAX);
+                    self.host.sleep(backoff.next_delay()).await;
                     if !self.may_write(slot).await {
                         return AppendOutcome::StepDown;
                     }

@@ -6,6 +6,7 @@ use crate::channel::load;
 use crate::channel::replay::NO_EVENTS;
 use crate::home;
 use actors_store::{LogId, StoreError};
+use cluster::backoff::Backoff;
 use futures::future::ready;
 use futures::stream::{self, StreamExt};
 use std::time::Duration;
@@ -27,8 +28,8 @@ const ATTEMPTS_MAX: usize = 64;
 
 /// Returns the exponential backoff to wait after each activation attempt.
 pub fn backoffs() -> impl Iterator<Item = Duration> {
-    let longer = |backoff: &Duration| Some((*backoff * 2).min(BACKOFF_MAX));
-    std::iter::successors(Some(BACKOFF_FIRST), longer).take(ATTEMPTS_MAX)
+    let mut backoff = Backoff::new(BACKOFF_FIRST, BACKOFF_MAX);
+    std::iter::repeat_with(move || backoff.next_delay()).take(ATTEMPTS_MAX)
 }
 
 impl Router {

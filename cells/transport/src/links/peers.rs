@@ -7,6 +7,7 @@
 use super::connection::{exchange_hellos, run_connection};
 use super::on_demand::Phase;
 use super::{HandshakeError, Shared, State, StreamLinks, Transport, record_handshake_failure};
+use cluster::backoff::Backoff;
 use cluster::node::NodeId;
 use cluster::transport::link::DownReason;
 use cluster::transport::link::on_demand::INTRODUCED_WITHIN;
@@ -154,13 +155,17 @@ impl<T: Transport> PeerConnector<T> {
         }
     }
 
+    fn new_backoff(&self) -> Backoff {
+        Backoff::new(self.shared.config.reconnect_min, self.shared.config.reconnect_max)
+    }
+
     /// Keeps one connection up, reconnecting with exponential backoff.
     async fn dial(&self) {
         let Self { shared, peer, address, wake } = self;
-        let mut backoff = shared.config.reconnect_min;
+        let mut backoff = self.new_backoff();
         loop {
             if self.wait_for_demand().await {
-                backoff = shared.config.reconnect_min;
+                backoff = self.new_backoff();
             }
             let greeting =
                 async { exchange_hellos(shared, shared.transport.connect(address).await?, Some(peer)).await };
@@ -168,7 +173,7 @@ impl<T: Transport> PeerConnector<T> {
             match greeted.unwrap_or(Err(HandshakeError::Silent)) {
                 Ok(Some(greeted)) => {
                     run_connection(shared, greeted).await;
-                    backoff = shared.config.reconnect_min;
+                    backoff = self.new_backoff();
                 }
                 Ok(None) => {} // only a dialler sends queries, so this is unexpected here
                 Err(error) => {
@@ -176,8 +181,7 @@ impl<T: Transport> PeerConnector<T> {
                     record_handshake_failure(Some(peer), &error);
                 }
             }
-            let _ = shared.host.timeout(backoff, wake.notified()).await; // retry on either a timeout or a wake-up
-            backoff = (backoff * 2).min(shared.config.reconnect_max);
+            let _ = shared.host.timeout(backoff.next_delay(), wake.notified()).await; // a wake-up ends it early
         }
     }
 
@@ -203,16 +207,15 @@ impl<T: Transport> PeerConnector<T> {
             wake.notified().await;
         }
         // The peer dials only when it knows of the demand, so each probe is repeated until it has.
-        let mut backoff = shared.config.reconnect_min;
+        let mut backoff = self.new_backoff();
         loop {
             if self.wait_for_demand().await {
-                backoff = shared.config.reconnect_min;
+                backoff = self.new_backoff();
             }
             if let Err(error) = shared.query_name_holder(address).await {
                 self.record_refusal(&error);
             }
-            let _ = shared.host.timeout(backoff, wake.notified()).await;
-            backoff = (backoff * 2).min(shared.config.reconnect_max);
+            let _ = shared.host.timeout(backoff.next_delay(), wake.notified()).await;
         }
     }
 
