@@ -21,6 +21,7 @@ pub mod placement;
 #[cfg(planted)]
 pub mod planted;
 pub mod region;
+pub mod single_flight;
 pub mod transport;
 
 #[doc(hidden)]

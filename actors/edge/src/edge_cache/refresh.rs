@@ -5,54 +5,29 @@
 use super::EdgeCache;
 use super::directory::Directory;
 use actors_store::{BUCKET_ROWS, LogId, READ_ROWS_MAX, Store, StoreError};
-use parking_lot::{Mutex, RwLock};
+use cluster::single_flight::{Runner, SingleFlight};
+use parking_lot::RwLock;
 use proto::id::WorkspaceId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::oneshot;
 
 /// The callers that wait for the next read. Each holds a mailbox permit or a connection, which bounds their number.
-type Waiters = Vec<oneshot::Sender<Result<(), StoreError>>>;
-
 struct Cached {
     log: LogId,
     directory: RwLock<Directory>,
     is_loaded: AtomicBool,
-    /// `None` while no task is running.
-    waiters: Mutex<Option<Waiters>>,
+    updates: SingleFlight<(), Result<(), StoreError>>,
 }
 
 /// A handle to a cached directory. It stays valid after an eviction, and the directory only ever moves forward.
 #[derive(Clone)]
 pub struct Snapshot(Arc<Cached>);
 
-/// Fails the waiting callers if the task ends early, so that the next caller starts a new one.
-struct Running(Option<Snapshot>);
-
-impl Running {
-    /// Takes the waiting callers. If there are none, the task must end.
-    fn next_waiters(&mut self) -> Option<Waiters> {
-        let snapshot = self.0.take()?;
-        let mut waiters = snapshot.0.waiters.lock();
-        let taken = waiters.take().filter(|taken| !taken.is_empty())?;
-        *waiters = Some(Vec::new());
-        self.0 = Some(snapshot.clone());
-        Some(taken)
-    }
-}
-
-impl Drop for Running {
-    fn drop(&mut self) {
-        if let Some(snapshot) = &self.0 {
-            *snapshot.0.waiters.lock() = None;
-        }
-    }
-}
-
 impl Snapshot {
     pub(super) fn new(workspace: WorkspaceId) -> Self {
-        let (directory, is_loaded, waiters) = Default::default();
-        Self(Arc::new(Cached { log: LogId::of_workspace(&workspace), directory, is_loaded, waiters }))
+        let (directory, is_loaded, updates) = Default::default();
+        Self(Arc::new(Cached { log: LogId::of_workspace(&workspace), directory, is_loaded, updates }))
     }
 
     /// Reads the directory. Updates wait meanwhile, so `read` must be short.
@@ -74,19 +49,15 @@ impl Snapshot {
 
     /// Requests an update. It runs to its end even if the caller stops waiting.
     pub(super) fn refresh(&self, cache: &EdgeCache) -> oneshot::Receiver<Result<(), StoreError>> {
-        let (waiter, result) = oneshot::channel();
-        let mut waiters = self.0.waiters.lock();
-        let is_running = waiters.is_some();
-        waiters.get_or_insert_default().push(waiter);
-        drop(waiters);
-        if !is_running {
-            cache.0.host.spawn("edge cache", self.clone().serve(cache.clone(), Running(Some(self.clone()))));
+        let (result, runner) = self.0.updates.join(&());
+        if let Some(runner) = runner {
+            cache.0.host.spawn("edge cache", self.clone().serve(cache.clone(), runner));
         }
         result
     }
 
-    async fn serve(self, cache: EdgeCache, mut running: Running) {
-        while let Some(waiters) = running.next_waiters() {
+    async fn serve(self, cache: EdgeCache, mut runner: Runner<(), Result<(), StoreError>>) {
+        while let Some(waiters) = runner.next_waiters() {
             let result = self.update(&cache).await;
             if self.is_loaded() {
                 cache.record_size(&self);
