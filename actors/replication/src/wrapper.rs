@@ -4,19 +4,12 @@ use crate::pruning::Pruning;
 use crate::shipper::Cause;
 use crate::{HomeRecord, Mode, Part, Replication, Result, reason, workspace_of};
 use actors_channel::home::{self, Standing};
-use actors_store::indexes::ChangeKey;
+use actors_store::wrapper::{CallInfo, Rows, Wrapper};
 use actors_store::{
-    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, ScanFuture, Store, StoreError, StoreFuture, replica,
+    ActivationSnapshot, Append, Appended, LogId, ScanFuture, Store, StoreError, StoreFuture, replica,
 };
-use cluster::ownership::slots::Slot;
-use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::id::WorkspaceId;
 use proto::ts::Micros;
-use proto::v1::{
-    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
-    TokenRow, UserRow, WorkspaceRow,
-};
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// An earlier owner's append that is younger than this may have landed after the last sweep.
@@ -109,19 +102,27 @@ impl Replication {
 
 struct ReplicatedStore(Replication);
 
-macro_rules! forwarded {
-    ($($name:ident($($argument:ident: $kind:ty),*) -> $result:ty;)*) => {$(
-        fn $name(&self, $($argument: $kind),*) -> StoreFuture<$result> {
-            self.0.store().$name($($argument),*)
-        }
-    )*};
-}
+impl Wrapper for ReplicatedStore {
+    fn inner(&self) -> &dyn Store {
+        &**self.0.store()
+    }
 
-// A missing method would use the trait's default instead of the engine's implementation.
-#[deny(clippy::missing_trait_methods)]
-impl Store for ReplicatedStore {
+    /// Fails a read outside its workspace's home region, unless the contract lets any region answer it.
+    fn around<'a, T: Rows>(
+        &self,
+        call: CallInfo,
+        start: impl FnOnce() -> ScanFuture<'a, T>,
+    ) -> ScanFuture<'a, T> {
+        let Some(workspace) = call.home_only.as_ref().and_then(workspace_of) else { return start() };
+        let (replication, read) = (self.0.clone(), start());
+        Box::pin(async move {
+            replication.check_home(replication.record(&workspace).await?.as_deref())?;
+            read.await
+        })
+    }
+
     fn append(&self, append: Append) -> StoreFuture<Appended> {
-        self.append_shared(Arc::new(append))
+        Store::append_shared(self, Arc::new(append))
     }
 
     fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
@@ -144,75 +145,5 @@ impl Store for ReplicatedStore {
 
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
         Box::pin(self.0.clone().prune(log.clone(), Pruning { before_us, buckets_kept: None }))
-    }
-
-    fn unfiltered(&self) -> Option<&dyn Store> {
-        self.0.store().unfiltered()
-    }
-
-    fn is_disk_full(&self) -> bool {
-        self.0.store().is_disk_full()
-    }
-
-    fn workspace_tokens(
-        &self,
-        workspace: &WorkspaceId,
-        after: Option<String>,
-        limit: usize,
-    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
-        self.0.store().workspace_tokens(workspace, after, limit)
-    }
-
-    fn due_in(
-        &self,
-        slots: &BTreeSet<Slot>,
-        until_us: Micros,
-        after: Option<LogId>,
-        limit: usize,
-    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
-        self.0.store().due_in(slots, until_us, after, limit)
-    }
-
-    forwarded! {
-        replica(request: replica::Request) -> replica::Response;
-        message_page(log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow>;
-        logins(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
-        head(log: &LogId) -> Option<(u32, Head)>;
-        heads(logs: Vec<LogId>) -> Vec<Option<Head>>;
-        log(log: &LogId, after: u64, limit: usize) -> LogPage;
-        keys(log: &LogId, bucket: u32) -> Vec<KeyRecord>;
-        directory(log: &LogId, limit: usize) -> Vec<(u32, BucketRow)>;
-        messages(log: &LogId, range: MessageRange) -> Vec<MessageRow>;
-        thread(log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow>;
-        message(log: &LogId, us: Micros) -> Option<MessageRow>;
-        reactions(log: &LogId, from_us: Micros, to_us: Micros) -> Vec<ReactionCount>;
-        reaction(log: &LogId, us: Micros, name: &str, user: &UserId) -> bool;
-        member(log: &LogId, user: &UserId) -> Option<MemberRow>;
-        memberships(workspace: &WorkspaceId, user: &UserId, channels: Vec<ConversationId>) -> Vec<Option<MemberRow>>;
-        members(log: &LogId, after: Option<UserId>, limit: usize) -> ListPage<UserId, MemberRow>;
-        joined(workspace: &WorkspaceId, user: &UserId, after: Option<ConversationId>, limit: usize)
-            -> ListPage<ConversationId, JoinedRow>;
-        marks(workspace: &WorkspaceId, user: &UserId) -> Vec<(ConversationId, MarkRow)>;
-        user(workspace: &WorkspaceId, user: &UserId) -> Option<UserRow>;
-        conversation(workspace: &WorkspaceId, channel: &ConversationId) -> Option<ConversationRow>;
-        users(workspace: &WorkspaceId, after: Option<UserId>, limit: usize) -> ListPage<UserId, UserRow>;
-        conversations(workspace: &WorkspaceId, after: Option<ConversationId>, limit: usize)
-            -> ListPage<ConversationId, ConversationRow>;
-        workspaces() -> Vec<(WorkspaceId, WorkspaceRow)>;
-        workspace(id: &WorkspaceId) -> Option<WorkspaceRow>;
-        workspaces_named(name: &str) -> Vec<(WorkspaceId, WorkspaceRow)>;
-        workspace_page(after: Option<WorkspaceId>, limit: usize) -> ListPage<WorkspaceId, WorkspaceRow>;
-        token(hash: &str) -> Option<TokenRow>;
-        tokens(after: Option<String>, limit: usize) -> ListPage<String, TokenRow>;
-        arrivals(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
-        item(log: &LogId, kind: ItemKind, id: &str) -> Option<ItemRow>;
-        items(log: &LogId, kind: ItemKind, after: Option<String>, limit: usize) -> ListPage<String, ItemRow>;
-        due(log: &LogId) -> DueRow;
-        all_due(after: Option<LogId>, limit: usize) -> ListPage<LogId, Micros>;
-        newest_changes(slots: &BTreeSet<Slot>) -> Option<BTreeMap<Slot, u64>>;
-        changed_logs(from: &BTreeMap<Slot, u64>, after: Option<(ChangeKey, LogId)>, limit: usize)
-            -> ListPage<ChangeKey, LogId>;
-        active(slot: Slot, minute: u64) -> Vec<LogId>;
-        last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
     }
 }

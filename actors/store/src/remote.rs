@@ -5,43 +5,19 @@
 
 mod injected_bugs;
 
-use crate::indexes::{self, ChangeKey};
+use crate::reads::rows::Rows;
 use crate::replica::{Request, Response};
-use crate::wire::{
-    MalformedMessage, WireResult, change_message, claim_message, count_to_wire, encode_after,
-    enrolment_message, minute_message,
-};
-use crate::{
-    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, ScanFuture, Store, StoreError, StoreFuture, fence,
-};
+use crate::wire::{Argument, MalformedMessage, Wire, WireResult, claim_message};
+use crate::*;
 use bytes::Bytes;
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
-use cluster::ownership::slots::Slot;
-use futures::FutureExt;
-use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use prost::Message;
-use proto::id::{ConversationId, UserId, WorkspaceId};
-use proto::ts::Micros;
+use proto::v1::store_answer::Answer;
 use proto::v1::store_call::Call;
 use proto::v1::store_lookup::Lookup;
-use proto::v1::{
-    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
-    SlotRow, StoreAnswer, StoreCall, StoreClaim, StoreGetActive, StoreGetAllDue, StoreGetArrivals,
-    StoreGetClaims, StoreGetConversation, StoreGetConversations, StoreGetDirectory, StoreGetDue,
-    StoreGetHead, StoreGetHeads, StoreGetItem, StoreGetItems, StoreGetJoined, StoreGetKeys,
-    StoreGetLastActive, StoreGetLog, StoreGetMarks, StoreGetMember, StoreGetMembers, StoreGetMemberships,
-    StoreGetMessage, StoreGetMessages, StoreGetReaction, StoreGetReactions, StoreGetThread, StoreGetToken,
-    StoreGetTokens, StoreGetUser, StoreGetUsers, StoreGetWaking, StoreGetWorkspaces, StoreRefusal,
-    StoreRefusalKind, StoreRetainLog, StoreRetainViews, TokenRow, UserRow, WorkspaceRow, store_answer,
-};
-use proto::v1::{
-    LayoutRow, StoreGetChanges, StoreGetDueIn, StoreGetLayout, StoreGetNewestChanges,
-    StoreGetWorkspaceTokens, StoreLayoutReplaced, StoreLookup, StoreRange,
-};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use proto::v1::{self, LayoutRow, SlotRow, StoreAnswer, StoreCall, StoreRefusal, StoreRefusalKind};
 
 /// Transports calls to the node that holds the store, and returns the responses.
 pub trait StoreTransport: Send + Sync + 'static {
@@ -89,91 +65,93 @@ impl RemoteStore {
         Self { transport: carry }
     }
 
-    fn call<T: WireResult>(&self, call: Call) -> BoxFuture<'static, Result<T, CallFailure>> {
+    /// Queues a call before it returns.
+    fn send(&self, call: Call) -> impl Future<Output = Result<Answer, CallFailure>> + use<> {
         let call = StoreCall { call: Some(call) }.encode_to_vec();
-        let carried = self.transport.carry(call.into());
-        async move { decode_response(carried.await?) }.boxed()
+        self.transport.carry(call.into()).map(|response| decode_response(response?))
     }
 
-    fn get<T: WireResult>(&self, call: Call) -> StoreFuture<T> {
-        self.read(call).map(|result| result.map_err(CallFailure::into_read_error)).boxed()
-    }
-
-    /// Runs a read that must return exactly `asked` rows, one per key.
-    fn get_each<T>(&self, requested: usize, call: Call) -> StoreFuture<Vec<T>>
-    where
-        Vec<T>: WireResult,
-    {
-        self.read(call)
-            .map(move |found| {
-                found.and_then(|rows| check_row_count(requested, rows)).map_err(CallFailure::into_read_error)
-            })
-            .boxed()
-    }
-
-    fn read<T: WireResult>(&self, call: Call) -> BoxFuture<'static, Result<T, CallFailure>> {
-        let (store, first) = (self.clone(), self.call(call.clone()));
-        async move {
-            let found = first.await;
-            if let Err(CallFailure::Carry(_)) = &found
-                && let Some(back) = store.transport.coming_back()
-            {
-                back.await;
-                return store.call(call).await;
-            }
-            found
-        }
-        .boxed()
-    }
-
-    /// Reads an index. An older store rejects the call as malformed, and `scan` then supplies the result.
-    fn look_up<T: WireResult>(
-        &self,
-        lookup: Lookup,
-        limit: usize,
-        scan: impl FnOnce(&Self) -> ScanFuture<'_, T> + Send + 'static,
-    ) -> StoreFuture<T> {
-        let (store, read) = (self.clone(), self.read::<T>(lookup_call(lookup, limit)));
-        Box::pin(async move {
-            match read.await {
-                Err(CallFailure::Refused(why)) if why.kind() == StoreRefusalKind::Malformed => {
-                    scan(&store).await
-                }
-                found => found.map_err(CallFailure::into_read_error),
-            }
-        })
+    fn call<T: WireResult>(&self, call: Call) -> impl Future<Output = Result<T, CallFailure>> + use<T> {
+        self.send(call).map(|answer| Ok(T::from_answer(answer?)?))
     }
 
     fn put<T: WireResult>(&self, call: Call) -> StoreFuture<T> {
-        self.call(call).map(|result| result.map_err(CallFailure::into_write_error)).boxed()
+        self.call(call).map_err(CallFailure::into_write_error).boxed()
+    }
+
+    /// Runs a read. If `requested` is given, the result must have that many rows.
+    fn get<T: WireResult + Rows>(&self, call: Call, requested: Option<usize>) -> StoreFuture<T> {
+        let decode = move |answer| {
+            let rows = T::from_answer(answer)?;
+            requested.map_or(Ok(()), |requested| check_row_count(requested, rows.row_count()))?;
+            Ok(rows)
+        };
+        self.read(call).map(move |answer| decode(answer?).map_err(CallFailure::into_read_error)).boxed()
+    }
+
+    fn read(&self, call: Call) -> StoreFuture<Answer> {
+        if matches!(&call, Call::LastActive(of) if of.slots.is_empty()) {
+            // On the wire, an empty list would mean all slots.
+            return Box::pin(std::future::ready(Ok(Answer::Logs(Default::default()))));
+        }
+        let (store, first) = (self.clone(), self.send(call.clone()));
+        Box::pin(async move {
+            let mut found = first.await;
+            if let Err(CallFailure::Carry(_)) = &found
+                && let Some(reconnection) = store.transport.coming_back()
+            {
+                reconnection.await;
+                found = store.send(call.clone()).await;
+            }
+            if let (Err(CallFailure::Refused(why)), Call::Lookup(lookup)) = (&found, call)
+                && why.kind() == StoreRefusalKind::Malformed
+                && let Ok(scan) = store.scan(lookup)
+            {
+                return scan.await;
+            }
+            found.map_err(CallFailure::into_read_error)
+        })
+    }
+
+    /// Answers a lookup in an index from whole lists. A store without indexes rejects lookups as malformed.
+    fn scan(&self, call: v1::StoreLookup) -> Result<ScanFuture<'_, Answer>, MalformedMessage> {
+        fn answer<'a, T: WireResult>(
+            scan: impl Future<Output = Result<T, StoreError>> + Send + 'a,
+        ) -> ScanFuture<'a, Answer> {
+            scan.map_ok(T::into_answer).boxed()
+        }
+        let limit = usize::from_wire(call.limit)?;
+        Ok(match wire::required(call.lookup, "lookup")? {
+            Lookup::Workspace(id) => answer(indexes::scan_workspace(self, id.parse()?)),
+            Lookup::WorkspacesNamed(name) => answer(indexes::scan_names(self, name)),
+            Lookup::WorkspacePage(after) => {
+                answer(indexes::scan_workspace_page(self, Wire::from_wire(after)?, limit))
+            }
+            Lookup::WorkspaceTokens(of) => {
+                answer(indexes::scan_tokens(self, of.workspace.parse()?, Wire::from_wire(of.after)?, limit))
+            }
+            Lookup::DueIn(of) => {
+                let (slots, after) = (Wire::from_wire(of.slots)?, Wire::from_wire(of.after)?);
+                answer(indexes::scan_due(self, slots, of.until_us, after, limit))
+            }
+            Lookup::NewestChanges(_) => answer(std::future::ready(Ok(None::<BTreeMap<Slot, u64>>))),
+            _ => return Err(MalformedMessage::Missing("scan")),
+        })
     }
 }
 
-fn lookup_call(lookup: Lookup, limit: usize) -> Call {
-    Call::Lookup(StoreLookup { lookup: Some(lookup), limit: count_to_wire(limit) })
-}
-
-fn numbers(slots: &BTreeSet<Slot>) -> Vec<u32> {
-    slots.iter().map(|slot| slot.number().into()).collect()
-}
-
-/// Decodes a response into its result.
-fn decode_response<T: WireResult>(answer: Bytes) -> Result<T, CallFailure> {
+/// Decodes a response, and turns a refusal into an error.
+fn decode_response(answer: Bytes) -> Result<Answer, CallFailure> {
     let answer = StoreAnswer::decode(answer).map_err(MalformedMessage::Bytes)?;
     match answer.answer.ok_or(MalformedMessage::Missing("answer"))? {
-        store_answer::Answer::Refusal(refusal) => Err(CallFailure::Refused(refusal)),
-        answer => Ok(T::from_answer(answer)?),
+        Answer::Refusal(refusal) => Err(CallFailure::Refused(refusal)),
+        answer => Ok(answer),
     }
 }
 
 /// Checks that a response has one row per requested key.
-fn check_row_count<T>(requested: usize, rows: Vec<T>) -> Result<Vec<T>, CallFailure> {
-    let found = rows.len();
-    if found == requested {
-        Ok(rows)
-    } else {
-        Err(MalformedMessage::NotAsMany { asked: requested, found }.into())
-    }
+fn check_row_count(asked: usize, found: usize) -> Result<(), MalformedMessage> {
+    if found == asked { Ok(()) } else { Err(MalformedMessage::NotAsMany { asked, found }) }
 }
 
 impl CallFailure {
@@ -215,36 +193,36 @@ impl CallFailure {
     }
 }
 
+/// Implements each read that has a `call` attribute.
+macro_rules! send_reads {
+    ($(
+        $(#[doc = $doc:literal])* $(#[region $region:tt])? $(#[call $call:tt])?
+        fn $name:ident $parameters:tt -> $future:ident<$result:ty> $default:tt
+    )*) => {
+        $($(send_read! { $call $name $parameters -> $future<$result> })?)*
+    };
+}
+
+macro_rules! send_read {
+    (
+        ($variant:ident, $message:ident $fields:tt $(, one_row_per = $keys:ident)?)
+        $name:ident(&self $(, $argument:ident: $kind:ty)*) -> $future:ty
+    ) => {
+        fn $name(&self $(, $argument: $kind)*) -> $future {
+            let requested = None$(.or(Some($keys.len())))?;
+            $(let $argument = Argument::into_field($argument);)*
+            self.get(Call::$variant(v1::$message $fields), requested)
+        }
+    };
+}
+
 impl Store for RemoteStore {
+    reads::for_each_read!(send_reads);
+
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         fence::assert_valid_append(&append);
         let answer = self.put(Call::Append(append.into()));
         if cluster::planted!(UnsentIsApplied) { injected_bugs::unsent_is_applied(answer) } else { answer }
-    }
-    fn head(&self, log: &LogId) -> StoreFuture<Option<(u32, Head)>> {
-        self.get(Call::Head(StoreGetHead { log: Some(log.into()) }))
-    }
-    fn heads(&self, logs: Vec<LogId>) -> StoreFuture<Vec<Option<Head>>> {
-        self.get_each(logs.len(), Call::Heads(StoreGetHeads { logs: logs.iter().map(Into::into).collect() }))
-    }
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        self.get(Call::Waking(StoreGetWaking { log: Some(log.into()) }))
-    }
-    fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
-        self.get(Call::Log(StoreGetLog { log: Some(log.into()), after, limit: count_to_wire(limit) }))
-    }
-    fn keys(&self, log: &LogId, bucket: u32) -> StoreFuture<Vec<KeyRecord>> {
-        self.get(Call::Keys(StoreGetKeys { log: Some(log.into()), bucket }))
-    }
-    fn directory(&self, log: &LogId, limit: usize) -> StoreFuture<Vec<(u32, BucketRow)>> {
-        self.get(Call::Directory(StoreGetDirectory { log: Some(log.into()), limit: count_to_wire(limit) }))
-    }
-    fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.get(Call::Messages(StoreGetMessages { log: Some(log.into()), range: Some(range.into()) }))
-    }
-    fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        let (log, range) = (Some(log.into()), Some(range.into()));
-        self.get(Call::Thread(StoreGetThread { log, parent_us, range }))
     }
     fn message_page(
         &self,
@@ -252,235 +230,54 @@ impl Store for RemoteStore {
         parent_us: Micros,
         range: MessageRange,
     ) -> StoreFuture<Vec<MessageRow>> {
-        let (log, range) = (Some(log.into()), Some(StoreRange { is_bounded: true, ..range.into() }));
-        self.get(match parent_us {
-            0 => Call::Messages(StoreGetMessages { log, range }),
-            _ => Call::Thread(StoreGetThread { log, parent_us, range }),
-        })
-    }
-    fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
-        self.get(Call::Message(StoreGetMessage { log: Some(log.into()), us }))
-    }
-    fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
-        self.get(Call::Reactions(StoreGetReactions { log: Some(log.into()), from_us, to_us }))
-    }
-    fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
-        let (log, name, user) = (Some(log.into()), name.into(), user.to_string());
-        self.get(Call::Reaction(StoreGetReaction { log, us, name, user }))
-    }
-    fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
-        self.get(Call::Member(StoreGetMember { log: Some(log.into()), user: user.to_string() }))
-    }
-    fn memberships(
-        &self,
-        workspace: &WorkspaceId,
-        user: &UserId,
-        channels: Vec<ConversationId>,
-    ) -> StoreFuture<Vec<Option<MemberRow>>> {
-        let (workspace, user, requested) = (workspace.to_string(), user.to_string(), channels.len());
-        let channels = channels.iter().map(ToString::to_string).collect();
-        self.get_each(requested, Call::Memberships(StoreGetMemberships { workspace, user, channels }))
-    }
-    fn members(
-        &self,
-        log: &LogId,
-        after: Option<UserId>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<UserId, MemberRow>> {
-        let (log, after, limit) = (Some(log.into()), encode_after(after), count_to_wire(limit));
-        self.get(Call::Members(StoreGetMembers { log, after, limit }))
-    }
-    fn joined(
-        &self,
-        workspace: &WorkspaceId,
-        user: &UserId,
-        after: Option<ConversationId>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<ConversationId, JoinedRow>> {
-        let (workspace, user) = (workspace.to_string(), user.to_string());
-        let (after, limit) = (encode_after(after), count_to_wire(limit));
-        self.get(Call::Joined(StoreGetJoined { workspace, user, after, limit }))
-    }
-    fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
-        self.get(Call::Marks(StoreGetMarks { workspace: workspace.to_string(), user: user.to_string() }))
-    }
-    fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
-        self.get(Call::User(StoreGetUser { workspace: workspace.to_string(), user: user.to_string() }))
-    }
-    fn conversation(
-        &self,
-        workspace: &WorkspaceId,
-        channel: &ConversationId,
-    ) -> StoreFuture<Option<ConversationRow>> {
-        let (workspace, channel) = (workspace.to_string(), channel.to_string());
-        self.get(Call::Conversation(StoreGetConversation { workspace, channel }))
-    }
-    fn users(
-        &self,
-        workspace: &WorkspaceId,
-        after: Option<UserId>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<UserId, UserRow>> {
-        let (workspace, after, limit) = (workspace.to_string(), encode_after(after), count_to_wire(limit));
-        self.get(Call::Users(StoreGetUsers { workspace, after, limit }))
-    }
-    fn conversations(
-        &self,
-        workspace: &WorkspaceId,
-        after: Option<ConversationId>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<ConversationId, ConversationRow>> {
-        let (workspace, after, limit) = (workspace.to_string(), encode_after(after), count_to_wire(limit));
-        self.get(Call::Conversations(StoreGetConversations { workspace, after, limit }))
-    }
-    fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
-        self.get(Call::Workspaces(StoreGetWorkspaces {}))
-    }
-    fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
-        let id = id.clone();
-        self.look_up(Lookup::Workspace(id.to_string()), 0, move |store| indexes::scan_workspace(store, id))
-    }
-    fn workspaces_named(&self, name: &str) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
-        let name = name.to_owned();
-        self.look_up(Lookup::WorkspacesNamed(name.clone()), 0, move |store| indexes::scan_names(store, name))
-    }
-    fn workspace_page(
-        &self,
-        after: Option<WorkspaceId>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<WorkspaceId, WorkspaceRow>> {
-        let lookup = Lookup::WorkspacePage(encode_after(after.as_ref()));
-        self.look_up(lookup, limit, move |store| indexes::scan_workspace_page(store, after, limit))
-    }
-    fn workspace_tokens(
-        &self,
-        workspace: &WorkspaceId,
-        after: Option<String>,
-        limit: usize,
-    ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
-        let of =
-            StoreGetWorkspaceTokens { workspace: workspace.to_string(), after: encode_after(after.as_ref()) };
-        let (lookup, id) = (Lookup::WorkspaceTokens(of), workspace.clone());
-        self.look_up(lookup, limit, move |store| indexes::scan_tokens(store, id, after, limit).boxed())
-    }
-    fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
-        self.get(Call::Token(StoreGetToken { hash: hash.into() }))
-    }
-    fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
-        self.get(Call::Tokens(StoreGetTokens {
-            after: after.unwrap_or_default(),
-            limit: count_to_wire(limit),
-        }))
-    }
-    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
-        self.get_each(hashes.len(), Call::Arrivals(StoreGetArrivals { hashes }))
-    }
-    fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
-        self.get(Call::Item(StoreGetItem { log: Some(log.into()), kind: kind.into(), id: id.into() }))
-    }
-    fn items(
-        &self,
-        log: &LogId,
-        kind: ItemKind,
-        after: Option<String>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<String, ItemRow>> {
-        let (log, kind, after) = (Some(log.into()), kind.into(), after.unwrap_or_default());
-        self.get(Call::Items(StoreGetItems { log, kind, after, limit: count_to_wire(limit) }))
-    }
-    fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
-        self.get(Call::Due(StoreGetDue { log: Some(log.into()) }))
-    }
-    fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
-        let after = after.as_ref().map(Into::into);
-        self.get(Call::AllDue(StoreGetAllDue { after, limit: count_to_wire(limit) }))
-    }
-    fn due_in(
-        &self,
-        slots: &BTreeSet<Slot>,
-        until_us: Micros,
-        after: Option<LogId>,
-        limit: usize,
-    ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
-        let of = StoreGetDueIn { slots: numbers(slots), until_us, after: after.as_ref().map(Into::into) };
-        let (lookup, slots) = (Lookup::DueIn(of), slots.clone());
-        self.look_up(lookup, limit, move |store| {
-            indexes::scan_due(store, slots, until_us, after, limit).boxed()
-        })
-    }
-    fn newest_changes(&self, slots: &BTreeSet<Slot>) -> StoreFuture<Option<BTreeMap<Slot, u64>>> {
-        let lookup = Lookup::NewestChanges(StoreGetNewestChanges { slots: numbers(slots) });
-        self.look_up(lookup, 0, |_| std::future::ready(Ok(None)).boxed())
-    }
-    fn changed_logs(
-        &self,
-        from: &BTreeMap<Slot, u64>,
-        after: Option<(ChangeKey, LogId)>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<ChangeKey, LogId>> {
-        let starts = from.iter().map(|(slot, minute)| minute_message((*slot, *minute))).collect();
-        let of = StoreGetChanges { starts, after: after.map(change_message) };
-        self.get(lookup_call(Lookup::Changes(of), limit))
-    }
-    fn active(&self, slot: Slot, minute: u64) -> StoreFuture<Vec<LogId>> {
-        self.get(Call::Active(StoreGetActive { slot: slot.number().into(), minute }))
-    }
-    fn last_active(
-        &self,
-        slots: &BTreeSet<Slot>,
-        after: Option<LogId>,
-        limit: usize,
-    ) -> StoreFuture<ListPage<LogId, Head>> {
-        let after = after.as_ref().map(Into::into);
-        if slots.is_empty() {
-            // On the wire, an empty list would mean all slots.
-            return Box::pin(std::future::ready(Ok(ListPage::default())));
-        }
-        let slots = numbers(slots);
-        self.get(Call::LastActive(StoreGetLastActive { slots, after, limit: count_to_wire(limit) }))
+        let (log, range) = (Some(log.into()), Some(v1::StoreRange { is_bounded: true, ..range.into() }));
+        let call = match parent_us {
+            0 => Call::Messages(v1::StoreGetMessages { log, range }),
+            _ => Call::Thread(v1::StoreGetThread { log, parent_us, range }),
+        };
+        self.get(call, None)
     }
     fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize> {
-        self.put(Call::RetainLog(StoreRetainLog {
-            log: Some(log.into()),
-            before_us,
-            keep: count_to_wire(keep),
-        }))
+        let (log, keep) = (Some(log.into()), keep.into_wire());
+        self.put(Call::RetainLog(v1::StoreRetainLog { log, before_us, keep }))
     }
     fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize> {
-        self.put(Call::RetainViews(StoreRetainViews { log: Some(log.into()), before_us }))
+        self.put(Call::RetainViews(v1::StoreRetainViews { log: Some(log.into()), before_us }))
     }
     fn replica(&self, request: Request) -> StoreFuture<Response> {
         let is_read = matches!(request, Request::Outbox(..) | Request::Export(..));
         let call = Call::Replica(crate::wire::replica::encode_request(request));
-        if is_read { self.get(call) } else { self.put(call) }
+        if is_read { self.get(call, None) } else { self.put(call) }
     }
 }
 
 /// Never exclusive, because other nodes use the same store.
 impl Claims for RemoteStore {
     fn read(&self, partition: u16) -> BoxFuture<'static, Result<Vec<(Slot, SlotRow)>, ClaimsError>> {
-        let rows = self.call(Call::Claims(StoreGetClaims { partition: partition.into() }));
-        rows.map(|rows| rows.map_err(claims_error)).boxed()
+        self.call(Call::Claims(v1::StoreGetClaims { partition: partition.into() }))
+            .map_err(claims_error)
+            .boxed()
     }
     fn claim(&self, claims: Vec<Claim>) -> BoxFuture<'static, Result<Vec<ClaimOutcome>, ClaimsError>> {
         claims.iter().for_each(Claim::assert_rising);
         let requested = claims.len();
         let claims = claims.into_iter().map(claim_message).collect();
-        let outcomes = self.call(Call::Claim(StoreClaim { claims }));
-        async move { check_row_count(requested, outcomes.await?) }
-            .map(|rows| rows.map_err(claims_error))
-            .boxed()
+        let check = move |outcomes: Vec<ClaimOutcome>| {
+            Ok(check_row_count(requested, outcomes.len()).map(|()| outcomes)?)
+        };
+        let outcomes = self.call(Call::Claim(v1::StoreClaim { claims }));
+        outcomes.map(move |outcomes| outcomes.and_then(check).map_err(claims_error)).boxed()
     }
     fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
-        self.call(Call::Layout(StoreGetLayout {})).map(|row| row.map_err(claims_error)).boxed()
+        self.call(Call::Layout(v1::StoreGetLayout {})).map_err(claims_error).boxed()
     }
     fn replace_layout(&self, row: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
-        let outcome = self.call::<StoreLayoutReplaced>(Call::ReplaceLayout(row));
+        let outcome = self.call::<v1::StoreLayoutReplaced>(Call::ReplaceLayout(row));
         outcome.map(|outcome| Ok(outcome.map_err(claims_error)?.is_replaced)).boxed()
     }
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
-        let members = self.call(Call::Enrol(enrolment_message(change)));
-        members.map(|members| members.map_err(claims_error)).boxed()
+        let (joins, leaves) = (change.joins.into_wire(), change.leaves.into_wire());
+        self.call(Call::Enrol(v1::StoreEnrol { joins, leaves })).map_err(claims_error).boxed()
     }
 }
 

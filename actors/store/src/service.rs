@@ -6,26 +6,17 @@
 use crate::replica::Request;
 use crate::wire::replica::decode_request;
 use crate::wire::{
-    MalformedMessage, WireResult, after, change, claim, count_from_wire, each, enrolment, item_kind, log,
-    minutes, partition, range, required, slot,
+    Argument, MalformedMessage, Wire, WireResult, claim, count_from_wire, each, log, partition,
 };
-use crate::{ACTIVE_ROWS_MAX, ListPage, LogId, Store, StoreError, StoreFuture};
+use crate::*;
 use bytes::Bytes;
-use cluster::ownership::claims::{Claims, ClaimsError};
-use cluster::ownership::slots::Slot;
-use futures::FutureExt;
-use futures::future::{BoxFuture, ready};
+use cluster::ownership::claims::{Claims, ClaimsError, MembershipChange};
+use futures::future::ready;
+use futures::{FutureExt, TryFutureExt};
 use prost::Message;
-use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::v1::store_call::Call;
 use proto::v1::store_lookup::Lookup;
-use proto::v1::{
-    Head, StoreAnswer, StoreCall, StoreEnrol, StoreGetLastActive, StoreRefusal, StoreRefusalKind,
-    store_answer,
-};
-use proto::v1::{LayoutRow, MessageRow, StoreLayoutReplaced, StoreLog, StoreLookup, StoreRange};
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use proto::v1::{self, StoreAnswer, StoreCall, StoreEnrol, StoreRefusal, StoreRefusalKind, store_answer};
 
 /// Serves a store and its slot table to other nodes.
 pub struct StoreService {
@@ -65,7 +56,6 @@ impl StoreService {
     /// Validates a call's arguments and passes it to the store.
     fn execute(&self, call: Call) -> Result<ResponseFuture, MalformedMessage> {
         let (store, claims) = (&self.store, &self.claims);
-        let (workspace, user, channel) = (WorkspaceId::parse, UserId::parse, ConversationId::parse);
         Ok(match call {
             Call::Append(append) => respond(store.append(append.try_into()?)),
             Call::RetainLog(of) => {
@@ -73,134 +63,70 @@ impl StoreService {
             }
             Call::RetainViews(of) => respond(store.retain_views(&log(of.log)?, of.before_us)),
             Call::Claim(of) => respond_to_claims(claims.claim(each(of.claims, claim)?)),
-            Call::Enrol(of) => respond_to_claims(claims.enrol(enrolment(of)?)),
-            Call::ReplaceLayout(row) => respond_to_claims(replace_layout(&**claims, row)),
+            Call::Enrol(of) => {
+                let (joins, leaves) = (Wire::from_wire(of.joins)?, Wire::from_wire(of.leaves)?);
+                respond_to_claims(claims.enrol(MembershipChange { joins, leaves }))
+            }
+            Call::ReplaceLayout(row) => {
+                let outcome = |is_replaced| v1::StoreLayoutReplaced { is_replaced };
+                respond_to_claims(claims.replace_layout(row).map_ok(outcome).boxed())
+            }
             Call::Layout(_) => respond_to_claims(claims.layout()),
-            Call::Head(of) => respond(store.head(&log(of.log)?)),
-            Call::Heads(of) => respond(store.heads(each(of.logs, TryInto::try_into)?)),
-            Call::Waking(of) => respond(store.waking(&log(of.log)?)),
-            Call::Log(of) => respond(store.log(&log(of.log)?, of.after, count_from_wire(of.limit))),
-            Call::Keys(of) => respond(store.keys(&log(of.log)?, of.bucket)),
-            Call::Directory(of) => respond(store.directory(&log(of.log)?, count_from_wire(of.limit))),
-            Call::Due(of) => respond(store.due(&log(of.log)?)),
-            Call::AllDue(of) => respond(store.all_due(log_after(of.after)?, count_from_wire(of.limit))),
-            Call::Replica(request) => respond(store.replica(decode_request(&request)?)),
-            Call::Active(of) => respond(store.active(slot(of.slot)?, of.minute)),
-            Call::LastActive(of) => respond(last_active(&**store, of)?),
             Call::Claims(of) => respond_to_claims(claims.read(partition(of.partition)?)),
+            Call::Replica(request) => respond(store.replica(decode_request(&request)?)),
 
-            Call::Messages(of) => respond(messages(&**store, &log(of.log)?, None, of.range)?),
-            Call::Thread(of) => respond(messages(&**store, &log(of.log)?, Some(of.parent_us), of.range)?),
-            Call::Message(of) => respond(store.message(&log(of.log)?, of.us)),
-            Call::Reactions(of) => respond(store.reactions(&log(of.log)?, of.from_us, of.to_us)),
-            Call::Reaction(of) => respond(store.reaction(&log(of.log)?, of.us, &of.name, &user(&of.user)?)),
-            Call::Member(of) => respond(store.member(&log(of.log)?, &user(&of.user)?)),
-            Call::Memberships(of) => {
-                let channels = each(of.channels, |id| Ok(channel(&id)?))?;
-                respond(store.memberships(&workspace(&of.workspace)?, &user(&of.user)?, channels))
+            // A page ends early only on request, because an older version does not expect that.
+            Call::Messages(of) if of.range.is_some_and(|range| range.is_bounded) => {
+                respond(store.message_page(&log(of.log)?, 0, Wire::from_wire(of.range)?))
             }
-            Call::Members(of) => {
-                respond(store.members(&log(of.log)?, after(&of.after)?, count_from_wire(of.limit)))
+            Call::Thread(of) if of.range.is_some_and(|range| range.is_bounded) => {
+                respond(store.message_page(&log(of.log)?, of.parent_us, Wire::from_wire(of.range)?))
             }
-            Call::Joined(of) => {
-                let (workspace, user) = (workspace(&of.workspace)?, user(&of.user)?);
-                respond(store.joined(&workspace, &user, after(&of.after)?, count_from_wire(of.limit)))
+            // An older version requests one login snapshot at a time.
+            Call::Arrival(of) => {
+                respond(store.arrivals(vec![of.hash]).map_ok(|mut found| found.pop().flatten()).boxed())
             }
-            Call::Marks(of) => respond(store.marks(&workspace(&of.workspace)?, &user(&of.user)?)),
-            Call::User(of) => respond(store.user(&workspace(&of.workspace)?, &user(&of.user)?)),
-            Call::Conversation(of) => {
-                respond(store.conversation(&workspace(&of.workspace)?, &channel(&of.channel)?))
+            // An older version sends no limit and no slots, which requests all channels in all slots.
+            Call::LastActive(of) if of.limit == 0 || of.slots.is_empty() => {
+                let limit = if of.limit == 0 { ACTIVE_ROWS_MAX } else { count_from_wire(of.limit) };
+                let slots: BTreeSet<Slot> =
+                    if of.slots.is_empty() { Slot::all().collect() } else { Wire::from_wire(of.slots)? };
+                respond(store.last_active(&slots, Wire::from_wire(of.after)?, limit))
             }
-            Call::Users(of) => {
-                respond(store.users(&workspace(&of.workspace)?, after(&of.after)?, count_from_wire(of.limit)))
-            }
-            Call::Conversations(of) => {
-                let limit = count_from_wire(of.limit);
-                respond(store.conversations(&workspace(&of.workspace)?, after(&of.after)?, limit))
-            }
-            Call::Workspaces(_) => respond(store.workspaces()),
-            Call::Lookup(of) => look_up(store.clone(), of)?,
-            Call::Token(of) => respond(store.token(&of.hash)),
-            Call::Tokens(of) => respond(store.tokens(non_empty(of.after), count_from_wire(of.limit))),
-            Call::Arrival(of) => respond_with_single(store.arrivals(vec![of.hash])),
-            Call::Arrivals(of) => respond(store.arrivals(of.hashes)),
-            Call::Item(of) => respond(store.item(&log(of.log)?, item_kind(of.kind)?, &of.id)),
-            Call::Items(of) => {
-                let (after, limit) = (non_empty(of.after), count_from_wire(of.limit));
-                respond(store.items(&log(of.log)?, item_kind(of.kind)?, after, limit))
-            }
+            read => serve_read(store, read)?,
         })
     }
 }
 
-/// Reads an index.
-fn look_up(store: Arc<dyn Store>, call: StoreLookup) -> Result<ResponseFuture, MalformedMessage> {
-    let limit = count_from_wire(call.limit);
-    Ok(match required(call.lookup, "lookup")? {
-        Lookup::Workspace(id) => respond(store.workspace(&WorkspaceId::parse(&id)?)),
-        Lookup::WorkspacesNamed(name) => respond(store.workspaces_named(&name)),
-        Lookup::WorkspacePage(id) => respond(store.workspace_page(after(&id)?, limit)),
-        Lookup::WorkspaceTokens(of) => {
-            let (workspace, after) = (WorkspaceId::parse(&of.workspace)?, non_empty(of.after));
-            respond(async move { store.workspace_tokens(&workspace, after, limit).await }.boxed())
+/// Defines `serve_read`, with one arm for each read that has a `call` attribute.
+macro_rules! serve_reads {
+    ($(
+        $(#[doc = $doc:literal])* $(#[region $region:tt])?
+        $(#[call($variant:ident, $message:ident $fields:tt $($options:tt)*)])?
+        fn $name:ident $parameters:tt -> $future:ident<$result:ty> $default:tt
+    )*) => {
+        fn serve_read(store: &Arc<dyn Store>, call: Call) -> Result<ResponseFuture, MalformedMessage> {
+            Ok(match call {
+                $($(Call::$variant(v1::$message $fields) => start_read!($future, store.$name $parameters),)?)*
+                _ => return Err(MalformedMessage::Missing("lookup")),
+            })
         }
-        Lookup::DueIn(of) => {
-            let (slots, until_us) = (BTreeSet::from_iter(each(of.slots, slot)?), of.until_us);
-            let after = log_after(of.after)?;
-            respond(async move { store.due_in(&slots, until_us, after, limit).await }.boxed())
-        }
-        Lookup::NewestChanges(of) => {
-            respond(store.newest_changes(&BTreeSet::from_iter(each(of.slots, slot)?)))
-        }
-        Lookup::Changes(of) => {
-            respond(store.changed_logs(&minutes(of.starts)?, of.after.map(change).transpose()?, limit))
-        }
-    })
-}
-
-fn log_after(log: Option<StoreLog>) -> Result<Option<LogId>, MalformedMessage> {
-    log.map(LogId::try_from).transpose()
-}
-
-fn non_empty(text: String) -> Option<String> {
-    (!text.is_empty()).then_some(text)
-}
-
-/// Reads a page of a thread, or of the timeline. An older version does not expect a page to end early.
-fn messages(
-    store: &dyn Store,
-    log: &LogId,
-    parent_us: Option<u64>,
-    wanted: Option<StoreRange>,
-) -> Result<StoreFuture<Vec<MessageRow>>, MalformedMessage> {
-    let (is_bounded, range) = (wanted.is_some_and(|wanted| wanted.is_bounded), range(wanted)?);
-    Ok(match parent_us {
-        _ if is_bounded => store.message_page(log, parent_us.unwrap_or(0), range),
-        Some(parent_us) => store.thread(log, parent_us, range),
-        None => store.messages(log, range),
-    })
-}
-
-fn last_active(
-    store: &dyn Store,
-    of: StoreGetLastActive,
-) -> Result<StoreFuture<ListPage<LogId, Head>>, MalformedMessage> {
-    let after = log_after(of.after)?;
-    // An older version sends no limit and no slots, which requests all channels in all slots.
-    let limit = if of.limit == 0 { ACTIVE_ROWS_MAX } else { count_from_wire(of.limit) };
-    let slots = match of.slots.is_empty() {
-        true => Slot::all().collect(),
-        false => of.slots.into_iter().map(slot).collect::<Result<_, _>>()?,
     };
-    Ok(store.last_active(&slots, after, limit))
 }
 
-fn replace_layout(
-    claims: &dyn Claims,
-    row: LayoutRow,
-) -> BoxFuture<'static, Result<StoreLayoutReplaced, ClaimsError>> {
-    claims.replace_layout(row).map(|outcome| Ok(StoreLayoutReplaced { is_replaced: outcome? })).boxed()
+/// Decodes a read's arguments and starts it. A scan borrows its store, so it starts inside a future that owns one.
+macro_rules! start_read {
+    (StoreFuture, $store:ident.$name:ident(&self $(, $argument:ident: $kind:ty)*)) => {
+        respond($store.$name($(<$kind as Argument<_, _>>::from_field($argument, &mut Default::default())?),*))
+    };
+    (ScanFuture, $store:ident.$name:ident $parameters:tt) => {{
+        let store = $store.clone();
+        let scan = async move { Ok(start_read!(StoreFuture, store.$name $parameters).await) };
+        scan.unwrap_or_else(|why: MalformedMessage| malformed(&why)).boxed()
+    }};
 }
+
+reads::for_each_read!(serve_reads);
 
 /// Returns whether a call modifies the store.
 fn is_write(call: &Call) -> bool {
@@ -224,15 +150,8 @@ fn is_audit_write(call: &Call) -> bool {
     append.clone().try_into().is_ok_and(|append| crate::audit_log::is_only_entries(&append))
 }
 
-fn respond<T: WireResult>(result: StoreFuture<T>) -> ResponseFuture {
+fn respond<T: WireResult>(result: ScanFuture<'_, T>) -> BoxFuture<'_, store_answer::Answer> {
     result.map(|result| result.map_or_else(refused, WireResult::into_answer)).boxed()
-}
-
-fn respond_with_single<T: Send + 'static>(results: StoreFuture<Vec<Option<T>>>) -> ResponseFuture
-where
-    Option<T>: WireResult,
-{
-    respond(results.map(|results| Ok(results?.pop().flatten())).boxed())
 }
 
 /// Encodes the result of a slot-table call. Any error counts as an unknown outcome.

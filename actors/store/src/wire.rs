@@ -3,26 +3,29 @@
 //! Decoding validates all input, whatever its sender: ids parse, slots exist, appends are valid, and claims raise their
 //! epoch.
 
+pub mod fields;
 pub mod replica;
-mod results;
 mod snapshots;
 mod views;
 
 use crate::fence::{InvalidAppend, validate_append};
-use crate::indexes::ChangeKey;
-use cluster::ownership::claims::{Claim, MembershipChange};
-pub use results::WireResult;
-
 use crate::{Append, BatchId, LogId, MessageRange};
-use cluster::node::{NameError, NodeId};
+use cluster::node::NameError;
 use cluster::ownership::claimant::PARTITIONS;
+use cluster::ownership::claims::Claim;
 use cluster::ownership::slots::Slot;
+pub use fields::{Argument, Wire};
 use proto::id::{ChannelId, IdError, WorkspaceId};
-use proto::v1::{
-    ItemKind, StoreAppend, StoreChange, StoreEnrol, StoreLog, StoreRange, StoreSlotClaim, StoreSlotMinute,
-};
-use std::collections::{BTreeMap, BTreeSet};
-use std::str::FromStr;
+use proto::v1::store_answer::Answer;
+use proto::v1::{ItemKind, StoreAppend, StoreLog, StoreRange, StoreSlotClaim};
+
+/// A call's result, convertible to and from a response.
+pub trait WireResult: Sized + Send + 'static {
+    /// Wraps the result in a response.
+    fn into_answer(self) -> Answer;
+    /// Extracts the result from a response.
+    fn from_answer(answer: Answer) -> Result<Self, MalformedMessage>;
+}
 
 /// The reason why bytes are not a valid call, or not a valid response to a call.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -80,21 +83,6 @@ pub fn each<T, U>(
 /// Decodes a call's log id.
 pub fn log(log: Option<StoreLog>) -> Result<LogId, MalformedMessage> {
     required(log, "log")?.try_into()
-}
-
-/// Decodes a call's time range.
-pub fn range(range: Option<StoreRange>) -> Result<MessageRange, MalformedMessage> {
-    required(range, "range").map(MessageRange::from)
-}
-
-/// Decodes the id after which a page begins. An empty string means the first page.
-pub fn after<I: FromStr<Err = IdError>>(text: &str) -> Result<Option<I>, MalformedMessage> {
-    Ok(if text.is_empty() { None } else { Some(text.parse()?) })
-}
-
-/// Encodes a page cursor. The inverse of [`after`].
-pub fn encode_after<I: ToString>(after: Option<I>) -> String {
-    after.map(|id| id.to_string()).unwrap_or_default()
 }
 
 /// Decodes a slot number.
@@ -203,47 +191,10 @@ impl TryFrom<StoreAppend> for Append {
     }
 }
 
-/// Encodes a slot and a minute.
-pub fn minute_message((slot, minute): ChangeKey) -> StoreSlotMinute {
-    StoreSlotMinute { slot: slot.number().into(), minute }
-}
-
-/// Decodes a list of the outputs of [`minute_message`].
-pub fn minutes(rows: Vec<StoreSlotMinute>) -> Result<BTreeMap<Slot, u64>, MalformedMessage> {
-    rows.into_iter().map(|row| Ok((slot(row.slot)?, row.minute))).collect()
-}
-
-/// Encodes a change of a log.
-pub fn change_message((at, log): (ChangeKey, LogId)) -> StoreChange {
-    StoreChange { at: Some(minute_message(at)), log: Some((&log).into()) }
-}
-
-/// Decodes the output of [`change_message`].
-pub fn change(message: StoreChange) -> Result<(ChangeKey, LogId), MalformedMessage> {
-    let at = required(message.at, "change's minute")?;
-    Ok(((slot(at.slot)?, at.minute), log(message.log)?))
-}
-
 /// Encodes a claim.
 pub fn claim_message(claim: Claim) -> StoreSlotClaim {
     let Claim { slot, from_epoch, to } = claim;
     StoreSlotClaim { slot: slot.number().into(), from_epoch, to: Some(to) }
-}
-
-/// Encodes a change of the cluster's membership.
-pub fn enrolment_message(MembershipChange { joins, leaves }: MembershipChange) -> StoreEnrol {
-    let [joins, leaves] = [joins, leaves].map(|nodes| nodes.iter().map(NodeId::to_string).collect());
-    StoreEnrol { joins, leaves }
-}
-
-/// Decodes the output of [`enrolment_message`].
-pub fn enrolment(StoreEnrol { joins, leaves }: StoreEnrol) -> Result<MembershipChange, MalformedMessage> {
-    Ok(MembershipChange { joins: nodes(&joins)?, leaves: nodes(&leaves)? })
-}
-
-/// Decodes a list of node names.
-pub fn nodes(names: &[String]) -> Result<BTreeSet<NodeId>, MalformedMessage> {
-    names.iter().map(|name| Ok(NodeId::parse(name)?)).collect()
 }
 
 /// Decodes the output of [`claim_message`].

@@ -1,24 +1,14 @@
 //! A store wrapper whose hook can count, delay or fail calls, or falsify their results.
 
-use actors_store::indexes::ChangeKey;
-use actors_store::replica::{Request, Response};
-use actors_store::{
-    ActivationSnapshot, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot, MessageRange,
-    ReactionCount, ScanFuture, Store, StoreError, StoreFuture,
-};
+use actors_store::wrapper::{CallInfo, Rows, Wrapper};
+use actors_store::{Append, Appended, LogId, LoginSnapshot, ScanFuture, Store, StoreError, StoreFuture};
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
 use cluster::ownership::slots::Slot;
 use futures::future::{BoxFuture, ready};
 use futures::{FutureExt, TryFutureExt};
 use parking_lot::{Mutex, MutexGuard};
-use proto::id::{ConversationId, UserId, WorkspaceId};
-use proto::ts::Micros;
-use proto::v1::LayoutRow;
-use proto::v1::{
-    BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
-    SlotRow, TokenRow, UserRow, WorkspaceRow,
-};
+use proto::v1::{LayoutRow, SlotRow};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -152,134 +142,58 @@ impl<S, H> HookedStore<S, H> {
     }
 }
 
-/// The result of a read. Anything but a list counts as one row.
-trait Rows {
-    fn rows(&self) -> usize {
-        1
+impl<S: Store, H: StoreHook> Wrapper for HookedStore<S, H> {
+    fn inner(&self) -> &dyn Store {
+        &*self.inner
     }
-}
-impl<T> Rows for Vec<T> {
-    fn rows(&self) -> usize {
-        self.len()
-    }
-}
-impl<K, V> Rows for ListPage<K, V> {
-    fn rows(&self) -> usize {
-        self.rows.len()
-    }
-}
-impl Rows for LogPage {
-    fn rows(&self) -> usize {
-        self.events.len()
-    }
-}
-impl<T> Rows for Option<T> {}
-impl Rows for ActivationSnapshot {}
-impl Rows for DueRow {}
-impl Rows for Response {}
-impl Rows for bool {}
-impl Rows for usize {}
 
-/// Starts a read under a hook.
-fn hooked<'a, T: Rows + 'static>(
-    hook: &impl StoreHook,
-    name: &'static str,
-    start: impl FnOnce() -> ScanFuture<'a, T>,
-) -> ScanFuture<'a, T> {
-    hook.read(name);
-    if hook.breaks(name) {
-        return async { panic!("injected panic in a store read") }.boxed();
-    }
-    let observer = hook.clone();
-    let read = start().inspect_ok(move |found| observer.rows(name, found.rows())).boxed();
-    let Some(delay) = hook.delay(name) else { return read };
-    Box::pin(async move {
-        delay.await?;
-        read.await
-    })
-}
-
-macro_rules! store_behind_a_hook {
-    ($($name:ident($($arg:ident: $type:ty),*) -> $answer:ty;)+) => {
-        impl<S: Store, H: StoreHook> Store for HookedStore<S, H> {
-            fn append(&self, append: Append) -> StoreFuture<Appended> {
-                let inner: Arc<dyn Store> = self.inner.clone();
-                let (hook, held) = (self.hook.clone(), self.hook.append(&append, &inner));
-                async move {
-                    match held.await {
-                        Some(answer) => answer,
-                        None => {
-                            let answer = inner.append(append.clone()).await;
-                            hook.appended(&append, &inner, answer).await
-                        }
-                    }
-                }
-                .boxed()
-            }
-            fn workspace_tokens(
-                &self, workspace: &WorkspaceId, after: Option<String>, limit: usize
-            ) -> ScanFuture<'_, ListPage<String, TokenRow>> {
-                hooked(&self.hook, "workspace_tokens", || self.inner.workspace_tokens(workspace, after, limit))
-            }
-            fn due_in(
-                &self, slots: &BTreeSet<Slot>, until_us: Micros, after: Option<LogId>, limit: usize
-            ) -> ScanFuture<'_, ListPage<LogId, Micros>> {
-                hooked(&self.hook, "due_in", || self.inner.due_in(slots, until_us, after, limit))
-            }
-            $(fn $name(&self, $($arg: $type),*) -> StoreFuture<$answer> {
-                hooked(&self.hook, stringify!($name), || self.inner.$name($($arg),*))
-            })+
+    fn around<'a, T: Rows>(
+        &self,
+        call: CallInfo,
+        start: impl FnOnce() -> ScanFuture<'a, T>,
+    ) -> ScanFuture<'a, T> {
+        let (hook, name) = (&self.hook, call.name);
+        hook.read(name);
+        if hook.breaks(name) {
+            return async { panic!("injected panic in a store read") }.boxed();
         }
-    };
-}
+        let observer = hook.clone();
+        let read = start().inspect_ok(move |found| observer.rows(name, found.row_count())).boxed();
+        let Some(delay) = hook.delay(name) else { return read };
+        Box::pin(async move {
+            delay.await?;
+            read.await
+        })
+    }
 
-store_behind_a_hook! {
-    head(log: &LogId) -> Option<(u32, Head)>;
-    heads(logs: Vec<LogId>) -> Vec<Option<Head>>;
-    waking(log: &LogId) -> ActivationSnapshot;
-    log(log: &LogId, after: u64, limit: usize) -> LogPage;
-    keys(log: &LogId, bucket: u32) -> Vec<KeyRecord>;
-    directory(log: &LogId, limit: usize) -> Vec<(u32, BucketRow)>;
-    messages(log: &LogId, range: MessageRange) -> Vec<MessageRow>;
-    thread(log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow>;
-    message_page(log: &LogId, parent_us: Micros, range: MessageRange) -> Vec<MessageRow>;
-    message(log: &LogId, us: Micros) -> Option<MessageRow>;
-    reactions(log: &LogId, from_us: Micros, to_us: Micros) -> Vec<ReactionCount>;
-    reaction(log: &LogId, us: Micros, name: &str, user: &UserId) -> bool;
-    member(log: &LogId, user: &UserId) -> Option<MemberRow>;
-    memberships(
-        workspace: &WorkspaceId, user: &UserId, channels: Vec<ConversationId>
-    ) -> Vec<Option<MemberRow>>;
-    members(log: &LogId, after: Option<UserId>, limit: usize) -> ListPage<UserId, MemberRow>;
-    joined(
-        workspace: &WorkspaceId, user: &UserId, after: Option<ConversationId>, limit: usize
-    ) -> ListPage<ConversationId, JoinedRow>;
-    marks(workspace: &WorkspaceId, user: &UserId) -> Vec<(ConversationId, MarkRow)>;
-    user(workspace: &WorkspaceId, user: &UserId) -> Option<UserRow>;
-    conversation(workspace: &WorkspaceId, channel: &ConversationId) -> Option<ConversationRow>;
-    users(workspace: &WorkspaceId, after: Option<UserId>, limit: usize) -> ListPage<UserId, UserRow>;
-    conversations(
-        workspace: &WorkspaceId, after: Option<ConversationId>, limit: usize
-    ) -> ListPage<ConversationId, ConversationRow>;
-    workspaces() -> Vec<(WorkspaceId, WorkspaceRow)>;
-    workspace(id: &WorkspaceId) -> Option<WorkspaceRow>;
-    workspaces_named(name: &str) -> Vec<(WorkspaceId, WorkspaceRow)>;
-    workspace_page(after: Option<WorkspaceId>, limit: usize) -> ListPage<WorkspaceId, WorkspaceRow>;
-    token(hash: &str) -> Option<TokenRow>;
-    tokens(after: Option<String>, limit: usize) -> ListPage<String, TokenRow>;
-    arrivals(hashes: Vec<String>) -> Vec<Option<LoginSnapshot>>;
-    item(log: &LogId, kind: ItemKind, id: &str) -> Option<ItemRow>;
-    items(log: &LogId, kind: ItemKind, after: Option<String>, limit: usize) -> ListPage<String, ItemRow>;
-    due(log: &LogId) -> DueRow;
-    all_due(after: Option<LogId>, limit: usize) -> ListPage<LogId, Micros>;
-    newest_changes(slots: &BTreeSet<Slot>) -> Option<BTreeMap<Slot, u64>>;
-    changed_logs(from: &BTreeMap<Slot, u64>, after: Option<(ChangeKey, LogId)>, limit: usize)
-        -> ListPage<ChangeKey, LogId>;
-    active(slot: Slot, minute: u64) -> Vec<LogId>;
-    last_active(slots: &BTreeSet<Slot>, after: Option<LogId>, limit: usize) -> ListPage<LogId, Head>;
-    retain_log(log: &LogId, before_us: Micros, keep: usize) -> usize;
-    retain_views(log: &LogId, before_us: Micros) -> usize;
-    replica(request: Request) -> Response;
+    fn append(&self, append: Append) -> StoreFuture<Appended> {
+        let inner: Arc<dyn Store> = self.inner.clone();
+        let (hook, held) = (self.hook.clone(), self.hook.append(&append, &inner));
+        async move {
+            match held.await {
+                Some(answer) => answer,
+                None => {
+                    let answer = inner.append(append.clone()).await;
+                    hook.appended(&append, &inner, answer).await
+                }
+            }
+        }
+        .boxed()
+    }
+
+    fn append_shared(&self, append: Arc<Append>) -> StoreFuture<Appended> {
+        Store::append(self, Arc::unwrap_or_clone(append))
+    }
+
+    /// Reads whole snapshots on every engine.
+    fn logins(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        Store::arrivals(self, hashes)
+    }
+
+    /// Behaves like a store on another node's disk.
+    fn is_disk_full(&self) -> bool {
+        false
+    }
 }
 
 impl<S: Claims, H: StoreHook> Claims for HookedStore<S, H> {

@@ -48,7 +48,7 @@ fn failing(error: TransportError) -> RemoteStore {
     RemoteStore::new(Arc::new(FixedTransport(Err(error))))
 }
 
-fn answering(answer: Option<store_answer::Answer>) -> RemoteStore {
+fn answering(answer: Option<Answer>) -> RemoteStore {
     let answer = StoreAnswer { answer }.encode_to_vec();
     RemoteStore::new(Arc::new(FixedTransport(Ok(answer.into()))))
 }
@@ -117,8 +117,8 @@ fn invalid_response_is_reported_and_makes_writes_unknown() {
     let garbage = RemoteStore::new(Arc::new(FixedTransport(Ok(Bytes::from_static(b"\xff")))));
     assert_all_fail_with(&garbage, &read, &write, invalid);
     assert_all_fail_with(&answering(None), &read, &write, invalid);
-    let retained = answering(Some(store_answer::Answer::Retained(StoreRetained { dropped: 1 })));
-    let token = answering(Some(store_answer::Answer::Token(StoreFoundToken { row: None })));
+    let retained = answering(Some(Answer::Retained(StoreRetained { dropped: 1 })));
+    let token = answering(Some(Answer::Token(StoreFoundToken { row: None })));
     let append = token.append(samples::append("C1", 0, 0, Vec::new())).now_or_never().expect("at once");
     let due = |what: &str| format!("{invalid}expected response type {what}, but got another");
     assert_eq!(append, Err(StoreError::Unknown(due("Appended"))));
@@ -128,8 +128,7 @@ fn invalid_response_is_reported_and_makes_writes_unknown() {
 
 #[test]
 fn each_refusal_kind_maps_to_its_error() {
-    let refusing =
-        |kind: i32| answering(Some(store_answer::Answer::Refusal(StoreRefusal { kind, text: "why".into() })));
+    let refusing = |kind: i32| answering(Some(Answer::Refusal(StoreRefusal { kind, text: "why".into() })));
     let of = |kind: StoreRefusalKind| refusing(kind.into());
     assert_all_fail_with(&of(StoreRefusalKind::Full), "Full(\"why\")", "Full(\"why\")", "why");
     assert_all_fail_with(&of(StoreRefusalKind::Damaged), "Damaged(\"why\")", "Damaged(\"why\")", "why");
@@ -149,7 +148,7 @@ fn each_refusal_kind_maps_to_its_error() {
 #[test]
 fn rejects_a_response_with_the_wrong_row_count() {
     let memberships = vec![StoreMembership::default()];
-    let one = answering(Some(store_answer::Answer::Memberships(StoreMemberships { memberships })));
+    let one = answering(Some(Answer::Memberships(StoreMemberships { memberships })));
     let requested = |count| {
         let channels = vec![samples::conversation("C1"); count];
         one.memberships(&samples::workspace(), &samples::user("U1"), channels)

@@ -170,7 +170,8 @@ pub fn enrolment(joins: &[&str], leaves: &[&str]) -> MembershipChange {
     MembershipChange { joins: nodes(joins), leaves: nodes(leaves) }
 }
 
-fn record<T: Debug>(name: &'static str, answer: impl Future<Output = T>) -> CallRecord {
+/// Formats the result of a call that completes at once.
+pub fn record<T: Debug>(name: &'static str, answer: impl Future<Output = T>) -> CallRecord {
     (name, format!("{:?}", answer.now_or_never().expect("the future is ready")))
 }
 
