@@ -202,7 +202,7 @@ impl Bench {
                 let logs = (0..count).map(|number| log_id(&format!("C{letter}{repeat}X{count}X{number}")));
                 let logs = logs.collect::<Result<Vec<_>>>()?;
                 if name == "journal" {
-                    try_join_all(logs.iter().map(|log| self.store.waking(log))).await?;
+                    try_join_all(logs.iter().map(|log| self.store.activation_snapshot(log))).await?;
                 }
                 // The first append opens a log, and the second attaches it.
                 try_join_all(logs.iter().map(|log| fill(&self.store, log, 0..2, 1))).await?;

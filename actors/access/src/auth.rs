@@ -222,11 +222,11 @@ pub async fn check_token_and_user(context: &Context, login: &Login) -> Result<()
 /// Like [`check_token_and_user`], and returns whether the user is a guest now.
 pub async fn confirm(context: &Context, login: &Login) -> Result<bool, Refusal> {
     check_home(context, login.workspace.as_str()).await?;
-    let arrival = match login.token_hash.as_str() {
+    let snapshot = match login.token_hash.as_str() {
         "" => None,
         hash => context.arrivals.look_up(hash.to_owned()).await.map_err(refusal)?,
     };
-    match arrival {
+    match snapshot {
         Some(LoginSnapshot { token, user, .. }) => check_rows(Some(token), user),
         None => check_rows(None, context.store.user(&login.workspace, &login.user).await.map_err(refusal)?),
     }

@@ -63,7 +63,7 @@ impl Replication {
     /// An owner acknowledges a retry from what it has loaded, so a load needs the same checks as an append.
     async fn load(self, workspace: WorkspaceId, log: LogId) -> Result<ActivationSnapshot> {
         let generation = self.check_home(self.record(&workspace).await?.as_deref())?;
-        let snapshot = self.0.store.waking(&log).await?;
+        let snapshot = self.0.store.activation_snapshot(&log).await?;
         if let Some((_, head)) = &snapshot.head {
             let now_us = self.0.host.now_us();
             let cause =
@@ -132,10 +132,10 @@ impl Wrapper for ReplicatedStore {
         }
     }
 
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+    fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         match workspace_of(log) {
             Some(workspace) => Box::pin(self.0.clone().load(workspace, log.clone())),
-            None => self.0.store().waking(log),
+            None => self.0.store().activation_snapshot(log),
         }
     }
 

@@ -11,3 +11,17 @@ impl crate::link::StoreServer {
         Self::register(board, store)
     }
 }
+
+/// Implements the former names in a [`Store`](crate::Store) that has its own `activation_snapshot` and
+/// `login_snapshots`. The former names have no default, so an engine that implements neither name does not compile.
+#[macro_export]
+macro_rules! renamed_store_methods {
+    () => {
+        fn waking(&self, log: &$crate::LogId) -> $crate::StoreFuture<$crate::ActivationSnapshot> {
+            $crate::Store::activation_snapshot(self, log)
+        }
+        fn arrivals(&self, hashes: Vec<String>) -> $crate::StoreFuture<Vec<Option<$crate::LoginSnapshot>>> {
+            $crate::Store::login_snapshots(self, hashes)
+        }
+    };
+}

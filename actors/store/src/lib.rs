@@ -299,4 +299,11 @@ pub trait Store: Send + Sync + 'static {
     fn is_disk_full(&self) -> bool {
         false
     }
+
+    /// The former name of [`Self::activation_snapshot`]. See [`renamed_store_methods`].
+    #[deprecated(note = "renamed to `activation_snapshot`")]
+    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot>;
+    /// The former name of [`Self::login_snapshots`]. See [`renamed_store_methods`].
+    #[deprecated(note = "renamed to `login_snapshots`")]
+    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>>;
 }

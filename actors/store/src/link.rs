@@ -28,7 +28,7 @@ pub struct StoreLink {
 }
 
 impl StoreLink {
-    /// Creates a transport that calls `node` through `board`.
+    /// Creates a transport that calls `node` through `rpc`.
     pub fn new(rpc: Rpc, node: NodeId) -> Self {
         rpc.traffic().classify(&[STORE], "store");
         Self { rpc, node }
@@ -44,15 +44,18 @@ impl StoreTransport for StoreLink {
         }
         // The call is queued before this returns, so appends arrive in order.
         let answer = self.rpc.call(&self.node, Priority::Urgent, STORE, call, RESPONSE_TIMEOUT);
-        let carried = |answer: Result<Bytes, cluster::transport::rpc::CallError>| {
+        let classify = |answer: Result<Bytes, cluster::transport::rpc::CallError>| {
             answer.map_err(|error| match error.had_no_effect() {
                 true => TransportError::NotSent(error.to_string()),
                 false => TransportError::Lost(error.to_string()),
             })
         };
-        answer.map(carried).boxed()
+        answer.map(classify).boxed()
     }
     fn coming_back(&self) -> Option<BoxFuture<'static, ()>> {
+        self.reconnection()
+    }
+    fn reconnection(&self) -> Option<BoxFuture<'static, ()>> {
         self.rpc.reconnection(&self.node)
     }
 }
@@ -68,9 +71,9 @@ impl StoreServer {
     /// Registers a store and its slot table as an RPC service.
     pub fn register<S: Store + Claims>(rpc: &Rpc, store: Arc<S>) {
         let service = StoreService::new(store.clone(), store);
-        let offered = Self { service, writers: Mutex::default() };
+        let server = Self { service, writers: Mutex::default() };
         rpc.traffic().classify(&[STORE], "store");
-        rpc.register(STORE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(offered));
+        rpc.register(STORE, Roles::of(&[Role::Gateway, Role::Channels]), Arc::new(server));
     }
     fn writers(&self) -> MutexGuard<'_, BTreeSet<NodeId>> {
         self.writers.lock()
@@ -115,11 +118,11 @@ mod tests {
     async fn node_without_the_channels_role_can_read_but_not_write() {
         let store = Arc::new(MemoryStore::new());
         let service = StoreService::new(store.clone(), store);
-        let offered = Arc::new(StoreServer { service, writers: Mutex::default() });
+        let server = Arc::new(StoreServer { service, writers: Mutex::default() });
         let peer = |name: &str, role| {
             let (id, roles) = (NodeId::parse(name).unwrap(), Roles::of(&[role]));
-            offered.peer(&id, Some(LinkedPeer { boot: BootId(1), roles }));
-            (RemoteStore::new(Arc::new(DirectTransport(offered.clone(), id.clone()))), id)
+            server.peer(&id, Some(LinkedPeer { boot: BootId(1), roles }));
+            (RemoteStore::new(Arc::new(DirectTransport(server.clone(), id.clone()))), id)
         };
         let ((owner, id), (gateway, _)) = (peer("owner", Role::Channels), peer("gateway", Role::Gateway));
         let append = samples::append("C1", 0, 0, Vec::new());
@@ -136,7 +139,7 @@ mod tests {
         assert_eq!(gateway.log(&log, 0, 10).await.unwrap().tail, 0, "nothing was written, and reads work");
         owner.append(append.clone()).await.unwrap();
         assert_eq!(gateway.log(&log, 0, 10).await.unwrap().tail, 2);
-        offered.peer(&id, None);
+        server.peer(&id, None);
         assert!(owner.append(append).await.is_err(), "write permission ends with the link");
     }
 }

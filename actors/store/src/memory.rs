@@ -89,13 +89,15 @@ impl State {
         let log = |channel: ChannelId| LogId::new(workspace.clone(), channel);
         let tail = |log: &LogId| self.logs.head(log).map_or(0, |(_, head)| head.tail);
         let ListPage { rows, more } = self.views.joined(&workspace, &user, None, READ_ROWS_MAX);
-        let stay = |(channel, _): (ConversationId, JoinedRow)| {
+        let membership = |(channel, _): (ConversationId, JoinedRow)| {
             let log = log(channel.clone().into());
             let MemberRow { seq: since, .. } = self.views.member(&log, &user)?;
             Some((channel, MembershipSnapshot { since, tail: tail(&log) }))
         };
-        let stays =
-            ListPage { rows: rows.into_iter().filter(|row| !row.1.left).filter_map(stay).collect(), more };
+        let stays = ListPage {
+            rows: rows.into_iter().filter(|row| !row.1.left).filter_map(membership).collect(),
+            more,
+        };
         let own = tail(&log(ChannelId::User(user.clone())));
         Some(LoginSnapshot { user: self.views.user(&workspace, &user), token, own, stays })
     }
@@ -128,6 +130,7 @@ impl MemoryStore {
 }
 
 impl Store for MemoryStore {
+    crate::renamed_store_methods!();
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         crate::fence::assert_valid_append(&append);
         self.ready_with(|state| {
@@ -145,7 +148,7 @@ impl Store for MemoryStore {
     fn heads(&self, logs: Vec<LogId>) -> StoreFuture<Vec<Option<Head>>> {
         self.ready_with(|state| logs.iter().map(|log| Some(state.logs.head(log)?.1)).collect())
     }
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+    fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         self.ready_with(|state| state.activation_snapshot(log))
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
@@ -255,7 +258,7 @@ impl Store for MemoryStore {
     fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
         self.ready_with(|state| state.views.tokens(after, limit))
     }
-    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+    fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         self.ready_with(|state| hashes.iter().map(|hash| state.login_snapshot(hash)).collect())
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {

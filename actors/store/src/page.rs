@@ -50,12 +50,12 @@ mod tests {
 
     #[test]
     fn lists_users_in_reaction_order_and_counts_beyond_the_limit() {
-        let mut tally = ReactionCounter::default();
+        let mut counter = ReactionCounter::default();
         let user = |n: usize| UserId::parse(&format!("U{n:04}")).expect("an id");
-        (0..70).for_each(|n| tally.add(5, "tada", user(n), 1000 - n as u64));
-        tally.add(5, "wave", user(3), 7);
-        tally.add(6, "wave", user(3), 8);
-        let counts = tally.finish();
+        (0..70).for_each(|n| counter.add(5, "tada", user(n), 1000 - n as u64));
+        counter.add(5, "wave", user(3), 7);
+        counter.add(6, "wave", user(3), 8);
+        let counts = counter.finish();
         assert_eq!(counts.iter().map(|c| (c.us, c.count)).collect::<Vec<_>>(), [(5, 70), (5, 1), (6, 1)]);
         assert_eq!(counts[0].users.len(), REACTION_USERS_MAX);
         assert_eq!(counts[0].users[0], user(69));

@@ -22,7 +22,10 @@ macro_rules! for_each_read { ($generate:ident) => { $generate! {
     fn heads(&self, logs: Vec<LogId>) -> StoreFuture<Vec<Option<Head>>>;
     /// Returns everything that an owner needs to activate a log, with the first page of each list. Takes one read.
     #[call(Waking, StoreGetWaking { log })]
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot>;
+    fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        #[allow(deprecated)]
+        self.waking(log)
+    }
     /// Returns at most `limit` (capped at [`READ_ROWS_MAX`]) rows after `after`, up to about 1 MiB. Returns at least
     /// one row if any exists.
     #[region(any)] #[call(Log, StoreGetLog { log, after, limit })]
@@ -123,12 +126,15 @@ macro_rules! for_each_read { ($generate:ident) => { $generate! {
     /// Returns a login snapshot for each token hash, covering the first [`READ_ROWS_MAX`] conversations that the user
     /// has joined. Takes one read, and each snapshot is consistent.
     #[region(any)] #[call(Arrivals, StoreGetArrivals { hashes }, one_row_per = hashes)]
-    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>>;
-    /// Like [`Self::arrivals`], but an engine that would read each log separately returns only the token and the user,
-    /// with `stays.more` set. The session then takes the tails from the owners.
+    fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        #[allow(deprecated)]
+        self.arrivals(hashes)
+    }
+    /// Like [`Self::login_snapshots`], but an engine that would read each log separately returns only the token and
+    /// the user, with `stays.more` set. The session then takes the tails from the owners.
     #[region(any)]
     fn logins(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
-        self.arrivals(hashes)
+        self.login_snapshots(hashes)
     }
     /// Returns one item of a log.
     #[region(any)] #[call(Item, StoreGetItem { log, kind, id })]

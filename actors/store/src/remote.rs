@@ -26,6 +26,12 @@ pub trait StoreTransport: Send + Sync + 'static {
     fn carry(&self, call: Bytes) -> BoxFuture<'static, Result<Bytes, TransportError>>;
     /// If the connection was lost a moment ago, returns a future that completes when it may be back. A failed read is
     /// then retried once.
+    fn reconnection(&self) -> Option<BoxFuture<'static, ()>> {
+        #[allow(deprecated)]
+        self.coming_back()
+    }
+    #[deprecated(note = "renamed to `reconnection`")]
+    #[doc(hidden)]
     fn coming_back(&self) -> Option<BoxFuture<'static, ()>> {
         None
     }
@@ -52,7 +58,7 @@ pub struct RemoteStore {
 #[derive(Debug, thiserror::Error)]
 enum CallFailure {
     #[error(transparent)]
-    Carry(#[from] TransportError),
+    Transport(#[from] TransportError),
     #[error("invalid response from the store: {0}")]
     Answer(#[from] MalformedMessage),
     #[error("{}", .0.text)]
@@ -61,8 +67,8 @@ enum CallFailure {
 
 impl RemoteStore {
     /// Creates a client that sends its calls through this transport.
-    pub fn new(carry: Arc<dyn StoreTransport>) -> Self {
-        Self { transport: carry }
+    pub fn new(transport: Arc<dyn StoreTransport>) -> Self {
+        Self { transport }
     }
 
     /// Queues a call before it returns.
@@ -97,8 +103,8 @@ impl RemoteStore {
         let (store, first) = (self.clone(), self.send(call.clone()));
         Box::pin(async move {
             let mut found = first.await;
-            if let Err(CallFailure::Carry(_)) = &found
-                && let Some(reconnection) = store.transport.coming_back()
+            if let Err(CallFailure::Transport(_)) = &found
+                && let Some(reconnection) = store.transport.reconnection()
             {
                 reconnection.await;
                 found = store.send(call.clone()).await;
@@ -168,11 +174,11 @@ impl CallFailure {
     /// Returns the error if the call certainly had no effect, or else the reason why its outcome is unknown.
     fn into_definite_error(self) -> Result<StoreError, String> {
         match self {
-            Self::Carry(TransportError::NotSent(why)) => Ok(StoreError::Unavailable(why)),
-            Self::Carry(TransportError::Lost(why)) if cluster::planted!(LostWriteIsRefused) => {
+            Self::Transport(TransportError::NotSent(why)) => Ok(StoreError::Unavailable(why)),
+            Self::Transport(TransportError::Lost(why)) if cluster::planted!(LostWriteIsRefused) => {
                 Ok(StoreError::Unavailable(why))
             }
-            Self::Carry(TransportError::Lost(why)) => Err(why),
+            Self::Transport(TransportError::Lost(why)) => Err(why),
             Self::Refused(refusal) => match refusal.kind() {
                 StoreRefusalKind::Full => Ok(StoreError::Full(refusal.text)),
                 StoreRefusalKind::Damaged => Ok(StoreError::Damaged(refusal.text)),
@@ -217,6 +223,7 @@ macro_rules! send_read {
 }
 
 impl Store for RemoteStore {
+    crate::renamed_store_methods!();
     reads::for_each_read!(send_reads);
 
     fn append(&self, append: Append) -> StoreFuture<Appended> {

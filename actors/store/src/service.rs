@@ -83,9 +83,9 @@ impl StoreService {
                 respond(store.message_page(&log(of.log)?, of.parent_us, Wire::from_wire(of.range)?))
             }
             // An older version requests one login snapshot at a time.
-            Call::Arrival(of) => {
-                respond(store.arrivals(vec![of.hash]).map_ok(|mut found| found.pop().flatten()).boxed())
-            }
+            Call::Arrival(of) => respond(
+                store.login_snapshots(vec![of.hash]).map_ok(|mut found| found.pop().flatten()).boxed(),
+            ),
             // An older version sends no limit and no slots, which requests all channels in all slots.
             Call::LastActive(of) if of.limit == 0 || of.slots.is_empty() => {
                 let limit = if of.limit == 0 { ACTIVE_ROWS_MAX } else { count_from_wire(of.limit) };

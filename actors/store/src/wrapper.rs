@@ -14,6 +14,16 @@ pub struct CallInfo {
     pub home_only: Option<LogId>,
 }
 
+/// Returns [`CallInfo::name`]. A renamed method keeps its label.
+#[inline]
+fn label(method: &'static str) -> &'static str {
+    match method {
+        "activation_snapshot" => "waking",
+        "login_snapshots" => "arrivals",
+        _ => method,
+    }
+}
+
 /// The first argument of a read that only the home region may answer.
 trait InWorkspace {
     fn log_id(&self) -> LogId;
@@ -63,7 +73,7 @@ macro_rules! pass_to_inner {
     )*) => {$(
         #[doc = concat!("Implements [`Store::", stringify!($name), "`].")]
         fn $name(&self $(, $argument: $kind)*) -> $future<$result> {
-            let call = CallInfo { name: stringify!($name), home_only: home_only!($($region)?; $($argument)*) };
+            let call = CallInfo { name: label(stringify!($name)), home_only: home_only!($($region)?; $($argument)*) };
             self.around(call, || self.inner().$name($($argument),*))
         }
     )*};
@@ -106,6 +116,7 @@ pub trait Wrapper: Send + Sync + 'static {
 // A missing method would use the trait's default instead of the engine's implementation.
 #[deny(clippy::missing_trait_methods)]
 impl<W: Wrapper> Store for W {
+    crate::renamed_store_methods!();
     for_each_call!(pass_to_wrapper);
 
     fn unfiltered(&self) -> Option<&dyn Store> {

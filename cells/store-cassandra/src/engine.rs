@@ -120,6 +120,7 @@ macro_rules! on_log {
 }
 
 impl Store for CassandraStore {
+    actors_store::renamed_store_methods!();
     fn append(&self, append: Append) -> StoreFuture<Appended> {
         self.append_shared(Arc::new(append))
     }
@@ -135,8 +136,8 @@ impl Store for CassandraStore {
         let heads = all(logs.iter().map(|log| self.settle(log, ReadMode::Quorum)).collect());
         Box::pin(heads.map_ok(|heads| heads.into_iter().map(|head| Some(head?.head)).collect()))
     }
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
-        on_log!(self.activation_snapshot(log))
+    fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        on_log!(self.read_activation(log))
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
         on_log!(self.read_log(log, after, limit))
@@ -266,7 +267,7 @@ impl Store for CassandraStore {
         let store = self.clone();
         Box::pin(async move { store.read_tokens(after, limit).await })
     }
-    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+    fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         let read = |hash: String| -> StoreFuture<_> {
             let store = self.clone();
             Box::pin(async move { store.login_snapshot(&hash).await })

@@ -11,6 +11,6 @@ pub(crate) fn lazy_commit(transaction: &mut WriteTransaction) {
 }
 
 /// Decodes a row without verifying its checksum, if the bug is enabled.
-pub(crate) fn serve_rot<R: Record>(bytes: &[u8]) -> Option<R> {
+pub(crate) fn serve_damaged<R: Record>(bytes: &[u8]) -> Option<R> {
     if cluster::planted!(RotServed) { R::decode(bytes.get(HEADER..)?).ok() } else { None }
 }

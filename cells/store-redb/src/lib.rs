@@ -124,7 +124,7 @@ impl RedbStore {
     /// Replaces the cluster's members with the configured list, if that list has changed since it was last applied.
     /// Otherwise, later joins and leaves stay in effect.
     pub async fn apply_configured_members(&self, named: BTreeSet<NodeId>) -> Result<(), StoreError> {
-        self.submit("found_cell", WriteOp::FoundCell(named)).await.map(drop)
+        self.submit("found_cell", WriteOp::ConfigureMembers(named)).await.map(drop)
     }
 
     /// Finishes the queued writes and closes the file. Later requests are refused.

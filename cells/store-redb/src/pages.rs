@@ -92,9 +92,9 @@ pub fn reactions(
     from_us: Micros,
     to_us: Micros,
 ) -> Result<Vec<ReactionCount>, EngineError> {
-    let mut tally = ReactionCounter::default();
+    let mut counter = ReactionCounter::default();
     if from_us > to_us {
-        return Ok(tally.finish());
+        return Ok(counter.finish());
     }
     let at = Key::log(log);
     let (from, end) = (at.clone().u64(from_us), at.clone().u64(to_us).end());
@@ -106,9 +106,9 @@ pub fn reactions(
         let parsed = parts.and_then(|mut parts| Some((parts.u64()?, parts.text()?, parts.user()?)));
         let (us, name, user) =
             parsed.ok_or_else(|| damaged("reaction", key.value(), "its key does not parse"))?;
-        tally.add(us, &name, user, seq);
+        counter.add(us, &name, user, seq);
     }
-    Ok(tally.finish())
+    Ok(counter.finish())
 }
 
 /// Returns whether this reaction exists.

@@ -78,7 +78,7 @@ impl Tables<'_> {
     }
 
     /// Replaces the members with the configured list, if that list has changed. Returns the resulting members.
-    pub fn found_cell(&mut self, named: &BTreeSet<NodeId>) -> Result<BTreeSet<NodeId>, EngineError> {
+    pub fn configure_members(&mut self, named: &BTreeSet<NodeId>) -> Result<BTreeSet<NodeId>, EngineError> {
         let mut row = cell(&self.cell)?;
         if row.named != names(named) {
             row = CellRow { members: names(named), named: names(named), ..row };
@@ -214,12 +214,16 @@ mod tests {
         let mut tables = Tables::open(&transaction).expect("tables");
         let nodes = |names: &[&str]| names.iter().map(|name| NodeId::parse(name).expect("a name")).collect();
         let first = nodes(&["n1", "n2", "n3"]);
-        assert_eq!(tables.found_cell(&first).expect("members"), first);
+        assert_eq!(tables.configure_members(&first).expect("members"), first);
         let change = MembershipChange { joins: nodes(&["n4"]), leaves: nodes(&["n3"]) };
         let later = nodes(&["n1", "n2", "n4"]);
         assert_eq!(tables.enrol(&change).expect("members"), later);
-        assert_eq!(tables.found_cell(&first).expect("members"), later, "a removed member stays removed");
+        assert_eq!(
+            tables.configure_members(&first).expect("members"),
+            later,
+            "a removed member stays removed"
+        );
         let fewer = nodes(&["n1", "n2"]);
-        assert_eq!(tables.found_cell(&fewer).expect("members"), fewer);
+        assert_eq!(tables.configure_members(&fewer).expect("members"), fewer);
     }
 }

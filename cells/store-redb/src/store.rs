@@ -86,6 +86,7 @@ impl RedbStore {
 }
 
 impl Store for RedbStore {
+    actors_store::renamed_store_methods!();
     fn is_disk_full(&self) -> bool {
         self.engine.space.is_full()
     }
@@ -110,7 +111,7 @@ impl Store for RedbStore {
             .map_ok(move |heads| heads.into_iter().map(without_bucket).collect())
             .boxed()
     }
-    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+    fn activation_snapshot(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
         self.read_log("waking", log, snapshots::activation_snapshot)
     }
     fn log(&self, log: &LogId, after: u64, limit: usize) -> StoreFuture<LogPage> {
@@ -298,7 +299,7 @@ impl Store for RedbStore {
     fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
         self.read("tokens", move |snapshot| reads::tokens(snapshot, after.as_deref(), limit))
     }
-    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+    fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         self.run_read("arrivals", move |engine| {
             engine.read_with_pending(Pending::tails, |snapshot, tails| {
                 snapshots::login_snapshots(snapshot, &hashes, tails)

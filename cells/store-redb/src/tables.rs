@@ -61,7 +61,7 @@ pub fn damaged(table: &str, key: &[u8], why: impl std::fmt::Display) -> EngineEr
 
 /// Verifies and decodes a row found under `key`.
 pub fn open<R: Record>(table: &str, key: &[u8], bytes: &[u8]) -> Result<R, EngineError> {
-    if let Some(record) = crate::injected_bugs::serve_rot(bytes) {
+    if let Some(record) = crate::injected_bugs::serve_damaged(bytes) {
         return Ok(record);
     }
     open_at(key, bytes).map_err(|why| damaged(table, key, why))

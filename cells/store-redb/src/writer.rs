@@ -47,7 +47,7 @@ pub enum WriteOp {
     /// See [`cluster::ownership::claims::Claims::replace_layout`].
     ReplaceLayout(LayoutRow),
     /// See [`super::RedbStore::apply_configured_members`].
-    FoundCell(BTreeSet<NodeId>),
+    ConfigureMembers(BTreeSet<NodeId>),
     /// One retention step for a log.
     RetainLog(LogId, Micros, usize),
     /// One retention step for a log's views.
@@ -110,7 +110,7 @@ impl WriteOp {
         match self {
             Self::Append(append) => append.events.len(),
             Self::Claim(claims) => claims.len(),
-            Self::Enrol(_) | Self::FoundCell(_) | Self::ReplaceLayout(_) => 1,
+            Self::Enrol(_) | Self::ConfigureMembers(_) | Self::ReplaceLayout(_) => 1,
             Self::RetainLog(..) | Self::RetainViews(..) | Self::Replica(_) => RETAIN_WEIGHT,
             Self::Close => 0,
         }
@@ -171,7 +171,7 @@ impl WriteOp {
                 let is_replaced = tables.replace_layout(row)?;
                 (WriteOutcome::LayoutReplaced(is_replaced), is_replaced)
             }
-            Self::FoundCell(named) => (WriteOutcome::Enrolled(tables.found_cell(named)?), true),
+            Self::ConfigureMembers(named) => (WriteOutcome::Enrolled(tables.configure_members(named)?), true),
             Self::RetainLog(log, before_us, keep) => {
                 let retained = tables.retain_log(log, *before_us, *keep)?;
                 (WriteOutcome::Retained(retained), retained.touched)

@@ -67,9 +67,9 @@ pub async fn run(world: World, settings: Settings) -> Result<(), Violation> {
     })?;
     let mut cold = storm(&cell, &storm_clients, &people, Survivors::Store).await?;
     let logs = storm_clients.channels.len() as u64 + cell::workspaces(storm_clients.clients.len()) as u64;
-    let woken = cold.remove("waking").unwrap_or_default();
-    Violation::unless(woken <= logs * COLD_READS_PER_LOG, "storm", || {
-        format!("{woken} log loads for {logs} conversations and workspaces")
+    let loads = cold.remove("waking").unwrap_or_default();
+    Violation::unless(loads <= logs * COLD_READS_PER_LOG, "storm", || {
+        format!("{loads} log loads for {logs} conversations and workspaces")
     })?;
     let (cold, nodes): (u64, _) = (cold.values().sum(), cell::NODES as u64);
     let people = (nodes * COLD_READS_PER_NODE_SECOND * (RECONNECT_WINDOW.as_secs() + 2)).min(2 * clients);

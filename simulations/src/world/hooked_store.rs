@@ -187,7 +187,7 @@ impl<S: Store, H: StoreHook> Wrapper for HookedStore<S, H> {
 
     /// Reads whole snapshots on every engine.
     fn logins(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
-        Store::arrivals(self, hashes)
+        Store::login_snapshots(self, hashes)
     }
 
     /// Behaves like a store on another node's disk.

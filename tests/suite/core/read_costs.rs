@@ -253,7 +253,7 @@ fn a_cold_login_reads_one_row_for_each_conversation_and_no_head() {
             let login = auth::login_by_token(&rig.context, &token).await.unwrap();
             let client = Box::pin(rig.welcomed_as(login, &[])).await;
             let cost = site.reads();
-            rig.store.arrivals(vec![hash]).await.unwrap();
+            rig.store.login_snapshots(vec![hash]).await.unwrap();
             println!("login: {cost:?}; a snapshot with tails: {:?}", site.reads());
             assert_eq!(cost, (5 + channels, 4 + 2 * channels));
             assert!((0..channels).all(|number| client.start_position(&format!("C{number}")) == Some(1)));

@@ -113,7 +113,10 @@ async fn sync_acknowledges_nothing_that_the_standby_lacks() {
     let (world, team) = replicated("sync").await;
     world.cut("a", "b");
     assert_eq!(world.try_post("a", &team, "unconfirmed").await["ok"], false);
-    assert!(world.context("a").store.waking(&team.log()).await.is_err(), "a load would acknowledge a retry");
+    assert!(
+        world.context("a").store.activation_snapshot(&team.log()).await.is_err(),
+        "a load would acknowledge a retry"
+    );
     world.heal("a", "b");
     world.assert_same("a", "b", &team.id).await;
     assert_eq!(world.texts("b", &team).await, ["unconfirmed"]);

@@ -199,7 +199,9 @@ pub fn on_engine(test: impl AsyncFnOnce(CassandraStore)) {
         let store = connection.engine();
         store.enable_journals().await.unwrap();
         for name in ["C1", "user:U1", "ws:T1"] {
-            actors_store::Store::waking(&store, &super::builders::LogBuilder::new(name).id).await.unwrap();
+            actors_store::Store::activation_snapshot(&store, &super::builders::LogBuilder::new(name).id)
+                .await
+                .unwrap();
         }
         Box::pin(test(store)).await;
     });

@@ -197,7 +197,7 @@ impl RandomWrites {
         let logs = || self.logs.iter().map(|log| log.id.clone()).collect();
         assert_eq!(engine.heads(logs()).await, memory.heads(logs()).await);
         let hashes = || vec!["a\0b".into(), "nobody's".into()];
-        assert_eq!(engine.arrivals(hashes()).await, memory.arrivals(hashes()).await);
+        assert_eq!(engine.login_snapshots(hashes()).await, memory.login_snapshots(hashes()).await);
         assert_eq!(engine.read(0).await, memory.read(0).await);
     }
 
@@ -209,7 +209,7 @@ impl RandomWrites {
         times: &[(u64, u32)],
     ) {
         let id = &log.id;
-        assert_eq!(engine.waking(id).await, memory.waking(id).await);
+        assert_eq!(engine.activation_snapshot(id).await, memory.activation_snapshot(id).await);
         let (after, limit) = (self.entropy.below(log.tail + 1), 1 + self.pick(50));
         assert_eq!(engine.head(id).await, memory.head(id).await);
         assert_eq!(engine.due(id).await, memory.due(id).await);

@@ -52,7 +52,7 @@ async fn copy(from: &dyn Store, to: &dyn Store, log: &LogId) {
 /// Describes a log by ordinary reads.
 async fn contents(store: &dyn Store, log: &LogId) -> Vec<String> {
     vec![
-        format!("{:?}", store.waking(log).await.unwrap()),
+        format!("{:?}", store.activation_snapshot(log).await.unwrap()),
         format!("{:?}", store.messages(log, everything(1000)).await.unwrap()),
         format!("{:?}", store.thread(log, START_US, everything(1000)).await.unwrap()),
         format!("{:?}", store.reactions(log, 0, NOW_US).await.unwrap()),

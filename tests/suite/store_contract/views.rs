@@ -285,15 +285,16 @@ pub async fn token_lookup_returns_the_user_and_their_subscriptions_in_one_read(s
     let stays =
         ListPage { rows: vec![(conversation("C1"), MembershipSnapshot { since: 2, tail: 4 })], more: false };
     let without_user = LoginSnapshot { token, user: None, own: 2, stays };
-    let found =
-        async |hash: &str| store.arrivals(vec![hash.into()]).await.map(|mut found| found.pop().flatten());
+    let found = async |hash: &str| {
+        store.login_snapshots(vec![hash.into()]).await.map(|mut found| found.pop().flatten())
+    };
     assert_eq!(found("ab").await, Ok(Some(without_user.clone())));
     let ann = UserRow { name: "ann".into(), ..UserRow::default() };
     home.view(&store, vec![ViewWrite::User { user: user("U1"), row: ann.clone() }]).await;
     let ann = Some(LoginSnapshot { user: Some(ann), ..without_user });
     assert_eq!(found("ab").await, Ok(ann.clone()));
     assert_eq!(found("a").await, Ok(None));
-    let together = store.arrivals(vec!["a".into(), "ab".into(), "ab".into()]).await;
+    let together = store.login_snapshots(vec!["a".into(), "ab".into(), "ab".into()]).await;
     assert_eq!(together, Ok(vec![None, ann.clone(), ann]));
 }
 

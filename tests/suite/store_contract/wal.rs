@@ -97,7 +97,7 @@ async fn write_and_compare(rng: &Entropy, log: &mut LogBuilder, store: &RedbStor
             memory.messages(id, everything(1000)).await
         ),
         1 => assert_eq!(store.message(id, log.last_us).await, memory.message(id, log.last_us).await),
-        2 => assert_eq!(store.waking(id).await, memory.waking(id).await),
+        2 => assert_eq!(store.activation_snapshot(id).await, memory.activation_snapshot(id).await),
         3 => assert_eq!(store.active(append.slot, minute).await, memory.active(append.slot, minute).await),
         4 => assert_eq!(store.last_active(&slots, None, 9).await, memory.last_active(&slots, None, 9).await),
         5 => {

@@ -86,7 +86,7 @@ pub(super) async fn load_lists(
     for _ in 0..LOAD_ATTEMPTS_MAX {
         let entry = views.map(|views| (views, views.begin_load(&id, epoch)));
         let ActivationSnapshot { head, older_keys, keys, directory, unfollowed, mut about } =
-            store.waking(&id).await?;
+            store.activation_snapshot(&id).await?;
         let begun = head.as_ref().map(|(_, head)| head);
         let tail = begun.map_or(0, |head| head.tail);
         entry.inspect(|(views, entry)| views.end_load(&id, *entry, begun, Some(&about)));

@@ -44,13 +44,13 @@ impl Views {
     }
 
     pub fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> Vec<ReactionCount> {
-        let mut tally = ReactionCounter::default();
+        let mut counter = ReactionCounter::default();
         for ((of, us, name, user), seq) in &self.reactions {
             if of == log && (from_us..=to_us).contains(us) {
-                tally.add(*us, name, user.clone(), *seq);
+                counter.add(*us, name, user.clone(), *seq);
             }
         }
-        tally.finish()
+        counter.finish()
     }
 
     pub fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> bool {

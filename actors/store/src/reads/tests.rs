@@ -99,8 +99,10 @@ fn every_read_reaches_the_engine_through_wrappers_and_the_remote_store() {
     assert_eq!(calls.len(), results.len());
     for (call, (read, _)) in calls.iter().zip(results) {
         match read {
-            "waking" => assert_eq!((call.name, &call.home_only), ("waking", &Some(LogId::sample()))),
-            "arrivals" | "logins" => assert_eq!((call.name, &call.home_only), ("arrivals", &None)),
+            "activation_snapshot" => {
+                assert_eq!((call.name, &call.home_only), ("waking", &Some(LogId::sample())))
+            }
+            "login_snapshots" | "logins" => assert_eq!((call.name, &call.home_only), ("arrivals", &None)),
             _ => assert_eq!(call.name, read),
         }
     }
@@ -119,5 +121,45 @@ fn only_an_activation_sees_deleted_rows() {
         reads.filter(|(_, result)| result.contains("deleted: true")).map(|(name, _)| name).collect()
     };
     assert!(with_deleted_rows(&engine).len() >= 7);
-    assert_eq!(with_deleted_rows(&*live::without_deleted(Arc::new(engine))), ["waking"]);
+    assert_eq!(with_deleted_rows(&*live::without_deleted(Arc::new(engine))), ["activation_snapshot"]);
+}
+
+/// Implements the reads that have no default.
+macro_rules! required_reads {
+    ($($(#$attribute:tt)* fn $name:ident $parameters:tt -> $future:ident<$result:ty> $default:tt)*) => {
+        $(required_reads! { @ $default $name $parameters $result })*
+    };
+    (@ ; $name:ident $parameters:tt $result:ty) => {
+        #[allow(unused_variables)]
+        fn $name $parameters -> StoreFuture<$result> { unreachable!() }
+    };
+    (@ $($has_default:tt)*) => {};
+}
+
+/// An engine that implements and calls only the former names of the snapshot reads.
+struct ReleasedEngine(MemoryStore);
+
+#[allow(deprecated)]
+impl Store for ReleasedEngine {
+    super::for_each_read!(required_reads);
+    required_reads! {
+        fn append(&self, append: Append) -> StoreFuture<Appended>;
+        fn retain_log(&self, log: &LogId, before_us: Micros, keep: usize) -> StoreFuture<usize>;
+        fn retain_views(&self, log: &LogId, before_us: Micros) -> StoreFuture<usize>;
+    }
+    fn waking(&self, log: &LogId) -> StoreFuture<ActivationSnapshot> {
+        self.0.waking(log)
+    }
+    fn arrivals(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
+        self.0.arrivals(hashes)
+    }
+}
+
+#[tokio::test]
+async fn former_names_work_for_engines_and_callers() {
+    let (engine, log) = (MemoryStore::new(), LogId::sample());
+    samples::write(&engine);
+    let released = live::without_deleted(Arc::new(ReleasedEngine(engine.clone())));
+    assert_eq!(released.activation_snapshot(&log).await, engine.activation_snapshot(&log).await);
+    assert_eq!(released.logins(Sample::sample()).await, engine.login_snapshots(Sample::sample()).await);
 }

@@ -19,7 +19,7 @@ const ATTEMPTS_MAX: usize = 4;
 impl CassandraStore {
     /// Settles a log, reads its rows, and verifies that the head has not moved. Rows are written only after their head,
     /// so the rows then belong to exactly that head.
-    pub(super) async fn activation_snapshot(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
+    pub(super) async fn read_activation(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
         for _ in 0..ATTEMPTS_MAX {
             let (head, first) =
                 try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST))

@@ -99,7 +99,7 @@ async fn write(world: &World, engines: &[CassandraStore; 2], log: &LogId) -> Res
 }
 
 async fn is_indexed(store: &dyn Store, log: &LogId) -> Result<bool, StoreError> {
-    let tail = store.waking(log).await?.head.map_or(0, |(_, head)| head.tail);
+    let tail = store.activation_snapshot(log).await?.head.map_or(0, |(_, head)| head.tail);
     let due = store.due_in(&[home_slot(log)].into(), u64::MAX, None, READ_ROWS_MAX).await?.rows;
     let is_found = if let ChannelId::User(_) = log.channel {
         store.workspace_tokens(&log.workspace, None, READ_ROWS_MAX).await?.rows.len() as u64 == tail

@@ -145,7 +145,7 @@ impl Rivals {
             self.sleep(READ_GAP_MS_MAX).await;
             if self.rng.chance(3, 4) {
                 undamaged(store.log(&self.log, self.acked_tail().saturating_sub(2), usize::MAX).await)?;
-            } else if let Some(snapshot) = undamaged(store.waking(&self.log).await)? {
+            } else if let Some(snapshot) = undamaged(store.activation_snapshot(&self.log).await)? {
                 let tail = snapshot.head.map_or(0, |(_, head)| head.tail);
                 let seqs: Vec<u64> = snapshot.keys.iter().map(|key| key.seq).collect();
                 views::INVARIANT.check(seqs.iter().copied().eq(1..=tail), || {

@@ -15,7 +15,7 @@ async fn owner_of(connection: &Connection, count: usize) -> (CassandraStore, Vec
     store.enable_journals().await.unwrap();
     let mut logs: Vec<_> = (0..count).map(|number| LogBuilder::new(&format!("C{number}"))).collect();
     for log in &mut logs {
-        store.waking(&log.id).await.unwrap();
+        store.activation_snapshot(&log.id).await.unwrap();
         log.post(&store, &["opens"]).await;
         log.post(&store, &["attaches"]).await;
     }
@@ -105,7 +105,7 @@ fn a_log_is_taken_from_a_busy_owner_that_keeps_its_other_logs() {
             }
         };
         let takeover = async {
-            successor.waking(&moved.id).await.unwrap();
+            successor.activation_snapshot(&moved.id).await.unwrap();
             moved.post(&successor, &["new"]).await;
             is_taken.set(true);
         };

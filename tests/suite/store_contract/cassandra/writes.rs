@@ -56,7 +56,7 @@ fn a_log_with_an_outdated_head_is_not_activated() {
         log.post(&store, &["two"]).await;
         let back = Swap { register: Register::Head, key: key.into(), expected: Some(2), to };
         assert_eq!(connection.swap(back).await, Ok(true));
-        let error = connection.engine().waking(&log.id).await.err();
+        let error = connection.engine().activation_snapshot(&log.id).await.err();
         assert!(matches!(&error, Some(StoreError::Damaged(why)) if why.contains("outdated")), "{error:?}");
     });
 }
