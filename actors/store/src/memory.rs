@@ -6,12 +6,13 @@ mod reads;
 mod replica;
 mod views;
 
-use crate::indexes::ChangeKey;
+use crate::indexes::{ChangeKey, sort_key};
 use crate::message_pages::PageSize;
+use crate::page::ReactionCounter;
 use crate::replica::{Request, Response};
 use crate::{
     ActivationSnapshot, AggregateRows, Append, Appended, KeyRecord, ListPage, LogId, LogPage, LoginSnapshot,
-    MembershipSnapshot, MessageRange, READ_ROWS_MAX, ReactionCount, Store, StoreError, StoreFuture,
+    MembershipSnapshot, MessageRange, READ_ROWS_MAX, ReactionCount, Store, StoreError, StoreFuture, row_keys,
 };
 use cluster::node::NodeId;
 use cluster::ownership::claims;
@@ -27,6 +28,7 @@ use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, LayoutRow, MarkRow, MemberRow,
     MessageRow, SlotRow, TokenRow, UserRow, WorkspaceRow,
 };
+use reads::listed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use views::Views;
@@ -124,6 +126,10 @@ impl MemoryStore {
         work(&mut self.state.lock())
     }
 
+    fn read_views<T: Send + 'static>(&self, read: impl FnOnce(&Views) -> T) -> StoreFuture<T> {
+        self.ready_with(|state| read(&state.views))
+    }
+
     fn ready_with<T: Send + 'static>(&self, work: impl FnOnce(&mut State) -> T) -> StoreFuture<T> {
         ready(Ok::<T, StoreError>(self.with(work))).boxed()
     }
@@ -161,10 +167,10 @@ impl Store for MemoryStore {
         self.ready_with(|state| state.logs.directory(log, limit))
     }
     fn messages(&self, log: &LogId, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.ready_with(|state| state.views.messages(log, range, PageSize::UNBOUNDED))
+        self.read_views(|views| views.messages(log, range, PageSize::UNBOUNDED))
     }
     fn thread(&self, log: &LogId, parent_us: Micros, range: MessageRange) -> StoreFuture<Vec<MessageRow>> {
-        self.ready_with(|state| state.views.thread(log, parent_us, range, PageSize::UNBOUNDED))
+        self.read_views(|views| views.thread(log, parent_us, range, PageSize::UNBOUNDED))
     }
     fn message_page(
         &self,
@@ -178,16 +184,30 @@ impl Store for MemoryStore {
         })
     }
     fn message(&self, log: &LogId, us: Micros) -> StoreFuture<Option<MessageRow>> {
-        self.ready_with(|state| state.views.message(log, us))
+        self.read_views(|views| {
+            let reply = || {
+                let parent = views.reply_of.get(&(log.clone(), us))?;
+                views.replies.get(&(log.clone(), *parent, us)).cloned()
+            };
+            views.messages.get(&(log.clone(), us)).cloned().or_else(reply)
+        })
     }
     fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> StoreFuture<Vec<ReactionCount>> {
-        self.ready_with(|state| state.views.reactions(log, from_us, to_us))
+        self.read_views(|views| {
+            let mut counter = ReactionCounter::default();
+            for ((of, us, name, user), seq) in &views.reactions {
+                if of == log && (from_us..=to_us).contains(us) {
+                    counter.add(*us, name, user.clone(), *seq);
+                }
+            }
+            counter.finish()
+        })
     }
     fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
-        self.ready_with(|state| state.views.reaction(log, us, name, user))
+        self.read_views(|views| views.reactions.contains_key(&(log.clone(), us, name.into(), user.clone())))
     }
     fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
-        self.ready_with(|state| state.views.member(log, user))
+        self.read_views(|views| views.member(log, user))
     }
     fn memberships(
         &self,
@@ -206,7 +226,7 @@ impl Store for MemoryStore {
         after: Option<UserId>,
         limit: usize,
     ) -> StoreFuture<ListPage<UserId, MemberRow>> {
-        self.ready_with(|state| state.views.members(log, after, limit))
+        self.read_views(|views| views.members(log, after, limit))
     }
     fn joined(
         &self,
@@ -215,20 +235,20 @@ impl Store for MemoryStore {
         after: Option<ConversationId>,
         limit: usize,
     ) -> StoreFuture<ListPage<ConversationId, JoinedRow>> {
-        self.ready_with(|state| state.views.joined(workspace, user, after, limit))
+        self.read_views(|views| views.joined(workspace, user, after, limit))
     }
     fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
-        self.ready_with(|state| state.views.marks(workspace, user))
+        self.read_views(|views| views.marks(workspace, user))
     }
     fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
-        self.ready_with(|state| state.views.user(workspace, user))
+        self.read_views(|views| views.user(workspace, user))
     }
     fn conversation(
         &self,
         workspace: &WorkspaceId,
         channel: &ConversationId,
     ) -> StoreFuture<Option<ConversationRow>> {
-        self.ready_with(|state| state.views.conversation(workspace, channel))
+        self.read_views(|views| views.conversation(workspace, channel))
     }
     fn users(
         &self,
@@ -236,7 +256,7 @@ impl Store for MemoryStore {
         after: Option<UserId>,
         limit: usize,
     ) -> StoreFuture<ListPage<UserId, UserRow>> {
-        self.ready_with(|state| state.views.users(workspace, after, limit))
+        self.read_views(|views| views.users(workspace, after, limit))
     }
     fn conversations(
         &self,
@@ -244,25 +264,27 @@ impl Store for MemoryStore {
         after: Option<ConversationId>,
         limit: usize,
     ) -> StoreFuture<ListPage<ConversationId, ConversationRow>> {
-        self.ready_with(|state| state.views.conversations(workspace, after, limit))
+        self.read_views(|views| views.conversations(workspace, after, limit))
     }
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
-        self.ready_with(|state| state.views.workspaces())
+        self.read_views(|views| views.workspaces.iter().map(|(id, row)| (id.clone(), row.clone())).collect())
     }
     fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
-        self.ready_with(|state| state.views.workspaces.get(id).cloned())
+        self.read_views(|views| views.workspaces.get(id).cloned())
     }
     fn token(&self, hash: &str) -> StoreFuture<Option<TokenRow>> {
-        self.ready_with(|state| state.views.token(hash))
+        self.read_views(|views| views.token(hash))
     }
     fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
-        self.ready_with(|state| state.views.tokens(after, limit))
+        self.read_views(|views| {
+            listed(views.tokens.iter().map(|(hash, row)| (hash.clone(), row.clone())), after, limit)
+        })
     }
     fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         self.ready_with(|state| hashes.iter().map(|hash| state.login_snapshot(hash)).collect())
     }
     fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> StoreFuture<Option<ItemRow>> {
-        self.ready_with(|state| state.views.item(log, kind, id))
+        self.read_views(|views| views.items.get(&(log.clone(), kind, id.to_owned())).cloned())
     }
     fn items(
         &self,
@@ -271,13 +293,21 @@ impl Store for MemoryStore {
         after: Option<String>,
         limit: usize,
     ) -> StoreFuture<ListPage<String, ItemRow>> {
-        self.ready_with(|state| state.views.items(log, kind, after, limit))
+        self.read_views(|views| {
+            let here = views.items.iter().filter(|(at, _)| at.0 == *log && at.1 == kind);
+            listed(here.map(|(at, row)| (at.2.clone(), row.clone())), after, limit)
+        })
     }
     fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
-        self.ready_with(|state| state.views.due(log))
+        self.read_views(|views| views.due.get(&sort_key(log)).map(|(_, row)| row.clone()).unwrap_or_default())
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
-        self.ready_with(|state| state.views.all_due(after, limit))
+        self.read_views(|views| {
+            let rows = views.due.iter().map(|(name, (log, row))| (name.clone(), (log.clone(), row)));
+            let ListPage { rows, more } = listed(rows, after.as_ref().map(sort_key), limit);
+            let rows = rows.into_iter().map(|(_, (log, row))| (log, row_keys::earliest(row)));
+            ListPage { rows: rows.collect(), more }
+        })
     }
     fn last_active(
         &self,

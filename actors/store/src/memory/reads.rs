@@ -1,16 +1,13 @@
-//! Reads of the in-memory views.
+//! The reads of the in-memory views that several calls share.
 
 use super::views::Views;
-use crate::indexes::{page_of, sort_key};
+use crate::indexes::page_of;
 use crate::message_pages::PageSize;
-use crate::page::{ReactionCounter, rows_max};
-use crate::{ListPage, LogId, MessageRange, ReactionCount, row_keys};
+use crate::page::rows_max;
+use crate::{ListPage, LogId, MessageRange};
 use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::ts::Micros;
-use proto::v1::{
-    ConversationRow, DueRow, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow, TokenRow, UserRow,
-    WorkspaceRow,
-};
+use proto::v1::{ConversationRow, JoinedRow, MarkRow, MemberRow, MessageRow, TokenRow, UserRow};
 
 impl Views {
     pub fn messages(&self, log: &LogId, range: MessageRange, size: PageSize) -> Vec<MessageRow> {
@@ -33,28 +30,6 @@ impl Views {
         }
         let at = |us| (log.clone(), parent_us, us);
         page(self.replies.range(at(range.from_us)..=at(range.to_us)).map(|(_, row)| row), range, size)
-    }
-
-    pub fn message(&self, log: &LogId, us: Micros) -> Option<MessageRow> {
-        let reply = || {
-            let parent = self.reply_of.get(&(log.clone(), us))?;
-            self.replies.get(&(log.clone(), *parent, us)).cloned()
-        };
-        self.messages.get(&(log.clone(), us)).cloned().or_else(reply)
-    }
-
-    pub fn reactions(&self, log: &LogId, from_us: Micros, to_us: Micros) -> Vec<ReactionCount> {
-        let mut counter = ReactionCounter::default();
-        for ((of, us, name, user), seq) in &self.reactions {
-            if of == log && (from_us..=to_us).contains(us) {
-                counter.add(*us, name, user.clone(), *seq);
-            }
-        }
-        counter.finish()
-    }
-
-    pub fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> bool {
-        self.reactions.contains_key(&(log.clone(), us, name.into(), user.clone()))
     }
 
     pub fn member(&self, log: &LogId, user: &UserId) -> Option<MemberRow> {
@@ -110,40 +85,6 @@ impl Views {
         listed(here.map(|(at, row)| (at.1.clone(), row.clone())), after, limit)
     }
 
-    pub fn workspaces(&self) -> Vec<(WorkspaceId, WorkspaceRow)> {
-        self.workspaces.iter().map(|(id, row)| (id.clone(), row.clone())).collect()
-    }
-
-    pub fn item(&self, log: &LogId, kind: ItemKind, id: &str) -> Option<ItemRow> {
-        self.items.get(&(log.clone(), kind, id.to_owned())).cloned()
-    }
-
-    pub fn items(
-        &self,
-        log: &LogId,
-        kind: ItemKind,
-        after: Option<String>,
-        limit: usize,
-    ) -> ListPage<String, ItemRow> {
-        let here = self.items.iter().filter(|(at, _)| at.0 == *log && at.1 == kind);
-        listed(here.map(|(at, row)| (at.2.clone(), row.clone())), after, limit)
-    }
-
-    pub fn due(&self, log: &LogId) -> DueRow {
-        self.due.get(&sort_key(log)).map(|(_, row)| row.clone()).unwrap_or_default()
-    }
-
-    pub fn all_due(&self, after: Option<LogId>, limit: usize) -> ListPage<LogId, Micros> {
-        let rows = self.due.iter().map(|(name, (log, row))| (name.clone(), (log.clone(), row)));
-        let ListPage { rows, more } = listed(rows, after.as_ref().map(sort_key), limit);
-        let rows = rows.into_iter().map(|(_, (log, row))| (log, row_keys::earliest(row)));
-        ListPage { rows: rows.collect(), more }
-    }
-
-    pub fn tokens(&self, after: Option<String>, limit: usize) -> ListPage<String, TokenRow> {
-        listed(self.tokens.iter().map(|(hash, row)| (hash.clone(), row.clone())), after, limit)
-    }
-
     pub fn token(&self, hash: &str) -> Option<TokenRow> {
         self.tokens.get(hash).cloned()
     }
@@ -163,6 +104,10 @@ fn page<'a>(
     page
 }
 
-fn listed<K: Ord, V>(rows: impl Iterator<Item = (K, V)>, after: Option<K>, limit: usize) -> ListPage<K, V> {
+pub fn listed<K: Ord, V>(
+    rows: impl Iterator<Item = (K, V)>,
+    after: Option<K>,
+    limit: usize,
+) -> ListPage<K, V> {
     page_of(rows.filter(|(key, _)| after.as_ref().is_none_or(|after| key > after)), limit)
 }
