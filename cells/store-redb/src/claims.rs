@@ -44,7 +44,7 @@ impl UnsavedClaims {
     }
 }
 
-fn claims_error(error: StoreError) -> ClaimsError {
+pub(crate) fn claims_error(error: StoreError) -> ClaimsError {
     ClaimsError(error.to_string())
 }
 

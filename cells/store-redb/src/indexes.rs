@@ -6,7 +6,7 @@
 use crate::append::newest_minute;
 use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
-use crate::tables::{Definition, Tables, WriteTable, damaged, defs, get, open, put, read_table};
+use crate::tables::{Definition, Tables, WriteTable, damaged, defs, get, open, parse_key, put, read_table};
 use actors_store::indexes::{ChangeKey, is_named, name_bucket, name_buckets, page_of};
 use actors_store::page::rows_max;
 use actors_store::row_keys::{ALWAYS, earliest, home_slot};
@@ -51,7 +51,7 @@ pub fn add_due(due_by_slot: &mut WriteTable, log: &LogId, at_us: Micros) -> Resu
 }
 
 /// Returns the earliest time of a stored schedule. A damaged one is due at once, so that its log reads the row.
-fn due_time(key: &[u8], value: &[u8]) -> Micros {
+pub fn due_time(key: &[u8], value: &[u8]) -> Micros {
     open::<DueRow>("due", key, value).map_or(ALWAYS, |row| earliest(&row))
 }
 
@@ -132,8 +132,7 @@ pub fn workspaces_named(
     let (at, rows) = (of_name(name_bucket(name)), read_table(snapshot, defs::workspace)?);
     collect((snapshot, defs::lookup), [(at.clone(), at.clone())], (None, usize::MAX), |key, value| {
         open::<ActiveRow>("lookup", key, value)?;
-        let id = KeyReader::after(&at, key).and_then(|mut parts| parts.workspace());
-        let id = id.ok_or_else(|| unparsed(defs::lookup, key))?;
+        let id = parse_key(defs::lookup, &at, key, KeyReader::workspace)?;
         let row: Option<WorkspaceRow> = get(&rows, "workspace", &Key::workspace(&id))?;
         Ok(row.filter(|row| is_named(row, name)).map(|row| (id, row)))
     })
@@ -150,8 +149,7 @@ pub fn workspace_tokens(
     let page = (after.map(|hash| at.clone().text(hash)), rows_max(limit));
     let found = collect((snapshot, defs::lookup), [(at.clone(), at.clone())], page, |key, value| {
         open::<ActiveRow>("lookup", key, value)?;
-        let hash = KeyReader::after(&at, key).and_then(|mut parts| parts.text());
-        let hash = hash.ok_or_else(|| unparsed(defs::lookup, key))?;
+        let hash = parse_key(defs::lookup, &at, key, KeyReader::text)?;
         let row: Option<TokenRow> = get(&rows, "token", &Key::default().text(&hash))?;
         Ok(row.filter(|row| row.workspace == workspace.as_str()).map(|row| (hash, row)))
     });

@@ -46,13 +46,14 @@ use open::open_locked;
 pub use writer::CommitStats;
 
 use actors_store::{StoreError, StoreFuture};
+use claims::claims_error;
 use cluster::host::Host;
 use cluster::node::NodeId;
 use cluster::ownership::claims::{Claim, ClaimOutcome, Claims, ClaimsError, MembershipChange};
 use cluster::ownership::slots::Slot;
 use engine::{Engine, EngineError};
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use futures::{FutureExt, TryFutureExt};
 use pending::Needs;
 use proto::v1::{LayoutRow, SlotRow};
 use redb::ReadTransaction;
@@ -175,9 +176,7 @@ impl Claims for RedbStore {
         let read = move |snapshot: &ReadTransaction| {
             Ok(unsaved.overlay(partition, slots::read(snapshot, partition)?))
         };
-        Self::read(self, "claims_read", read)
-            .map(|rows| rows.map_err(|error| ClaimsError(error.to_string())))
-            .boxed()
+        Self::read(self, "claims_read", read).map_err(claims_error).boxed()
     }
     /// Returns true, because the file lock excludes other processes.
     fn is_exclusive(&self) -> bool {
@@ -187,28 +186,26 @@ impl Claims for RedbStore {
         self.claim_exclusively(claims)
     }
     fn layout(&self) -> BoxFuture<'static, Result<LayoutRow, ClaimsError>> {
-        let row = Self::read(self, "layout", slots::layout);
-        row.map(|row| row.map_err(|error| ClaimsError(error.to_string()))).boxed()
+        Self::read(self, "layout", slots::layout).map_err(claims_error).boxed()
     }
     fn replace_layout(&self, row: LayoutRow) -> BoxFuture<'static, Result<bool, ClaimsError>> {
         let done = self.submit("replace_layout", WriteOp::ReplaceLayout(row));
         done.map(|done| match done {
             Ok(WriteOutcome::LayoutReplaced(is_replaced)) => Ok(is_replaced),
             Ok(other) => unreachable!("unexpected result for a layout: {other:?}"),
-            Err(error) => Err(ClaimsError(error.to_string())),
+            Err(error) => Err(claims_error(error)),
         })
         .boxed()
     }
     fn enrol(&self, change: MembershipChange) -> BoxFuture<'static, Result<BTreeSet<NodeId>, ClaimsError>> {
         if change == MembershipChange::default() {
-            let members = Self::read(self, "members", slots::members);
-            return members.map(|members| members.map_err(|error| ClaimsError(error.to_string()))).boxed();
+            return Self::read(self, "members", slots::members).map_err(claims_error).boxed();
         }
         let done = self.submit("enrol", WriteOp::Enrol(change));
         done.map(|done| match done {
             Ok(WriteOutcome::Enrolled(members)) => Ok(members),
             Ok(other) => unreachable!("unexpected result for an enrolment: {other:?}"),
-            Err(error) => Err(ClaimsError(error.to_string())),
+            Err(error) => Err(claims_error(error)),
         })
         .boxed()
     }

@@ -1,16 +1,19 @@
 //! View reads. Each uses one snapshot, even for a page that spans buckets.
 
 use crate::engine::EngineError;
+use crate::indexes::due_time;
 use crate::keys::{Key, KeyReader};
-use crate::tables::{BodyKey, Definition, damaged, defs, get, open, open_with_body, read_table};
+use crate::tables::{BodyKey, Definition, damaged, defs, get, open, open_with_body, parse_key, read_table};
+use crate::views::due_key;
 use actors_store::message_pages::PageSize;
 use actors_store::page::{ReactionCounter, rows_max};
 use actors_store::{ListPage, LogId, MessageRange, ReactionCount};
 use proto::record::Record;
 use proto::ts::Micros;
-use proto::v1::{MessageRow, ReactionRow, ReplyOfRow};
+use proto::v1::{MessageRow, ReactionRow, ReplyOfRow, TokenRow};
 use redb::{ReadTransaction, ReadableTable, TableHandle};
 use std::ops::Bound;
+use std::str::FromStr;
 
 /// Returns a page of a channel's main timeline.
 pub fn messages(
@@ -102,19 +105,11 @@ pub fn reactions(
     for row in ReadableTable::range::<&[u8]>(&rows, from.bytes()..end.as_slice())? {
         let (key, row) = row?;
         let ReactionRow { seq } = open("reaction", key.value(), row.value())?;
-        let parts = KeyReader::after(&at, key.value());
-        let parsed = parts.and_then(|mut parts| Some((parts.u64()?, parts.text()?, parts.user()?)));
-        let (us, name, user) =
-            parsed.ok_or_else(|| damaged("reaction", key.value(), "its key does not parse"))?;
+        let parse = |parts: &mut KeyReader| Some((parts.u64()?, parts.text()?, parts.user()?));
+        let (us, name, user) = parse_key(defs::reaction, &at, key.value(), parse)?;
         counter.add(us, &name, user, seq);
     }
     Ok(counter.finish())
-}
-
-/// Returns whether this reaction exists.
-pub fn reaction_exists(snapshot: &ReadTransaction, reaction: &Key) -> Result<bool, EngineError> {
-    let row: Option<ReactionRow> = get_row(snapshot, defs::reaction, reaction)?;
-    Ok(row.is_some())
 }
 
 /// Returns one row of a view.
@@ -127,25 +122,62 @@ pub fn get_row<R: Record>(
 }
 
 /// Returns a page of the rows whose key is `at` plus one id, starting after the id `after`.
-pub fn list_rows<K, R: Record>(
+pub fn list_rows<K: FromStr, R: Record>(
     snapshot: &ReadTransaction,
     table: Definition,
     at: &Key,
     after: Option<&str>,
     limit: usize,
-    read: impl Fn(&mut KeyReader) -> Option<K>,
 ) -> Result<ListPage<K, R>, EngineError> {
-    let rows = read_table(snapshot, table)?;
-    let end = at.end();
-    let after = after.map(|after| at.clone().id(after));
+    let (after, end) = (after.map(|after| at.clone().id(after)), at.end());
     let from = after.as_ref().map_or(Bound::Included(at.bytes()), |after| Bound::Excluded(after.bytes()));
-    let mut found = ReadableTable::range::<&[u8]>(&rows, (from, Bound::Excluded(end.as_slice())))?;
-    let mut listed = Vec::new();
+    list(snapshot, table, (from, Bound::Excluded(end.as_slice())), limit, |key, row| {
+        Ok((parse_key(table, at, key, |parts| parts.id()?.parse().ok())?, open(table.name(), key, row)?))
+    })
+}
+
+/// Returns a page of all tokens, by hash.
+pub fn tokens(
+    snapshot: &ReadTransaction,
+    after: Option<&str>,
+    limit: usize,
+) -> Result<ListPage<String, TokenRow>, EngineError> {
+    let after = after.map(|hash| Key::default().text(hash));
+    list(snapshot, defs::token, all_after(after.as_ref()), rows_max(limit), |key, row| {
+        Ok((parse_key(defs::token, &Key::default(), key, KeyReader::text)?, open("token", key, row)?))
+    })
+}
+
+/// Returns the logs that have a timer, each with its earliest due time.
+pub fn all_due(
+    snapshot: &ReadTransaction,
+    after: Option<&LogId>,
+    limit: usize,
+) -> Result<ListPage<LogId, Micros>, EngineError> {
+    list(snapshot, defs::due, all_after(after.map(due_key).as_ref()), rows_max(limit), |key, row| {
+        Ok((parse_key(defs::due, &Key::default(), key, KeyReader::log)?, due_time(key, row)))
+    })
+}
+
+type KeyRange<'a> = (Bound<&'a [u8]>, Bound<&'a [u8]>);
+
+fn all_after(key: Option<&Key>) -> KeyRange<'_> {
+    (key.map_or(Bound::Unbounded, |key| Bound::Excluded(key.bytes())), Bound::Unbounded)
+}
+
+/// Returns the first rows of a range. `decode` gets the key and the value of each.
+fn list<K, V>(
+    snapshot: &ReadTransaction,
+    table: Definition,
+    range: KeyRange,
+    limit: usize,
+    decode: impl Fn(&[u8], &[u8]) -> Result<(K, V), EngineError>,
+) -> Result<ListPage<K, V>, EngineError> {
+    let (table, mut rows) = (read_table(snapshot, table)?, Vec::new());
+    let mut found = ReadableTable::range::<&[u8]>(&table, range)?;
     for row in found.by_ref().take(limit) {
         let (key, row) = row?;
-        let id = KeyReader::after(at, key.value()).and_then(|mut parts| read(&mut parts));
-        let id = id.ok_or_else(|| damaged(table.name(), key.value(), "its key does not parse"))?;
-        listed.push((id, open(table.name(), key.value(), row.value())?));
+        rows.push(decode(key.value(), row.value())?);
     }
-    Ok(ListPage { more: found.next().transpose()?.is_some(), rows: listed })
+    Ok(ListPage { more: found.next().transpose()?.is_some(), rows })
 }

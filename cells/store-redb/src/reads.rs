@@ -3,20 +3,18 @@
 use crate::append::newest_head;
 use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
-use crate::tables::{BodyKey, ReadTable, damaged, defs, open, open_header, open_with_body, read_table};
-use crate::views::due_key;
+use crate::tables::{
+    BodyKey, ReadTable, damaged, defs, open, open_header, open_with_body, parse_key, read_table,
+};
 use crate::wal;
 use actors_store::fence::LAST_ACTIVE_MINUTES;
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
-use actors_store::row_keys::ALWAYS;
-use actors_store::{ACTIVE_ROWS_MAX, KeyRecord, ListPage, LogId, LogPage, body_hash, key_hash, row_keys};
+use actors_store::{ACTIVE_ROWS_MAX, KeyRecord, ListPage, LogId, LogPage, body_hash, key_hash};
 use cluster::ownership::slots::Slot;
 use prost::Message;
-use proto::ts::Micros;
-use proto::v1::{ActiveRow, BucketRow, DueRow, Event, Head, LogRow, TokenRow};
+use proto::v1::{ActiveRow, BucketRow, Event, Head, LogRow};
 use redb::{ReadTransaction, ReadableTable};
 use std::collections::BTreeSet;
-use std::ops::Bound;
 
 /// Returns the newest bucket and its head.
 pub fn head(snapshot: &ReadTransaction, log: &LogId) -> Result<Option<(u32, Head)>, EngineError> {
@@ -118,8 +116,7 @@ fn first_seq(rows: &ReadTable, at: &Key) -> Result<Option<u64>, EngineError> {
         return Ok(None);
     };
     let (key, _) = first?;
-    let seq = KeyReader::after(at, key.value()).and_then(|mut parts| parts.u64());
-    seq.ok_or_else(|| damaged("log", key.value(), "its key does not parse")).map(Some)
+    parse_key(defs::log, at, key.value(), KeyReader::u64).map(Some)
 }
 
 fn event(row: LogRow) -> Event {
@@ -175,54 +172,12 @@ pub fn directory(
         if head.0.value() != key.value() {
             return Err(damaged("head", key.value(), "it is missing"));
         }
-        let bucket = KeyReader::after(&at, key.value()).and_then(|mut parts| parts.u32());
-        let bucket = bucket.ok_or_else(|| damaged("directory", key.value(), "its key does not parse"))?;
+        let bucket = parse_key(defs::directory, &at, key.value(), KeyReader::u32)?;
         let head: Head = open("head", key.value(), head.1.value())?;
         buckets.push((bucket, with_end_from_head(open("directory", key.value(), row.value())?, &head)));
     }
     buckets.reverse();
     Ok(buckets)
-}
-
-/// Returns a page of all tokens, by hash.
-pub fn tokens(
-    snapshot: &ReadTransaction,
-    after: Option<&str>,
-    limit: usize,
-) -> Result<ListPage<String, TokenRow>, EngineError> {
-    let (table, after) = (read_table(snapshot, defs::token)?, after.map(|hash| Key::default().text(hash)));
-    let from = after.as_ref().map_or(Bound::Unbounded, |after| Bound::Excluded(after.bytes()));
-    let mut found = ReadableTable::range::<&[u8]>(&table, (from, Bound::Unbounded))?;
-    let mut rows = Vec::new();
-    for row in found.by_ref().take(rows_max(limit)) {
-        let (key, row) = row?;
-        let hash = KeyReader::of(key.value()).text();
-        let hash = hash.ok_or_else(|| damaged("token", key.value(), "its key does not parse"))?;
-        rows.push((hash, open("token", key.value(), row.value())?));
-    }
-    Ok(ListPage { more: found.next().transpose()?.is_some(), rows })
-}
-
-/// Returns the logs that have a timer, each with its earliest due time.
-pub fn all_due(
-    snapshot: &ReadTransaction,
-    after: Option<&LogId>,
-    limit: usize,
-) -> Result<ListPage<LogId, Micros>, EngineError> {
-    let (table, after) = (read_table(snapshot, defs::due)?, after.map(due_key));
-    let from = after.as_ref().map_or(Bound::Unbounded, |after| Bound::Excluded(after.bytes()));
-    let mut found = ReadableTable::range::<&[u8]>(&table, (from, Bound::Unbounded))?;
-    let mut rows = Vec::new();
-    for row in found.by_ref().take(rows_max(limit)) {
-        let (key, row) = row?;
-        let log = KeyReader::of(key.value()).log();
-        let log = log.ok_or_else(|| damaged("due", key.value(), "its key does not parse"))?;
-        // Treat a damaged row as due now. The error then surfaces when that log's timer fires, and other logs are
-        // unaffected.
-        let row: Result<DueRow, EngineError> = open("due", key.value(), row.value());
-        rows.push((log, row.map_or(ALWAYS, |row| row_keys::earliest(&row))));
-    }
-    Ok(ListPage { more: found.next().transpose()?.is_some(), rows })
 }
 
 /// Returns a slot's channels that were appended to in the given minute.
@@ -234,8 +189,7 @@ pub fn active(snapshot: &ReadTransaction, slot: Slot, minute: u64) -> Result<Vec
     for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())? {
         let (key, row) = row?;
         let ActiveRow {} = open("active", key.value(), row.value())?;
-        let log = KeyReader::after(&at, key.value()).and_then(|mut parts| parts.log());
-        logs.push(log.ok_or_else(|| damaged("active", key.value(), "its key does not parse"))?);
+        logs.push(parse_key(defs::active, &at, key.value(), KeyReader::log)?);
     }
     Ok(logs)
 }

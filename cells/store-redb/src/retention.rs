@@ -2,7 +2,7 @@
 
 use crate::engine::EngineError;
 use crate::keys::{Key, KeyReader};
-use crate::tables::{BodyKey, Tables, damaged, get, open, put, remove_with_body};
+use crate::tables::{BodyKey, Tables, damaged, defs, get, open, parse_key, put, remove_with_body};
 use actors_store::LogId;
 use proto::ts::Micros;
 use proto::v1::{BucketRow, Head, ReplyOfRow};
@@ -59,8 +59,7 @@ impl Tables<'_> {
         let mut oldest = None;
         for row in self.directory.range::<&[u8]>(log.bytes()..end.as_slice())?.rev() {
             let (key, row) = row?;
-            let bucket = KeyReader::after(log, key.value()).and_then(|mut parts| parts.u32());
-            let bucket = bucket.ok_or_else(|| damaged("directory", key.value(), "its key does not parse"))?;
+            let bucket = parse_key(defs::directory, log, key.value(), KeyReader::u32)?;
             let row: BucketRow = open("directory", key.value(), row.value())?;
             if row.dropped {
                 break;

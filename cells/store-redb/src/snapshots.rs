@@ -38,21 +38,18 @@ fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRow
     Ok(match &id.channel {
         ChannelId::Conversation(channel) => AggregateRows::Conversation {
             row: get_row(snapshot, defs::conversation, &here.id(channel.as_str()))?,
-            members: list_rows(snapshot, defs::member, &Key::log(id), None, max, |parts| parts.user())?,
+            members: list_rows(snapshot, defs::member, &Key::log(id), None, max)?,
         },
         ChannelId::Workspace(_) => AggregateRows::Workspace {
             row: get_row(snapshot, defs::workspace, &here)?.map(|row| (id.workspace.clone(), row)),
-            users: list_rows(snapshot, defs::user, &here, None, max, |parts| parts.user())?,
-            conversations: list_rows(snapshot, defs::conversation, &here, None, max, |parts| {
-                parts.conversation()
-            })?,
+            users: list_rows(snapshot, defs::user, &here, None, max)?,
+            conversations: list_rows(snapshot, defs::conversation, &here, None, max)?,
         },
         ChannelId::User(user) => {
             let at = here.id(user.as_str());
             AggregateRows::User {
-                joined: list_rows(snapshot, defs::joined, &at, None, max, |parts| parts.conversation())?,
-                marks: list_rows(snapshot, defs::mark, &at, None, usize::MAX, |parts| parts.conversation())?
-                    .rows,
+                joined: list_rows(snapshot, defs::joined, &at, None, max)?,
+                marks: list_rows(snapshot, defs::mark, &at, None, usize::MAX)?.rows,
             }
         }
     })
@@ -86,7 +83,7 @@ pub fn login_snapshots(
         };
         let at = Key::workspace(&workspace).id(user.as_str());
         let joined: ListPage<ConversationId, JoinedRow> =
-            list_rows(snapshot, defs::joined, &at, None, READ_ROWS_MAX, |parts| parts.conversation())?;
+            list_rows(snapshot, defs::joined, &at, None, READ_ROWS_MAX)?;
         let mut stays = ListPage { rows: Vec::with_capacity(joined.rows.len()), more: joined.more };
         for (channel, _) in joined.rows.into_iter().filter(|(_, row)| !row.left) {
             let log = LogId::of_conversation(&workspace, &channel);

@@ -1,10 +1,10 @@
 //! The store contract on the embedded engine.
 
 use crate::engine::EngineError;
-use crate::keys::{self, Key};
+use crate::keys::Key;
 use crate::pending::{Needs, Pending};
 use crate::retention::RetentionStep;
-use crate::tables::{defs, get, read_table};
+use crate::tables::{Definition, defs, get, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
 use crate::{RedbStore, indexes, pages, reads, snapshots, views};
 use actors_store::indexes::ChangeKey;
@@ -18,13 +18,15 @@ use actors_store::{
 use cluster::ownership::slots::Slot;
 use futures::{FutureExt, TryFutureExt};
 use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::record::Record;
 use proto::ts::Micros;
 use proto::v1::{
     BucketRow, ConversationRow, DueRow, Head, ItemKind, ItemRow, JoinedRow, MarkRow, MemberRow, MessageRow,
-    TokenRow, UserRow, WorkspaceRow,
+    ReactionRow, TokenRow, UserRow, WorkspaceRow,
 };
 use redb::ReadTransaction;
 use std::collections::{BTreeMap, BTreeSet};
+use std::str::FromStr;
 use std::sync::Arc;
 
 impl RedbStore {
@@ -46,6 +48,19 @@ impl RedbStore {
         work: impl Fn(&ReadTransaction) -> Result<T, EngineError> + Send + 'static,
     ) -> StoreFuture<T> {
         self.run_read(operation, move |engine| engine.read(&Needs::All, work))
+    }
+
+    /// Reads a page of the rows whose key is `at` plus one id.
+    fn read_page<K: FromStr + ToString + Send + 'static, R: Record + 'static>(
+        &self,
+        operation: &'static str,
+        table: Definition,
+        at: Key,
+        after: Option<K>,
+        limit: usize,
+    ) -> StoreFuture<ListPage<K, R>> {
+        let (after, limit) = (after.map(|id| id.to_string()), rows_max(limit));
+        self.read(operation, move |snapshot| pages::list_rows(snapshot, table, &at, after.as_deref(), limit))
     }
 
     /// Reads the newest bucket and the head of each log.
@@ -162,7 +177,9 @@ impl Store for RedbStore {
     }
     fn reaction(&self, log: &LogId, us: Micros, name: &str, user: &UserId) -> StoreFuture<bool> {
         let key = views::reaction_key(&Key::log(log), us, name, user.as_str());
-        self.read("reaction", move |snapshot| pages::reaction_exists(snapshot, &key))
+        self.read("reaction", move |snapshot| {
+            Ok(pages::get_row::<ReactionRow>(snapshot, defs::reaction, &key)?.is_some())
+        })
     }
     fn member(&self, log: &LogId, user: &UserId) -> StoreFuture<Option<MemberRow>> {
         let key = Key::log(log).id(user.as_str());
@@ -188,11 +205,7 @@ impl Store for RedbStore {
         after: Option<UserId>,
         limit: usize,
     ) -> StoreFuture<ListPage<UserId, MemberRow>> {
-        let at = Key::log(log);
-        self.read("members", move |snapshot| {
-            let after = after.as_ref().map(UserId::as_str);
-            pages::list_rows(snapshot, defs::member, &at, after, rows_max(limit), |parts| parts.user())
-        })
+        self.read_page("members", defs::member, Key::log(log), after, limit)
     }
     fn joined(
         &self,
@@ -201,20 +214,12 @@ impl Store for RedbStore {
         after: Option<ConversationId>,
         limit: usize,
     ) -> StoreFuture<ListPage<ConversationId, JoinedRow>> {
-        let at = Key::workspace(workspace).id(user.as_str());
-        self.read("joined", move |snapshot| {
-            let after = after.as_ref().map(ConversationId::as_str);
-            pages::list_rows(snapshot, defs::joined, &at, after, rows_max(limit), |parts| {
-                parts.conversation()
-            })
-        })
+        self.read_page("joined", defs::joined, Key::workspace(workspace).id(user.as_str()), after, limit)
     }
     fn marks(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Vec<(ConversationId, MarkRow)>> {
         let at = Key::workspace(workspace).id(user.as_str());
         self.read("marks", move |snapshot| {
-            let all =
-                pages::list_rows(snapshot, defs::mark, &at, None, usize::MAX, |parts| parts.conversation());
-            Ok(all?.rows)
+            Ok(pages::list_rows(snapshot, defs::mark, &at, None, usize::MAX)?.rows)
         })
     }
     fn user(&self, workspace: &WorkspaceId, user: &UserId) -> StoreFuture<Option<UserRow>> {
@@ -235,11 +240,7 @@ impl Store for RedbStore {
         after: Option<UserId>,
         limit: usize,
     ) -> StoreFuture<ListPage<UserId, UserRow>> {
-        let at = Key::workspace(workspace);
-        self.read("users", move |snapshot| {
-            let after = after.as_ref().map(UserId::as_str);
-            pages::list_rows(snapshot, defs::user, &at, after, rows_max(limit), |parts| parts.user())
-        })
+        self.read_page("users", defs::user, Key::workspace(workspace), after, limit)
     }
     fn conversations(
         &self,
@@ -247,18 +248,11 @@ impl Store for RedbStore {
         after: Option<ConversationId>,
         limit: usize,
     ) -> StoreFuture<ListPage<ConversationId, ConversationRow>> {
-        let at = Key::workspace(workspace);
-        self.read("conversations", move |snapshot| {
-            let after = after.as_ref().map(ConversationId::as_str);
-            let limit = rows_max(limit);
-            pages::list_rows(snapshot, defs::conversation, &at, after, limit, |parts| parts.conversation())
-        })
+        self.read_page("conversations", defs::conversation, Key::workspace(workspace), after, limit)
     }
     fn workspaces(&self) -> StoreFuture<Vec<(WorkspaceId, WorkspaceRow)>> {
         self.read("workspaces", |snapshot| {
-            let all = Key::default();
-            let id = |parts: &mut keys::KeyReader| parts.workspace();
-            Ok(pages::list_rows(snapshot, defs::workspace, &all, None, usize::MAX, id)?.rows)
+            Ok(pages::list_rows(snapshot, defs::workspace, &Key::default(), None, usize::MAX)?.rows)
         })
     }
     fn workspace(&self, id: &WorkspaceId) -> StoreFuture<Option<WorkspaceRow>> {
@@ -274,12 +268,7 @@ impl Store for RedbStore {
         after: Option<WorkspaceId>,
         limit: usize,
     ) -> StoreFuture<ListPage<WorkspaceId, WorkspaceRow>> {
-        self.read("workspace_page", move |snapshot| {
-            let (all, after) = (Key::default(), after.as_ref().map(WorkspaceId::as_str));
-            pages::list_rows(snapshot, defs::workspace, &all, after, rows_max(limit), |parts| {
-                parts.workspace()
-            })
-        })
+        self.read_page("workspace_page", defs::workspace, Key::default(), after, limit)
     }
     fn workspace_tokens(
         &self,
@@ -297,7 +286,7 @@ impl Store for RedbStore {
         self.read("token", move |snapshot| pages::get_row(snapshot, defs::token, &key))
     }
     fn tokens(&self, after: Option<String>, limit: usize) -> StoreFuture<ListPage<String, TokenRow>> {
-        self.read("tokens", move |snapshot| reads::tokens(snapshot, after.as_deref(), limit))
+        self.read("tokens", move |snapshot| pages::tokens(snapshot, after.as_deref(), limit))
     }
     fn login_snapshots(&self, hashes: Vec<String>) -> StoreFuture<Vec<Option<LoginSnapshot>>> {
         self.run_read("arrivals", move |engine| {
@@ -317,18 +306,14 @@ impl Store for RedbStore {
         after: Option<String>,
         limit: usize,
     ) -> StoreFuture<ListPage<String, ItemRow>> {
-        let at = views::items_key(&Key::log(log), kind);
-        self.read("items", move |snapshot| {
-            let id = |parts: &mut keys::KeyReader| parts.id().map(str::to_owned);
-            pages::list_rows(snapshot, defs::item, &at, after.as_deref(), rows_max(limit), id)
-        })
+        self.read_page("items", defs::item, views::items_key(&Key::log(log), kind), after, limit)
     }
     fn due(&self, log: &LogId) -> StoreFuture<DueRow> {
         let key = views::due_key(log);
         self.read("due", move |snapshot| Ok(pages::get_row(snapshot, defs::due, &key)?.unwrap_or_default()))
     }
     fn all_due(&self, after: Option<LogId>, limit: usize) -> StoreFuture<ListPage<LogId, Micros>> {
-        self.read("all_due", move |snapshot| reads::all_due(snapshot, after.as_ref(), limit))
+        self.read("all_due", move |snapshot| pages::all_due(snapshot, after.as_ref(), limit))
     }
     fn due_in(
         &self,

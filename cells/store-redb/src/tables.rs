@@ -2,12 +2,14 @@
 //! key.
 
 use crate::engine::EngineError;
-use crate::keys::Key;
+use crate::keys::{Key, KeyReader};
 use actors_store::{INLINE_BODY_MAX, fence};
 use prost::Message;
 use proto::record::{Record, open_at, seal_at};
 use proto::v1::{BodyRow, Content, LogRow, MessageRow};
-use redb::{ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, WriteTransaction};
+use redb::{
+    ReadOnlyTable, ReadTransaction, ReadableTable, Table, TableDefinition, TableHandle, WriteTransaction,
+};
 use std::mem::ManuallyDrop;
 
 /// A redb table definition.
@@ -57,6 +59,17 @@ pub fn read_table(snapshot: &ReadTransaction, table: Definition) -> Result<ReadT
 /// Builds an error that identifies a damaged row and the cause.
 pub fn damaged(table: &str, key: &[u8], why: impl std::fmt::Display) -> EngineError {
     EngineError::Damaged(format!("{table} row {}: {why}", key.escape_ascii()))
+}
+
+/// Decodes the parts of a key that follow the prefix `at`.
+pub fn parse_key<'k, T>(
+    table: Definition,
+    at: &Key,
+    key: &'k [u8],
+    parse: impl FnOnce(&mut KeyReader<'k>) -> Option<T>,
+) -> Result<T, EngineError> {
+    let parsed = KeyReader::after(at, key).and_then(|mut parts| parse(&mut parts));
+    parsed.ok_or_else(|| damaged(table.name(), key, "its key does not parse"))
 }
 
 /// Verifies and decodes a row found under `key`.

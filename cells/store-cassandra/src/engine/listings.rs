@@ -1,11 +1,11 @@
 //! Lists that span partitions: tokens, schedules and logs.
 
-use super::rows::{FAN_OUT_MAX, PAGE_ROWS_MAX, all, first_page};
+use super::rows::{FAN_OUT_MAX, after_name, all, first_page};
 use super::{CassandraStore, keys};
 use crate::statement::{Partition, Register, Row, Table};
 use actors_store::page::rows_max;
 use actors_store::row_keys::earliest;
-use actors_store::{ListPage, LogId, StoreError, StoreFuture};
+use actors_store::{ListPage, LogId, StoreError};
 use proto::ts::Micros;
 use proto::v1::TokenRow;
 
@@ -47,36 +47,19 @@ impl CassandraStore {
         after: Option<LogId>,
         limit: usize,
     ) -> Result<ListPage<LogId, Micros>, StoreError> {
-        let limit = rows_max(limit);
+        let (after, limit) = (after.as_ref().map(keys::log_name), rows_max(limit));
+        let select = |shard: u64| after_name(keys::global(Table::Due, shard), after.as_deref());
         let reads: Vec<_> =
-            (0..keys::DUE_SHARDS).map(|shard| self.due_in_shard(shard, after.as_ref(), limit + 1)).collect();
+            (0..keys::DUE_SHARDS).map(|shard| self.collect(select(shard), limit + 1, due_time)).collect();
         let mut rows = all(reads).await?.concat();
         rows.sort_by_cached_key(|(log, _)| keys::log_name(log));
         Ok(first_page(rows, limit))
     }
+}
 
-    /// Returns the first `count` schedules of one partition. A damaged one is due at once, so that its log reports it.
-    fn due_in_shard(
-        &self,
-        shard: u64,
-        after: Option<&LogId>,
-        count: usize,
-    ) -> StoreFuture<Vec<(LogId, Micros)>> {
-        let (store, mut select) =
-            (self.clone(), keys::global(Table::Due, shard).all(count.min(PAGE_ROWS_MAX)));
-        if let Some(after) = after {
-            select.from = keys::after(&keys::text(&keys::log_name(after)));
-        }
-        Box::pin(async move {
-            let mut rows = Vec::new();
-            let visit = |partition: &Partition, row: &Row| {
-                let log = keys::parse_text(&row.key).and_then(keys::parse_log);
-                let log = log.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
-                rows.push((log, partition.open(row).map_or(0, |due| earliest(&due))));
-                Ok(rows.len() < count)
-            };
-            store.scan(select, visit).await?;
-            Ok(rows)
-        })
-    }
+/// Decodes a schedule's log and earliest time. A damaged one is due at once, so that its log reports it.
+fn due_time(partition: &Partition, row: &Row) -> Result<(LogId, Micros), StoreError> {
+    let log = keys::parse_text(&row.key).and_then(keys::parse_log);
+    let log = log.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
+    Ok((log, partition.open(row).map_or(0, |due| earliest(&due))))
 }

@@ -158,19 +158,28 @@ impl CassandraStore {
         Ok(())
     }
 
-    /// Returns the first `count` records of a range.
-    pub(super) fn records<R: Record + 'static>(&self, select: Select, count: usize) -> StoreFuture<Vec<R>> {
-        let store = self.clone();
+    /// Decodes the first `count` rows of a range.
+    pub(super) fn collect<T: Send + 'static>(
+        &self,
+        select: Select,
+        count: usize,
+        decode: fn(&Partition, &Row) -> Result<T, StoreError>,
+    ) -> StoreFuture<Vec<T>> {
+        let (store, select) = (self.clone(), Select { limit: select.limit.min(count), ..select });
         Box::pin(async move {
-            let mut records = Vec::new();
-            let select = Select { limit: select.limit.min(count), ..select };
+            let mut rows = Vec::new();
             let visit = |partition: &Partition, row: &Row| {
-                records.push(partition.open(row)?);
-                Ok(records.len() < count)
+                rows.push(decode(partition, row)?);
+                Ok(rows.len() < count)
             };
             store.scan(select, visit).await?;
-            Ok(records)
+            Ok(rows)
         })
+    }
+
+    /// Returns the first `count` records of a range.
+    pub(super) fn records<R: Record + 'static>(&self, select: Select, count: usize) -> StoreFuture<Vec<R>> {
+        self.collect(select, count, Partition::open)
     }
 
     /// Returns the record with this key.
@@ -196,20 +205,10 @@ impl CassandraStore {
         after: Option<&str>,
         count: usize,
     ) -> StoreFuture<Vec<(K, R)>> {
-        let (store, mut select) = (self.clone(), partition.all(count.min(PAGE_ROWS_MAX)));
-        if let Some(after) = after {
-            select.from = keys::after(&keys::text(after));
-        }
-        Box::pin(async move {
-            let mut rows = Vec::new();
-            let visit = |partition: &Partition, row: &Row| {
-                let name = keys::parse_text(&row.key).and_then(|name| name.parse().ok());
-                let name = name.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
-                rows.push((name, partition.open(row)?));
-                Ok(rows.len() < count)
-            };
-            store.scan(select, visit).await?;
-            Ok(rows)
+        self.collect(after_name(partition, after), count, |partition, row| {
+            let name = keys::parse_text(&row.key).and_then(|name| name.parse().ok());
+            let name = name.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
+            Ok((name, partition.open(row)?))
         })
     }
 
@@ -224,6 +223,12 @@ impl CassandraStore {
         let rows = self.named_rows(partition, after.as_deref(), limit + 1);
         Box::pin(async move { Ok(first_page(rows.await?, limit)) })
     }
+}
+
+/// Selects the rows after a name in a partition whose keys are text.
+pub fn after_name(partition: Partition, name: Option<&str>) -> Select {
+    let all = partition.all(PAGE_ROWS_MAX);
+    Select { from: name.map_or(all.from, |name| keys::after(&keys::text(name))), ..all }
 }
 
 /// Returns the first `limit` rows as a page.
