@@ -55,6 +55,8 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
+type Result<T, E = actors_store::StoreError> = std::result::Result<T, E>;
+
 /// Limits on the statements of one process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Limits {

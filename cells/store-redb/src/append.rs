@@ -2,7 +2,7 @@
 //!
 //! Any error leaves the transaction unusable. The writer then drops it and retries the jobs one by one.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, get, open, open_header, put, put_with_body};
 use actors_store::erasure::{self, Erasures};
@@ -16,7 +16,7 @@ use redb::ReadableTable;
 pub fn newest_head(
     heads: &impl ReadableTable<&'static [u8], &'static [u8]>,
     log: &Key,
-) -> Result<Option<(u32, Head)>, EngineError> {
+) -> Result<Option<(u32, Head)>> {
     let end = log.end();
     let Some(last) = heads.range::<&[u8]>(log.bytes()..end.as_slice())?.next_back() else { return Ok(None) };
     let (key, row) = last?;
@@ -29,7 +29,7 @@ pub fn newest_head(
 pub fn newest_minute(
     active: &impl ReadableTable<&'static [u8], &'static [u8]>,
     slot: Slot,
-) -> Result<Option<u64>, EngineError> {
+) -> Result<Option<u64>> {
     let of_slot = Key::slot(slot);
     let newest = active.range::<&[u8]>(of_slot.bytes()..of_slot.end().as_slice())?.next_back();
     Ok(newest.transpose()?.and_then(|(key, _)| KeyReader::after(&of_slot, key.value())?.u64()))
@@ -37,7 +37,7 @@ pub fn newest_minute(
 
 impl Tables<'_> {
     /// Applies an append if its condition holds.
-    pub fn append(&mut self, append: &Append) -> Result<Appended, EngineError> {
+    pub fn append(&mut self, append: &Append) -> Result<Appended> {
         let log = Key::log(&append.log);
         let at_bucket = log.clone().u32(append.bucket);
         let newest = newest_head(&self.head, &log)?;
@@ -74,7 +74,7 @@ impl Tables<'_> {
     }
 
     /// Writes a new row of a log.
-    pub(super) fn put_event(&mut self, log: &Key, event: Event, batch: BatchId) -> Result<(), EngineError> {
+    pub(super) fn put_event(&mut self, log: &Key, event: Event, batch: BatchId) -> Result<()> {
         let (key, body) = (log.clone().u64(event.seq), BodyKey::Log(event.seq).key(log));
         let row = LogRow { event: Some(event), batch: batch.0.to_vec(), ..LogRow::default() };
         if put_with_body(&mut self.log, &mut self.body, &key, &body, row)?
@@ -86,7 +86,7 @@ impl Tables<'_> {
     }
 
     /// Removes or replaces the content of log rows. Skips rows that no longer exist.
-    pub(super) fn erase(&mut self, log: &Key, erasures: Erasures) -> Result<(), EngineError> {
+    pub(super) fn erase(&mut self, log: &Key, erasures: Erasures) -> Result<()> {
         for (seq, current) in erasures {
             let key = log.clone().u64(seq);
             let found = self.log.get(key.bytes())?;
@@ -99,7 +99,7 @@ impl Tables<'_> {
     }
 
     /// Records that a log was appended to in this minute.
-    pub(super) fn mark_active(&mut self, slot: Slot, minute: u64, log: &LogId) -> Result<(), EngineError> {
+    pub(super) fn mark_active(&mut self, slot: Slot, minute: u64, log: &LogId) -> Result<()> {
         let of_slot = Key::slot(slot);
         let key = of_slot.clone().u64(minute).and_log(log);
         if self.active.get(key.bytes())?.is_some() {
@@ -107,8 +107,7 @@ impl Tables<'_> {
         }
         let expired = Key::slot(slot).u64(minute.saturating_sub(ACTIVE_MINUTES_MAX));
         let old = self.active.range::<&[u8]>(of_slot.bytes()..expired.bytes())?.take(ACTIVE_PRUNED_MAX);
-        let old: Vec<Vec<u8>> =
-            old.map(|row| Ok(row?.0.value().to_vec())).collect::<Result<_, EngineError>>()?;
+        let old: Vec<Vec<u8>> = old.map(|row| Ok(row?.0.value().to_vec())).collect::<Result<_>>()?;
         for key in old {
             self.active.remove(key.as_slice())?;
         }

@@ -4,7 +4,7 @@ pub mod export;
 
 use crate::append::newest_head;
 use crate::dump::OfflineStore;
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, defs, put, put_with_body, read_table};
 use actors_store::bulk::{BulkStore, ChunkSender, Part, Row};
@@ -49,7 +49,7 @@ impl RedbBulk {
 
     fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Database) -> Result<T, EngineError> + Send + 'static,
+        work: impl FnOnce(&Database) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         let Self { host, store } = self.clone();
         let stopped = || Err(StoreError::Unavailable("the process is shutting down".into()));
@@ -80,7 +80,7 @@ impl BulkStore for RedbBulk {
     }
 }
 
-fn all_heads(snapshot: &ReadTransaction) -> Result<Vec<(LogId, Head)>, EngineError> {
+fn all_heads(snapshot: &ReadTransaction) -> Result<Vec<(LogId, Head)>> {
     let (table, mut heads, mut from) = (read_table(snapshot, defs::head)?, Vec::new(), Vec::new());
     loop {
         let Some(row) = ReadableTable::range::<&[u8]>(&table, from.as_slice()..)?.next() else {
@@ -95,7 +95,7 @@ fn all_heads(snapshot: &ReadTransaction) -> Result<Vec<(LogId, Head)>, EngineErr
 }
 
 impl Tables<'_> {
-    pub(crate) fn import(&mut self, part: &Part, row: Row) -> Result<(), EngineError> {
+    pub(crate) fn import(&mut self, part: &Part, row: Row) -> Result<()> {
         match (part, row) {
             (Part::Log(log), Row::Event(row)) => {
                 let (at, seq) = (Key::log(log), row.event.as_ref().map_or(0, |event| event.seq));
@@ -120,7 +120,7 @@ impl Tables<'_> {
         }
     }
 
-    fn overwrite_claim(&mut self, claim: Claim) -> Result<(), EngineError> {
+    fn overwrite_claim(&mut self, claim: Claim) -> Result<()> {
         use cluster::ownership::claims::ClaimOutcome::Refused;
         if let Some(Refused(there)) = self.claim(std::slice::from_ref(&claim))?.pop() {
             self.claim(&[Claim { from_epoch: there.epoch, ..claim }])?;

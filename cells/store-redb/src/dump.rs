@@ -1,6 +1,6 @@
 //! Reads a whole store from one snapshot while it is in use, and writes such rows into a new file.
 
-use crate::engine::{Engine, EngineError, SnapshotLease, catch_panic, close};
+use crate::engine::{Engine, EngineError, Result, SnapshotLease, catch_panic, close};
 use crate::keys::KeyReader;
 use crate::open::open_with_wal_file;
 use crate::replica::OutboxRow;
@@ -122,7 +122,7 @@ fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
     TableDefinition::new(name)
 }
 
-fn table_names(snapshot: &ReadTransaction) -> Result<Vec<String>, EngineError> {
+fn table_names(snapshot: &ReadTransaction) -> Result<Vec<String>> {
     let mut names: Vec<String> = snapshot.list_tables()?.map(|table| table.name().to_owned()).collect();
     // The rows are complete without the write-ahead log.
     names.retain(|name| name != wal::TABLE_NAME);
@@ -131,7 +131,7 @@ fn table_names(snapshot: &ReadTransaction) -> Result<Vec<String>, EngineError> {
 }
 
 /// Returns the rows after this one, in the order of table names and keys. The page is empty after the last row.
-pub(crate) fn page(snapshot: &ReadTransaction, after: Option<&RawRow>) -> Result<Vec<RawRow>, EngineError> {
+pub(crate) fn page(snapshot: &ReadTransaction, after: Option<&RawRow>) -> Result<Vec<RawRow>> {
     let (mut rows, mut bytes) = (Vec::new(), 0);
     for name in table_names(snapshot)? {
         let from = match after {
@@ -163,10 +163,7 @@ impl Snapshot {
         Ok(Self { engine: engine.clone(), transaction, lease })
     }
 
-    fn read<T>(
-        &self,
-        work: impl FnOnce(&ReadTransaction) -> Result<T, EngineError>,
-    ) -> Result<T, StoreError> {
+    fn read<T>(&self, work: impl FnOnce(&ReadTransaction) -> Result<T>) -> Result<T, StoreError> {
         let result = catch_panic(|| work(&self.transaction));
         if !self.engine.is_current(&self.lease) {
             return Err(StoreError::Unavailable("it was closed or reopened while it was being read".into()));
@@ -251,10 +248,7 @@ impl OfflineStore {
         opened.map_err(|why| OpenError::At { path: path.display().to_string(), why: Box::new(why) })
     }
 
-    pub(crate) fn run<T>(
-        &self,
-        work: impl FnOnce(&Database) -> Result<T, EngineError>,
-    ) -> Result<T, StoreError> {
+    pub(crate) fn run<T>(&self, work: impl FnOnce(&Database) -> Result<T>) -> Result<T, StoreError> {
         catch_panic(|| work(self.0.as_ref().expect("only `close` takes the database")))
             .map_err(EngineError::refusal)
     }

@@ -36,6 +36,9 @@ const READ_ATTEMPTS: usize = 2;
 /// though a recently opened one has few. At the limit, all requests are refused until the node restarts.
 const ABANDONED_MAX: u32 = 32;
 
+/// The result of an operation on the file.
+pub type Result<T, E = EngineError> = std::result::Result<T, E>;
+
 /// An error during a database operation.
 #[derive(Debug)]
 pub enum EngineError {
@@ -104,7 +107,7 @@ impl State {
     }
 
     /// Opens a snapshot that has the needed appends.
-    fn snapshot(&self, database: &Database, needs: &Needs) -> Result<ReadTransaction, EngineError> {
+    fn snapshot(&self, database: &Database, needs: &Needs) -> Result<ReadTransaction> {
         self.apply(database, needs)?;
         Ok(database.begin_read()?)
     }
@@ -255,7 +258,7 @@ impl Engine {
     pub fn read<T>(
         &self,
         needs: &Needs,
-        work: impl Fn(&ReadTransaction) -> Result<T, EngineError>,
+        work: impl Fn(&ReadTransaction) -> Result<T>,
     ) -> Result<T, StoreError> {
         self.with_database(|state, database| work(&state.snapshot(database, needs)?))
     }
@@ -264,7 +267,7 @@ impl Engine {
     pub fn read_with_pending<P, T>(
         &self,
         copy: impl Fn(&Pending) -> P,
-        work: impl Fn(&ReadTransaction, P) -> Result<T, EngineError>,
+        work: impl Fn(&ReadTransaction, P) -> Result<T>,
     ) -> Result<T, StoreError> {
         self.with_database(|state, database| {
             let pending = state.pending();
@@ -274,10 +277,7 @@ impl Engine {
         })
     }
 
-    fn with_database<T>(
-        &self,
-        work: impl Fn(&State, &Database) -> Result<T, EngineError>,
-    ) -> Result<T, StoreError> {
+    fn with_database<T>(&self, work: impl Fn(&State, &Database) -> Result<T>) -> Result<T, StoreError> {
         let mut refusal = StoreError::Busy;
         for _ in 0..READ_ATTEMPTS {
             let state = self.usable(false)?;
@@ -425,7 +425,7 @@ impl Engine {
 }
 
 /// Closes a database, which writes and may panic.
-pub fn close(database: Database) -> Result<(), EngineError> {
+pub fn close(database: Database) -> Result<()> {
     catch_panic(|| {
         drop(database);
         Ok(())
@@ -433,7 +433,7 @@ pub fn close(database: Database) -> Result<(), EngineError> {
 }
 
 /// Converts a panic into an error, because redb may panic on a damaged file.
-pub fn catch_panic<T>(work: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
+pub fn catch_panic<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         let text = text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned()));

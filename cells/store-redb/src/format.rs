@@ -1,7 +1,7 @@
 //! Opens a database: validates the file, and checks and migrates its format version.
 
 use crate::disk::Disk;
-use crate::engine::{EngineError, catch_panic, close};
+use crate::engine::{EngineError, Result, catch_panic, close};
 use crate::overlay::{Overlay, OverlayHandle};
 use crate::tables::{Tables, defs};
 use crate::wal::{self, Wal};
@@ -83,7 +83,7 @@ fn recover(database: &Database, wal: Option<&Wal>, make_durable: bool) -> Result
 }
 
 /// Writes the file's format version.
-pub fn set(transaction: &WriteTransaction, format: u32) -> Result<(), EngineError> {
+pub fn set(transaction: &WriteTransaction, format: u32) -> Result<()> {
     transaction.open_table(defs::format)?.insert(FORMAT_KEY, format.to_be_bytes().as_slice())?;
     Ok(())
 }
@@ -106,7 +106,7 @@ fn open_on(backend: impl StorageBackend, cache_bytes: usize, verify: bool) -> Re
 /// Returns the file's format version, after initializing an empty database or migrating an older one.
 ///
 /// Format 1 had one row per slot, format 2 had no items, format 3 had no schedules, and formats 4 and 5 had no indexes.
-fn check_and_migrate(database: &Database) -> Result<u32, EngineError> {
+fn check_and_migrate(database: &Database) -> Result<u32> {
     let snapshot = database.begin_read()?;
     let found = match snapshot.open_table(defs::format) {
         Ok(table) => table.get(FORMAT_KEY)?.map(|row| row.value().try_into().map(u32::from_be_bytes)),

@@ -4,7 +4,7 @@
 //! so readers check each row.
 
 use crate::append::newest_minute;
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Result};
 use crate::keys::{Key, KeyReader};
 use crate::tables::{Definition, Tables, WriteTable, damaged, defs, get, open, parse_key, put, read_table};
 use actors_store::indexes::{ChangeKey, is_named, name_bucket, name_buckets, page_of};
@@ -33,20 +33,16 @@ pub fn slot_key(log: &LogId) -> Key {
 }
 
 /// Lists a workspace under its name and its domain.
-pub fn add_workspace(
-    lookup: &mut WriteTable,
-    id: &WorkspaceId,
-    row: &WorkspaceRow,
-) -> Result<(), EngineError> {
+pub fn add_workspace(lookup: &mut WriteTable, id: &WorkspaceId, row: &WorkspaceRow) -> Result<()> {
     name_buckets(row).into_iter().try_for_each(|at| put(lookup, &of_name(at).id(id.as_str()), &ActiveRow {}))
 }
 
-fn add_token(lookup: &mut WriteTable, hash: &str, row: &TokenRow) -> Result<(), EngineError> {
+fn add_token(lookup: &mut WriteTable, hash: &str, row: &TokenRow) -> Result<()> {
     put(lookup, &of_tokens(&row.workspace).text(hash), &ActiveRow {})
 }
 
 /// Stores the earliest time of a log's schedule.
-pub fn add_due(due_by_slot: &mut WriteTable, log: &LogId, at_us: Micros) -> Result<(), EngineError> {
+pub fn add_due(due_by_slot: &mut WriteTable, log: &LogId, at_us: Micros) -> Result<()> {
     put(due_by_slot, &slot_key(log), &DueRow { dues: vec![Due { at_us, ..Due::default() }] })
 }
 
@@ -57,13 +53,13 @@ pub fn due_time(key: &[u8], value: &[u8]) -> Micros {
 
 impl Tables<'_> {
     /// Stores a token, and lists it under its workspace.
-    pub fn put_token(&mut self, hash: &str, row: &TokenRow) -> Result<(), EngineError> {
+    pub fn put_token(&mut self, hash: &str, row: &TokenRow) -> Result<()> {
         add_token(&mut self.lookup, hash, row)?;
         put(&mut self.token, &Key::default().text(hash), row)
     }
 
     /// Indexes the rows of an older format. A damaged row does not stop the migration; reading it reports the damage.
-    pub fn build_indexes(&mut self) -> Result<(), EngineError> {
+    pub fn build_indexes(&mut self) -> Result<()> {
         for row in self.workspace.iter()? {
             let (key, value) = row?;
             let row = open::<WorkspaceRow>("workspace", key.value(), value.value());
@@ -94,8 +90,8 @@ fn collect<T>(
     (snapshot, table): (&ReadTransaction, Definition),
     ranges: impl IntoIterator<Item = (Key, Key)>,
     (after, limit): (Option<Key>, usize),
-    select: impl Fn(&[u8], &[u8]) -> Result<Option<T>, EngineError>,
-) -> Result<Vec<T>, EngineError> {
+    select: impl Fn(&[u8], &[u8]) -> Result<Option<T>>,
+) -> Result<Vec<T>> {
     let (rows, mut found) = (read_table(snapshot, table)?, Vec::new());
     let mut lowest = after.unwrap_or_default().u8(0);
     for (first, prefix) in ranges {
@@ -125,10 +121,7 @@ pub fn unparsed(table: Definition, key: &[u8]) -> EngineError {
 }
 
 /// Returns the workspaces with a name or domain.
-pub fn workspaces_named(
-    snapshot: &ReadTransaction,
-    name: &str,
-) -> Result<Vec<(WorkspaceId, WorkspaceRow)>, EngineError> {
+pub fn workspaces_named(snapshot: &ReadTransaction, name: &str) -> Result<Vec<(WorkspaceId, WorkspaceRow)>> {
     let (at, rows) = (of_name(name_bucket(name)), read_table(snapshot, defs::workspace)?);
     collect((snapshot, defs::lookup), [(at.clone(), at.clone())], (None, usize::MAX), |key, value| {
         open::<ActiveRow>("lookup", key, value)?;
@@ -144,7 +137,7 @@ pub fn workspace_tokens(
     workspace: &WorkspaceId,
     after: Option<&str>,
     limit: usize,
-) -> Result<ListPage<String, TokenRow>, EngineError> {
+) -> Result<ListPage<String, TokenRow>> {
     let (at, rows) = (of_tokens(workspace.as_str()), read_table(snapshot, defs::token)?);
     let page = (after.map(|hash| at.clone().text(hash)), rows_max(limit));
     let found = collect((snapshot, defs::lookup), [(at.clone(), at.clone())], page, |key, value| {
@@ -163,7 +156,7 @@ pub fn due_in(
     until_us: Micros,
     after: Option<&LogId>,
     limit: usize,
-) -> Result<ListPage<LogId, Micros>, EngineError> {
+) -> Result<ListPage<LogId, Micros>> {
     let ranges = slots.iter().map(|slot| (Key::slot(*slot), Key::slot(*slot)));
     let page = (after.map(slot_key), rows_max(limit));
     let found = collect((snapshot, defs::due_by_slot), ranges, page, |key, value| {
@@ -178,10 +171,7 @@ pub fn due_in(
 }
 
 /// Returns the newest minute of each of these slots that has one.
-pub fn newest_changes(
-    snapshot: &ReadTransaction,
-    slots: &BTreeSet<Slot>,
-) -> Result<BTreeMap<Slot, u64>, EngineError> {
+pub fn newest_changes(snapshot: &ReadTransaction, slots: &BTreeSet<Slot>) -> Result<BTreeMap<Slot, u64>> {
     let (rows, mut newest, mut from) = (read_table(snapshot, defs::active)?, BTreeMap::new(), Key::default());
     // Skip to the next slot that has rows, because in a small installation most have none.
     while let Some(row) = ReadableTable::range::<&[u8]>(&rows, from.bytes()..)?.next() {
@@ -201,7 +191,7 @@ pub fn changed_logs(
     from: &BTreeMap<Slot, u64>,
     after: Option<&(ChangeKey, LogId)>,
     limit: usize,
-) -> Result<ListPage<ChangeKey, LogId>, EngineError> {
+) -> Result<ListPage<ChangeKey, LogId>> {
     let ranges = from.iter().map(|(slot, minute)| (Key::slot(*slot).u64(*minute), Key::slot(*slot)));
     let after = after.map(|((slot, minute), log)| Key::slot(*slot).u64(*minute).and_log(log));
     let parse = |mut parts: KeyReader| Some(((Slot::new(parts.u16()?)?, parts.u64()?), parts.log()?));

@@ -1,6 +1,6 @@
 //! View reads. Each uses one snapshot, even for a page that spans buckets.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::indexes::due_time;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Definition, damaged, defs, get, open, open_with_body, parse_key, read_table};
@@ -21,7 +21,7 @@ pub fn messages(
     log: &LogId,
     range: MessageRange,
     size: PageSize,
-) -> Result<Vec<MessageRow>, EngineError> {
+) -> Result<Vec<MessageRow>> {
     let at = Key::log(log);
     page(snapshot, defs::message, &at, range, size, |us| BodyKey::Message(us).key(&at))
 }
@@ -33,7 +33,7 @@ pub fn thread(
     parent_us: Micros,
     range: MessageRange,
     size: PageSize,
-) -> Result<Vec<MessageRow>, EngineError> {
+) -> Result<Vec<MessageRow>> {
     let log = Key::log(log);
     page(snapshot, defs::thread, &log.clone().u64(parent_us), range, size, |us| BodyKey::Reply(us).key(&log))
 }
@@ -45,7 +45,7 @@ fn page(
     range: MessageRange,
     mut size: PageSize,
     body: impl Fn(Micros) -> Key,
-) -> Result<Vec<MessageRow>, EngineError> {
+) -> Result<Vec<MessageRow>> {
     if range.from_us > range.to_us {
         return Ok(Vec::new());
     }
@@ -66,11 +66,7 @@ fn page(
 }
 
 /// Returns one message, or one reply located through the `reply_of` table.
-pub fn message(
-    snapshot: &ReadTransaction,
-    log: &LogId,
-    us: Micros,
-) -> Result<Option<MessageRow>, EngineError> {
+pub fn message(snapshot: &ReadTransaction, log: &LogId, us: Micros) -> Result<Option<MessageRow>> {
     let at = Key::log(log);
     let bodies = read_table(snapshot, defs::body)?;
     let key = at.clone().u64(us);
@@ -94,7 +90,7 @@ pub fn reactions(
     log: &LogId,
     from_us: Micros,
     to_us: Micros,
-) -> Result<Vec<ReactionCount>, EngineError> {
+) -> Result<Vec<ReactionCount>> {
     let mut counter = ReactionCounter::default();
     if from_us > to_us {
         return Ok(counter.finish());
@@ -113,11 +109,7 @@ pub fn reactions(
 }
 
 /// Returns one row of a view.
-pub fn get_row<R: Record>(
-    snapshot: &ReadTransaction,
-    table: Definition,
-    key: &Key,
-) -> Result<Option<R>, EngineError> {
+pub fn get_row<R: Record>(snapshot: &ReadTransaction, table: Definition, key: &Key) -> Result<Option<R>> {
     get(&read_table(snapshot, table)?, table.name(), key)
 }
 
@@ -128,7 +120,7 @@ pub fn list_rows<K: FromStr, R: Record>(
     at: &Key,
     after: Option<&str>,
     limit: usize,
-) -> Result<ListPage<K, R>, EngineError> {
+) -> Result<ListPage<K, R>> {
     let (after, end) = (after.map(|after| at.clone().id(after)), at.end());
     let from = after.as_ref().map_or(Bound::Included(at.bytes()), |after| Bound::Excluded(after.bytes()));
     list(snapshot, table, (from, Bound::Excluded(end.as_slice())), limit, |key, row| {
@@ -141,7 +133,7 @@ pub fn tokens(
     snapshot: &ReadTransaction,
     after: Option<&str>,
     limit: usize,
-) -> Result<ListPage<String, TokenRow>, EngineError> {
+) -> Result<ListPage<String, TokenRow>> {
     let after = after.map(|hash| Key::default().text(hash));
     list(snapshot, defs::token, all_after(after.as_ref()), rows_max(limit), |key, row| {
         Ok((parse_key(defs::token, &Key::default(), key, KeyReader::text)?, open("token", key, row)?))
@@ -153,7 +145,7 @@ pub fn all_due(
     snapshot: &ReadTransaction,
     after: Option<&LogId>,
     limit: usize,
-) -> Result<ListPage<LogId, Micros>, EngineError> {
+) -> Result<ListPage<LogId, Micros>> {
     list(snapshot, defs::due, all_after(after.map(due_key).as_ref()), rows_max(limit), |key, row| {
         Ok((parse_key(defs::due, &Key::default(), key, KeyReader::log)?, due_time(key, row)))
     })
@@ -171,8 +163,8 @@ fn list<K, V>(
     table: Definition,
     range: KeyRange,
     limit: usize,
-    decode: impl Fn(&[u8], &[u8]) -> Result<(K, V), EngineError>,
-) -> Result<ListPage<K, V>, EngineError> {
+    decode: impl Fn(&[u8], &[u8]) -> Result<(K, V)>,
+) -> Result<ListPage<K, V>> {
     let (table, mut rows) = (read_table(snapshot, table)?, Vec::new());
     let mut found = ReadableTable::range::<&[u8]>(&table, range)?;
     for row in found.by_ref().take(limit) {

@@ -7,7 +7,7 @@
 mod apply;
 
 use crate::append::{self, newest_minute};
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Result};
 use crate::keys::Key;
 use crate::tables::{ReadTable, Tables, WriteTable, defs, read_table};
 use actors_store::fence::{self, BucketAction};
@@ -71,7 +71,7 @@ pub struct LazySnapshot(OnceCell<[ReadTable; 4]>);
 
 impl LazySnapshot {
     /// Returns the tables as they were at the first call.
-    pub fn checked(&self, database: &Database) -> Result<CheckedTables<'_, ReadTable>, EngineError> {
+    pub fn checked(&self, database: &Database) -> Result<CheckedTables<'_, ReadTable>> {
         let [head, log, message, active] = match self.0.get() {
             Some(tables) => tables,
             None => {
@@ -95,7 +95,7 @@ impl<'t> Tables<'t> {
 impl<T: ReadableTable<&'static [u8], &'static [u8]>> CheckedTables<'_, T> {
     /// Returns a log's head, unless the place of the append's rows is taken. This reads the pages that will get the
     /// rows, so that damage there is found before the append is acknowledged.
-    fn head_if_free(&self, append: &Append) -> Result<Option<(u32, Head)>, EngineError> {
+    fn head_if_free(&self, append: &Append) -> Result<Option<(u32, Head)>> {
         let (log, first_us) = (Key::log(&append.log), fence::first_us(append));
         let end = log.end();
         for (table, first) in [(self.log, append.tail + 1), (self.message, first_us)] {
@@ -196,9 +196,9 @@ impl Pending {
     /// row. An append that starts a bucket or a new minute of its slot is not deferred.
     pub fn admit<'a, T: ReadableTable<&'static [u8], &'static [u8]> + 'a>(
         &mut self,
-        tables: impl Fn() -> Result<CheckedTables<'a, T>, EngineError>,
+        tables: impl Fn() -> Result<CheckedTables<'a, T>>,
         append: &Append,
-    ) -> Result<Option<u64>, EngineError> {
+    ) -> Result<Option<u64>> {
         if !only_posts(append) || self.bytes(&append.log) >= LOG_BYTES_MAX {
             return Ok(None);
         }

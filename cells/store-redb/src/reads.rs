@@ -1,7 +1,7 @@
 //! Log reads. Each uses one snapshot.
 
 use crate::append::newest_head;
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{
     BodyKey, ReadTable, damaged, defs, open, open_header, open_with_body, parse_key, read_table,
@@ -17,17 +17,12 @@ use redb::{ReadTransaction, ReadableTable};
 use std::collections::BTreeSet;
 
 /// Returns the newest bucket and its head.
-pub fn head(snapshot: &ReadTransaction, log: &LogId) -> Result<Option<(u32, Head)>, EngineError> {
+pub fn head(snapshot: &ReadTransaction, log: &LogId) -> Result<Option<(u32, Head)>> {
     newest_head(&read_table(snapshot, defs::head)?, &Key::log(log))
 }
 
 /// Returns a log's rows after a seq. A gap is reported as damage, because seq is dense from the first row to the tail.
-pub fn log(
-    snapshot: &ReadTransaction,
-    log: &LogId,
-    after: u64,
-    limit: usize,
-) -> Result<LogPage, EngineError> {
+pub fn log(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) -> Result<LogPage> {
     let at = Key::log(log);
     let tail = newest_head(&read_table(snapshot, defs::head)?, &at)?.map_or(0, |(_, head)| head.tail);
     let (rows, bodies) = (read_table(snapshot, defs::log)?, read_table(snapshot, defs::body)?);
@@ -76,7 +71,7 @@ pub fn log_with_pending(
     id: &LogId,
     (after, limit): (u64, usize),
     pending: Option<(u64, Vec<u8>)>,
-) -> Result<LogPage, EngineError> {
+) -> Result<LogPage> {
     let Some((tail, appends)) = pending else { return log(snapshot, id, after, limit) };
     let mut page = log(snapshot, id, after, limit)?;
     let last = page.events.last().map_or(after, |event| event.seq);
@@ -96,7 +91,7 @@ pub fn log_with_pending(
 
 /// Returns whether retention explains why the log starts at `first`. Retention drops whole buckets and marks each as
 /// dropped, so the log must start with the oldest unmarked bucket.
-fn retention_starts_at(snapshot: &ReadTransaction, at: &Key, first: u64) -> Result<bool, EngineError> {
+fn retention_starts_at(snapshot: &ReadTransaction, at: &Key, first: u64) -> Result<bool> {
     let (rows, end) = (read_table(snapshot, defs::directory)?, at.end());
     let mut begins = None;
     for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())?.rev() {
@@ -110,7 +105,7 @@ fn retention_starts_at(snapshot: &ReadTransaction, at: &Key, first: u64) -> Resu
     Ok(false)
 }
 
-fn first_seq(rows: &ReadTable, at: &Key) -> Result<Option<u64>, EngineError> {
+fn first_seq(rows: &ReadTable, at: &Key) -> Result<Option<u64>> {
     let end = at.end();
     let Some(first) = ReadableTable::range::<&[u8]>(rows, at.bytes()..end.as_slice())?.next() else {
         return Ok(None);
@@ -124,7 +119,7 @@ fn event(row: LogRow) -> Event {
 }
 
 /// Returns a bucket's idempotency keys, read from its rows.
-pub fn keys(snapshot: &ReadTransaction, log: &LogId, bucket: u32) -> Result<Vec<KeyRecord>, EngineError> {
+pub fn keys(snapshot: &ReadTransaction, log: &LogId, bucket: u32) -> Result<Vec<KeyRecord>> {
     let at = Key::log(log);
     let Some(row) = bucket_row(snapshot, &at, bucket)? else { return Ok(Vec::new()) };
     let rows = read_table(snapshot, defs::log)?;
@@ -146,7 +141,7 @@ fn with_end_from_head(row: BucketRow, head: &Head) -> BucketRow {
     BucketRow { last_seq: head.tail, last_us: head.last_us, ..row }
 }
 
-fn bucket_row(snapshot: &ReadTransaction, at: &Key, bucket: u32) -> Result<Option<BucketRow>, EngineError> {
+fn bucket_row(snapshot: &ReadTransaction, at: &Key, bucket: u32) -> Result<Option<BucketRow>> {
     let key = at.clone().u32(bucket);
     let row = crate::tables::get(&read_table(snapshot, defs::directory)?, "directory", &key)?;
     let head = crate::tables::get(&read_table(snapshot, defs::head)?, "head", &key)?;
@@ -154,11 +149,7 @@ fn bucket_row(snapshot: &ReadTransaction, at: &Key, bucket: u32) -> Result<Optio
 }
 
 /// Returns a log's newest buckets, in ascending order.
-pub fn directory(
-    snapshot: &ReadTransaction,
-    log: &LogId,
-    limit: usize,
-) -> Result<Vec<(u32, BucketRow)>, EngineError> {
+pub fn directory(snapshot: &ReadTransaction, log: &LogId, limit: usize) -> Result<Vec<(u32, BucketRow)>> {
     let at = Key::log(log);
     let end = at.end();
     let (rows, heads) = (read_table(snapshot, defs::directory)?, read_table(snapshot, defs::head)?);
@@ -181,7 +172,7 @@ pub fn directory(
 }
 
 /// Returns a slot's channels that were appended to in the given minute.
-pub fn active(snapshot: &ReadTransaction, slot: Slot, minute: u64) -> Result<Vec<LogId>, EngineError> {
+pub fn active(snapshot: &ReadTransaction, slot: Slot, minute: u64) -> Result<Vec<LogId>> {
     let at = Key::slot(slot).u64(minute);
     let end = at.end();
     let mut logs = Vec::new();
@@ -200,7 +191,7 @@ pub fn last_active(
     slots: &BTreeSet<Slot>,
     after: Option<&LogId>,
     limit: usize,
-) -> Result<ListPage<LogId, Head>, EngineError> {
+) -> Result<ListPage<LogId, Head>> {
     let rows = read_table(snapshot, defs::active)?;
     let (mut logs, mut from) = (BTreeSet::new(), Key::default());
     // Skip to the next slot that has rows, because most have none.
@@ -233,5 +224,5 @@ pub fn last_active(
     let headed = |log: LogId| Ok(newest_head(&heads, &Key::log(&log))?.map(|(_, head)| (log, head)));
     let (page, whole) = (limit.min(ACTIVE_ROWS_MAX), logs.len());
     let rows = logs.into_iter().take(page).filter_map(|log| headed(log).transpose());
-    Ok(ListPage { rows: rows.collect::<Result<_, EngineError>>()?, more: whole > page })
+    Ok(ListPage { rows: rows.collect::<Result<_>>()?, more: whole > page })
 }

@@ -5,7 +5,7 @@
 
 use crate::append::newest_head;
 use crate::bulk::export;
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, WriteTable, defs, get, open, put, read_table};
 use crate::writer::{WriteOp, WriteOutcome};
@@ -72,7 +72,7 @@ impl ReplicaWrite {
     }
 
     /// Applies the write. Also returns whether it changed anything.
-    pub fn run(&self, tables: &mut Tables) -> Result<(ReplicaOutcome, bool), EngineError> {
+    pub fn run(&self, tables: &mut Tables) -> Result<(ReplicaOutcome, bool)> {
         let mut touched = false;
         match self {
             Self::DropOutbox(logs, seqs) => {
@@ -145,12 +145,7 @@ impl RedbStore {
     }
 }
 
-fn outbox(
-    snapshot: &ReadTransaction,
-    log: &LogId,
-    after: u64,
-    limit: usize,
-) -> Result<Response, EngineError> {
+fn outbox(snapshot: &ReadTransaction, log: &LogId, after: u64, limit: usize) -> Result<Response> {
     let [first, last] =
         [after.saturating_add(1), u64::MAX].map(|seq| BodyKey::Outbox(seq).key(&Key::log(log)));
     let (rows, mut payload) = (read_table(snapshot, defs::body)?, Vec::<u8>::new());
@@ -166,7 +161,7 @@ fn outbox(
 }
 
 /// Returns whether a reset has anything to remove. That saves its checkpoint for most logs of a new copy.
-fn has_rows(snapshot: &ReadTransaction, log: &LogId) -> Result<bool, EngineError> {
+fn has_rows(snapshot: &ReadTransaction, log: &LogId) -> Result<bool> {
     let (at, workspace) = (Key::log(log), Key::workspace(&log.workspace));
     let mut places = vec![(defs::body, BodyKey::Unfinished.key(&at)), (defs::head, at)];
     match &log.channel {
@@ -187,14 +182,14 @@ fn keys(
     rows: &impl ReadableTable<&'static [u8], &'static [u8]>,
     at: &Key,
     limit: usize,
-) -> Result<Vec<Vec<u8>>, EngineError> {
+) -> Result<Vec<Vec<u8>>> {
     let end = at.end();
     let found = rows.range::<&[u8]>(at.bytes()..end.as_slice())?.take(limit);
     found.map(|row| Ok(row?.0.value()[at.bytes().len()..].to_vec())).collect()
 }
 
 /// Removes the first rows with a prefix. Returns whether more may follow.
-fn remove(rows: &mut WriteTable, at: &Key, limit: usize) -> Result<bool, EngineError> {
+fn remove(rows: &mut WriteTable, at: &Key, limit: usize) -> Result<bool> {
     let found = keys(&*rows, at, limit)?;
     for rest in &found {
         rows.remove(at.clone().raw(rest).bytes())?;
@@ -207,7 +202,7 @@ pub fn own_token(
     tokens: &impl ReadableTable<&'static [u8], &'static [u8]>,
     log: &LogId,
     mut entry: KeyReader,
-) -> Result<Option<(String, TokenRow)>, EngineError> {
+) -> Result<Option<(String, TokenRow)>> {
     let ChannelId::User(user) = &log.channel else { return Ok(None) };
     let hash = entry.text().ok_or_else(|| indexes::unparsed(defs::lookup, entry.rest()))?;
     let row: Option<TokenRow> = get(tokens, "token", &Key::default().text(&hash))?;
@@ -217,21 +212,16 @@ pub fn own_token(
 }
 
 impl Tables<'_> {
-    pub(crate) fn has_head(&self, log: &LogId) -> Result<bool, EngineError> {
+    pub(crate) fn has_head(&self, log: &LogId) -> Result<bool> {
         Ok(newest_head(&self.head, &Key::log(log))?.is_some())
     }
 
     /// Stores the encoded append that ends at a seq.
-    pub(crate) fn add_to_outbox(
-        &mut self,
-        log: &Key,
-        last: u64,
-        encoded: Vec<u8>,
-    ) -> Result<(), EngineError> {
+    pub(crate) fn add_to_outbox(&mut self, log: &Key, last: u64, encoded: Vec<u8>) -> Result<()> {
         put(&mut self.body, &BodyKey::Outbox(last).key(log), &OutboxRow { encoded })
     }
 
-    fn import_page(&mut self, log: &LogId, rows: &[Row], now_us: Micros) -> Result<(), EngineError> {
+    fn import_page(&mut self, log: &LogId, rows: &[Row], now_us: Micros) -> Result<()> {
         let (part, unfinished) = (Part::Log(log.clone()), BodyKey::Unfinished.key(&Key::log(log)));
         rows.iter().try_for_each(|row| self.import(&part, row.clone()))?;
         if replica::exported_head(rows).is_some() {
@@ -245,7 +235,7 @@ impl Tables<'_> {
     }
 
     /// Runs one step of a reset.
-    fn reset(&mut self, log: &LogId, seen: Option<&Head>) -> Result<ReplicaOutcome, EngineError> {
+    fn reset(&mut self, log: &LogId, seen: Option<&Head>) -> Result<ReplicaOutcome> {
         let at = Key::log(log);
         if newest_head(&self.head, &at)?.is_some_and(|(_, head)| Some(&head) != seen) {
             return Ok(ReplicaOutcome::Outdated);
@@ -267,7 +257,7 @@ impl Tables<'_> {
     }
 
     /// Removes a log's rows whose keys do not start with the log. Returns whether more may follow.
-    fn reset_shared_tables(&mut self, log: &LogId) -> Result<bool, EngineError> {
+    fn reset_shared_tables(&mut self, log: &LogId) -> Result<bool> {
         let at = Key::workspace(&log.workspace);
         match &log.channel {
             ChannelId::Conversation(channel) => {

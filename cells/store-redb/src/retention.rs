@@ -1,6 +1,6 @@
 //! Retention, in steps that are small enough to share a transaction with appends.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, damaged, defs, get, open, parse_key, put, remove_with_body};
 use actors_store::LogId;
@@ -24,12 +24,7 @@ pub struct RetentionStep {
 
 impl Tables<'_> {
     /// Drops the rows of the oldest closed bucket that has expired, if there is one.
-    pub fn retain_log(
-        &mut self,
-        log: &LogId,
-        before_us: Micros,
-        keep: usize,
-    ) -> Result<RetentionStep, EngineError> {
+    pub fn retain_log(&mut self, log: &LogId, before_us: Micros, keep: usize) -> Result<RetentionStep> {
         let log = Key::log(log);
         let Some((bucket, row)) = self.due_bucket(&log, before_us, keep)? else {
             return Ok(RetentionStep::default());
@@ -48,12 +43,7 @@ impl Tables<'_> {
     }
 
     /// Returns the oldest remaining bucket, unless it is among the newest `keep` or has not expired.
-    fn due_bucket(
-        &self,
-        log: &Key,
-        before_us: Micros,
-        keep: usize,
-    ) -> Result<Option<(u32, BucketRow)>, EngineError> {
+    fn due_bucket(&self, log: &Key, before_us: Micros, keep: usize) -> Result<Option<(u32, BucketRow)>> {
         let end = log.end();
         let mut retained = 0;
         let mut oldest = None;
@@ -73,7 +63,7 @@ impl Tables<'_> {
     }
 
     /// Drops up to [`RETAIN_ROWS_MAX`] messages, and as many replies and reactions, older than `before_us`.
-    pub fn retain_views(&mut self, log: &LogId, before_us: Micros) -> Result<RetentionStep, EngineError> {
+    pub fn retain_views(&mut self, log: &LogId, before_us: Micros) -> Result<RetentionStep> {
         let at = Key::log(log);
         let end = at.clone().u64(before_us);
         let messages = oldest(&self.message, &at, &end, |parts| parts.u64())?;
@@ -105,7 +95,7 @@ fn oldest<T>(
     at: &Key,
     end: &Key,
     read: impl Fn(&mut KeyReader) -> Option<T>,
-) -> Result<Vec<T>, EngineError> {
+) -> Result<Vec<T>> {
     let mut found = Vec::new();
     for row in rows.range::<&[u8]>(at.bytes()..end.bytes())?.take(RETAIN_ROWS_MAX) {
         let (key, _) = row?;

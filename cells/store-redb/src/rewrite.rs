@@ -7,7 +7,7 @@
 mod old_versions;
 
 use crate::dump::{OfflineStore, RawRow, Snapshot};
-use crate::engine::{Engine, EngineError, TransactionFailure};
+use crate::engine::{Engine, Result, TransactionFailure};
 use crate::pending::Needs;
 use crate::tables::{Tables, defs, read_table};
 use crate::writer::{CommitStats, WriteOp, WriteResults};
@@ -89,7 +89,7 @@ impl Backlog {
 
 impl Tables<'_> {
     /// Records that the file holds nothing that was erased before this time.
-    pub fn set_rewritten(&mut self, us: Micros) -> Result<(), EngineError> {
+    pub fn set_rewritten(&mut self, us: Micros) -> Result<()> {
         self.format.insert(REWRITTEN_KEY, us.to_be_bytes().as_slice())?;
         Ok(())
     }

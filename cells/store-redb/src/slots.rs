@@ -3,7 +3,7 @@
 //! The slot table has one row per partition, so a starting node reads and claims all slots in 64 rows. The members,
 //! which are the nodes that may own slots, are stored in one row.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{Definition, Tables, damaged, defs, get, open, put, read_table};
 use cluster::node::NodeId;
@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const FORMAT_1_SLOT_TABLE: Definition = Definition::new("slot");
 
 /// Returns the existing claims of a partition.
-pub fn read(snapshot: &ReadTransaction, partition: u16) -> Result<Vec<(Slot, SlotRow)>, EngineError> {
+pub fn read(snapshot: &ReadTransaction, partition: u16) -> Result<Vec<(Slot, SlotRow)>> {
     let row = row(&read_table(snapshot, defs::partition)?, partition)?;
     let numbers = partition * SLOTS_PER_PARTITION..;
     let slots = numbers.zip((0..row.epochs.len()).map(|offset| slot_at(&row, offset)));
@@ -29,16 +29,16 @@ pub fn read(snapshot: &ReadTransaction, partition: u16) -> Result<Vec<(Slot, Slo
 }
 
 /// Returns the cluster's members. The set is empty if no node has joined.
-pub fn members(snapshot: &ReadTransaction) -> Result<BTreeSet<NodeId>, EngineError> {
+pub fn members(snapshot: &ReadTransaction) -> Result<BTreeSet<NodeId>> {
     nodes(&read_cell(snapshot)?)
 }
 
 /// Returns the layout, which is empty if it was never written.
-pub fn layout(snapshot: &ReadTransaction) -> Result<LayoutRow, EngineError> {
+pub fn layout(snapshot: &ReadTransaction) -> Result<LayoutRow> {
     Ok(read_cell(snapshot)?.layout.unwrap_or_default())
 }
 
-fn read_cell(snapshot: &ReadTransaction) -> Result<CellRow, EngineError> {
+fn read_cell(snapshot: &ReadTransaction) -> Result<CellRow> {
     match snapshot.open_table(defs::cell) {
         Ok(table) => cell(&table),
         // A store from an older build lacks this table until its first write.
@@ -47,7 +47,7 @@ fn read_cell(snapshot: &ReadTransaction) -> Result<CellRow, EngineError> {
     }
 }
 
-fn cell(rows: &impl ReadableTable<&'static [u8], &'static [u8]>) -> Result<CellRow, EngineError> {
+fn cell(rows: &impl ReadableTable<&'static [u8], &'static [u8]>) -> Result<CellRow> {
     Ok(get(rows, "cell", &Key::default())?.unwrap_or_default())
 }
 
@@ -55,20 +55,20 @@ fn names(nodes: &BTreeSet<NodeId>) -> Vec<String> {
     nodes.iter().map(NodeId::to_string).collect()
 }
 
-fn nodes(row: &CellRow) -> Result<BTreeSet<NodeId>, EngineError> {
+fn nodes(row: &CellRow) -> Result<BTreeSet<NodeId>> {
     let named = row.members.iter().map(|name| NodeId::parse(name));
     named.collect::<Result<_, _>>().map_err(|error| damaged("cell", &[], error))
 }
 
 /// Returns a slot's claim, or an empty row if the slot was never owned.
-pub fn read_slot(snapshot: &ReadTransaction, slot: Slot) -> Result<SlotRow, EngineError> {
+pub fn read_slot(snapshot: &ReadTransaction, slot: Slot) -> Result<SlotRow> {
     let (partition, offset) = locate(slot);
     Ok(slot_at(&row(&read_table(snapshot, defs::partition)?, partition)?, offset))
 }
 
 impl Tables<'_> {
     /// Adds and removes cluster members, and returns the resulting members.
-    pub fn enrol(&mut self, change: &MembershipChange) -> Result<BTreeSet<NodeId>, EngineError> {
+    pub fn enrol(&mut self, change: &MembershipChange) -> Result<BTreeSet<NodeId>> {
         let row = cell(&self.cell)?;
         let mut members = nodes(&row)?;
         members.extend(change.joins.iter().cloned());
@@ -78,7 +78,7 @@ impl Tables<'_> {
     }
 
     /// Replaces the members with the configured list, if that list has changed. Returns the resulting members.
-    pub fn configure_members(&mut self, named: &BTreeSet<NodeId>) -> Result<BTreeSet<NodeId>, EngineError> {
+    pub fn configure_members(&mut self, named: &BTreeSet<NodeId>) -> Result<BTreeSet<NodeId>> {
         let mut row = cell(&self.cell)?;
         if row.named != names(named) {
             row = CellRow { members: names(named), named: names(named), ..row };
@@ -88,7 +88,7 @@ impl Tables<'_> {
     }
 
     /// Stores the layout if it follows the stored one, and returns whether it did.
-    pub fn replace_layout(&mut self, next: &LayoutRow) -> Result<bool, EngineError> {
+    pub fn replace_layout(&mut self, next: &LayoutRow) -> Result<bool> {
         let mut row = cell(&self.cell)?;
         let is_next = follows(&row.layout.replace(next.clone()).unwrap_or_default(), next);
         if is_next {
@@ -98,7 +98,7 @@ impl Tables<'_> {
     }
 
     /// Applies claims in order. Each succeeds or fails independently.
-    pub fn claim(&mut self, claims: &[Claim]) -> Result<Vec<ClaimOutcome>, EngineError> {
+    pub fn claim(&mut self, claims: &[Claim]) -> Result<Vec<ClaimOutcome>> {
         let (mut rows, mut outcomes) = (BTreeMap::new(), Vec::with_capacity(claims.len()));
         for claim in claims {
             let (partition, offset) = locate(claim.slot);
@@ -122,7 +122,7 @@ impl Tables<'_> {
 }
 
 /// Migrates the slot rows of format 1.
-pub fn migrate(transaction: &WriteTransaction) -> Result<(), EngineError> {
+pub fn migrate(transaction: &WriteTransaction) -> Result<()> {
     let mut rows: BTreeMap<u16, PartitionRow> = BTreeMap::new();
     for row in transaction.open_table(FORMAT_1_SLOT_TABLE)?.range::<&[u8]>(..)? {
         let (key, row) = row?;
@@ -145,10 +145,7 @@ fn locate(slot: Slot) -> (u16, usize) {
     (claims::partition(slot), usize::from(slot.number() % SLOTS_PER_PARTITION))
 }
 
-fn row(
-    rows: &impl ReadableTable<&'static [u8], &'static [u8]>,
-    partition: u16,
-) -> Result<PartitionRow, EngineError> {
+fn row(rows: &impl ReadableTable<&'static [u8], &'static [u8]>, partition: u16) -> Result<PartitionRow> {
     let key = key(partition);
     let row: PartitionRow = get(rows, "partition", &key)?.unwrap_or_default();
     let fits = row.epochs.len() <= usize::from(SLOTS_PER_PARTITION) && row.owner_of.len() == row.epochs.len();

@@ -1,7 +1,7 @@
 //! Single-snapshot reads of the initial state for a log's new owner and for a user's new connection.
 
 use crate::append::newest_head;
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::Key;
 use crate::pages::{get_row, list_rows};
 use crate::reads;
@@ -16,10 +16,7 @@ use proto::v1::{JoinedRow, MemberRow, TokenRow};
 use redb::ReadTransaction;
 
 /// Reads everything that an owner needs to activate a log.
-pub fn activation_snapshot(
-    snapshot: &ReadTransaction,
-    id: &LogId,
-) -> Result<ActivationSnapshot, EngineError> {
+pub fn activation_snapshot(snapshot: &ReadTransaction, id: &LogId) -> Result<ActivationSnapshot> {
     let head = reads::head(snapshot, id)?;
     let (newest, followed) = head.as_ref().map_or((0, 0), |(bucket, head)| (*bucket, head.followed));
     let older_keys = newest.checked_sub(1).map(|older| keys(snapshot, id, older)).transpose()?;
@@ -33,7 +30,7 @@ pub fn activation_snapshot(
     })
 }
 
-fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRows, EngineError> {
+fn aggregate_rows(snapshot: &ReadTransaction, id: &LogId) -> Result<AggregateRows> {
     let (here, max) = (Key::workspace(&id.workspace), READ_ROWS_MAX);
     Ok(match &id.channel {
         ChannelId::Conversation(channel) => AggregateRows::Conversation {
@@ -61,11 +58,11 @@ pub fn login_snapshots(
     snapshot: &ReadTransaction,
     hashes: &[String],
     mut tails: FastMap<LogId, u64>,
-) -> Result<Vec<Option<LoginSnapshot>>, EngineError> {
+) -> Result<Vec<Option<LoginSnapshot>>> {
     let [tokens, users, heads, members] =
         [defs::token, defs::user, defs::head, defs::member].map(|table| read_table(snapshot, table));
     let (tokens, users, heads, members) = (tokens?, users?, heads?, members?);
-    let mut tail = |log: LogId| -> Result<u64, EngineError> {
+    let mut tail = |log: LogId| -> Result<u64> {
         if let Some(tail) = tails.get(&log) {
             return Ok(*tail);
         }
@@ -73,7 +70,7 @@ pub fn login_snapshots(
         tails.insert(log, tail);
         Ok(tail)
     };
-    let read = |hash: &String| -> Result<_, EngineError> {
+    let read = |hash: &String| -> Result<_> {
         let Some(token) = get::<TokenRow>(&tokens, "token", &Key::default().text(hash))? else {
             return Ok(None);
         };

@@ -1,6 +1,6 @@
 //! The store contract on the embedded engine.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::Key;
 use crate::pending::{Needs, Pending};
 use crate::retention::RetentionStep;
@@ -35,7 +35,7 @@ impl RedbStore {
         &self,
         operation: &'static str,
         log: &LogId,
-        work: impl Fn(&ReadTransaction, &LogId) -> Result<T, EngineError> + Send + 'static,
+        work: impl Fn(&ReadTransaction, &LogId) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         let (needs, log) = (Needs::Logs(vec![log.clone()]), log.clone());
         self.run_read(operation, move |engine| engine.read(&needs, |snapshot| work(snapshot, &log)))
@@ -45,7 +45,7 @@ impl RedbStore {
     fn read_all<T: Send + 'static>(
         &self,
         operation: &'static str,
-        work: impl Fn(&ReadTransaction) -> Result<T, EngineError> + Send + 'static,
+        work: impl Fn(&ReadTransaction) -> Result<T> + Send + 'static,
     ) -> StoreFuture<T> {
         self.run_read(operation, move |engine| engine.read(&Needs::All, work))
     }

@@ -1,7 +1,7 @@
 //! The embedded engine's tables and rows. Tables map bytes to bytes, and each value has a checksum that is bound to its
 //! key.
 
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Result};
 use crate::keys::{Key, KeyReader};
 use actors_store::{INLINE_BODY_MAX, fence};
 use prost::Message;
@@ -30,7 +30,7 @@ macro_rules! tables {
 
         impl<'t> Tables<'t> {
             /// Opens all tables, creating them if necessary.
-            pub fn open(transaction: &'t WriteTransaction) -> Result<Self, EngineError> {
+            pub fn open(transaction: &'t WriteTransaction) -> Result<Self> {
                 // If redb panics here on a damaged file, dropping an open table would panic again and abort the
                 // process. The open tables are leaked in that case.
                 $(let $name = ManuallyDrop::new(transaction.open_table(defs::$name));)+
@@ -52,7 +52,7 @@ tables! {
 }
 
 /// Opens a table of a read transaction.
-pub fn read_table(snapshot: &ReadTransaction, table: Definition) -> Result<ReadTable, EngineError> {
+pub fn read_table(snapshot: &ReadTransaction, table: Definition) -> Result<ReadTable> {
     Ok(snapshot.open_table(table)?)
 }
 
@@ -67,13 +67,13 @@ pub fn parse_key<'k, T>(
     at: &Key,
     key: &'k [u8],
     parse: impl FnOnce(&mut KeyReader<'k>) -> Option<T>,
-) -> Result<T, EngineError> {
+) -> Result<T> {
     let parsed = KeyReader::after(at, key).and_then(|mut parts| parse(&mut parts));
     parsed.ok_or_else(|| damaged(table.name(), key, "its key does not parse"))
 }
 
 /// Verifies and decodes a row found under `key`.
-pub fn open<R: Record>(table: &str, key: &[u8], bytes: &[u8]) -> Result<R, EngineError> {
+pub fn open<R: Record>(table: &str, key: &[u8], bytes: &[u8]) -> Result<R> {
     if let Some(record) = crate::injected_bugs::serve_damaged(bytes) {
         return Ok(record);
     }
@@ -85,13 +85,13 @@ pub fn get<R: Record>(
     rows: &impl ReadableTable<&'static [u8], &'static [u8]>,
     table: &str,
     key: &Key,
-) -> Result<Option<R>, EngineError> {
+) -> Result<Option<R>> {
     let found = rows.get(key.bytes())?;
     found.map(|row| open(table, key.bytes(), row.value())).transpose()
 }
 
 /// Writes one row.
-pub fn put<R: Record>(rows: &mut WriteTable, key: &Key, record: &R) -> Result<(), EngineError> {
+pub fn put<R: Record>(rows: &mut WriteTable, key: &Key, record: &R) -> Result<()> {
     rows.insert(key.bytes(), seal_at(key.bytes(), record).as_slice())?;
     Ok(())
 }
@@ -149,7 +149,7 @@ pub fn put_with_body<R: HasBody>(
     key: &Key,
     body: &Key,
     mut record: R,
-) -> Result<bool, EngineError> {
+) -> Result<bool> {
     let large = record.content().filter(|content| content.encoded_len() > INLINE_BODY_MAX);
     let content = large.map(std::mem::take);
     let mut bytes = seal_at(key.bytes(), &record);
@@ -166,12 +166,7 @@ pub fn put_with_body<R: HasBody>(
 }
 
 /// Removes a row and its body.
-pub fn remove_with_body(
-    rows: &mut WriteTable,
-    bodies: &mut WriteTable,
-    key: &Key,
-    body: &Key,
-) -> Result<(), EngineError> {
+pub fn remove_with_body(rows: &mut WriteTable, bodies: &mut WriteTable, key: &Key, body: &Key) -> Result<()> {
     let old = rows.remove(key.bytes())?.is_some_and(|old| has_external_body(old.value()));
     if old {
         bodies.remove(body.bytes())?;
@@ -184,7 +179,7 @@ fn has_external_body(bytes: &[u8]) -> bool {
 }
 
 /// Decodes a row without fetching separately stored content.
-pub fn open_header<R: HasBody>(table: &str, key: &[u8], bytes: &[u8]) -> Result<R, EngineError> {
+pub fn open_header<R: HasBody>(table: &str, key: &[u8], bytes: &[u8]) -> Result<R> {
     open(table, key, bytes.strip_prefix(&[EXTERNAL_BODY_MARKER]).unwrap_or(bytes))
 }
 
@@ -195,7 +190,7 @@ pub fn open_with_body<R: HasBody>(
     key: &[u8],
     body: impl FnOnce() -> Key,
     bytes: &[u8],
-) -> Result<R, EngineError> {
+) -> Result<R> {
     let mut record: R = open_header(table, key, bytes)?;
     if has_external_body(bytes) {
         let body = body();

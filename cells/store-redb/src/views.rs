@@ -1,6 +1,6 @@
 //! View writes, which run in the same transaction as their append.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::indexes;
 use crate::keys::Key;
 use crate::tables::{BodyKey, Tables, put, put_with_body, remove_with_body};
@@ -12,7 +12,7 @@ use redb::ReadableTable;
 
 impl Tables<'_> {
     /// Applies one view write of this log, whose key prefix is `at`.
-    pub(super) fn view(&mut self, log: &LogId, at: &Key, view: &ViewWrite) -> Result<(), EngineError> {
+    pub(super) fn view(&mut self, log: &LogId, at: &Key, view: &ViewWrite) -> Result<()> {
         match view {
             ViewWrite::Message(row) => self.put_message(at, row.clone()),
             ViewWrite::MessageGone { us, .. } => {
@@ -64,7 +64,7 @@ impl Tables<'_> {
     }
 
     /// Applies a view write of a user log or a workspace log.
-    fn view_of_workspace(&mut self, log: &LogId, view: &ViewWrite) -> Result<(), EngineError> {
+    fn view_of_workspace(&mut self, log: &LogId, view: &ViewWrite) -> Result<()> {
         let at = Key::workspace(&log.workspace);
         match (view, &log.channel) {
             (ViewWrite::Joined { channel, row }, ChannelId::User(user)) => {
@@ -90,12 +90,12 @@ impl Tables<'_> {
         }
     }
 
-    pub(super) fn put_message(&mut self, at: &Key, row: MessageRow) -> Result<(), EngineError> {
+    pub(super) fn put_message(&mut self, at: &Key, row: MessageRow) -> Result<()> {
         let (key, body) = (at.clone().u64(row.us), BodyKey::Message(row.us).key(at));
         put_with_body(&mut self.message, &mut self.body, &key, &body, row).map(drop)
     }
 
-    fn put_reply(&mut self, at: &Key, row: MessageRow) -> Result<(), EngineError> {
+    fn put_reply(&mut self, at: &Key, row: MessageRow) -> Result<()> {
         let (us, parent_us) = (row.us, row.thread_us);
         put(&mut self.reply_of, &at.clone().u64(us), &ReplyOfRow { parent_us })?;
         let key = at.clone().u64(parent_us).u64(us);

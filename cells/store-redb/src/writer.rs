@@ -5,7 +5,7 @@
 //! May lose: nothing that was acknowledged.
 
 use crate::checkpointer::Checkpointer;
-use crate::engine::{DISK_FULL, Engine, EngineError, TransactionFailure};
+use crate::engine::{DISK_FULL, Engine, Result, TransactionFailure};
 use crate::pending::Needs;
 use crate::replica::{ReplicaOutcome, ReplicaWrite};
 use crate::reserve::{Room, is_essential};
@@ -154,7 +154,7 @@ impl WriteOp {
     }
 
     /// Applies the operation. Also returns whether it wrote anything.
-    pub fn run(&self, tables: &mut Tables) -> Result<(WriteOutcome, bool), EngineError> {
+    pub fn run(&self, tables: &mut Tables) -> Result<(WriteOutcome, bool)> {
         Ok(match self {
             Self::Append(append) => {
                 let outcome = tables.append(append)?;
@@ -190,11 +190,7 @@ impl WriteOp {
 
     /// Returns whether the transaction was applied, given that this was its last operation on this log or slot. Returns
     /// `None` if the operation leaves no evidence of its own.
-    fn was_applied(
-        &self,
-        done: &WriteOutcome,
-        snapshot: &ReadTransaction,
-    ) -> Result<Option<bool>, EngineError> {
+    fn was_applied(&self, done: &WriteOutcome, snapshot: &ReadTransaction) -> Result<Option<bool>> {
         match (self, done) {
             (Self::Append(append), WriteOutcome::Appended(Appended::Applied)) => {
                 let head = reads::head(snapshot, &append.log)?;
@@ -427,11 +423,7 @@ fn commit(engine: &Engine, counts: &CommitStats, works: &[WriteOp]) -> WriteResu
 }
 
 /// Returns whether a failed commit with these outcomes was applied, or `None` if it leaves no evidence.
-fn was_applied(
-    works: &[WriteOp],
-    done: &[WriteOutcome],
-    snapshot: &ReadTransaction,
-) -> Result<Option<bool>, EngineError> {
+fn was_applied(works: &[WriteOp], done: &[WriteOutcome], snapshot: &ReadTransaction) -> Result<Option<bool>> {
     // A reset removes the evidence of earlier appends.
     for (work, done) in works.iter().zip(done).rev().take_while(|(work, _)| !work.resets()) {
         if let Some(was_applied) = work.was_applied(done, snapshot)? {

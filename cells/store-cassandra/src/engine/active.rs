@@ -8,12 +8,12 @@
 
 use super::records::Progress;
 use super::rows::{FAN_OUT_MAX, Writes, all, first_page};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Row, Select, Table};
 use actors_store::fence::{ACTIVE_MINUTES_MAX, LAST_ACTIVE_MINUTES};
 use actors_store::indexes::ChangeKey;
 use actors_store::page::rows_max;
-use actors_store::{ACTIVE_ROWS_MAX, ListPage, LogId, StoreError, StoreFuture};
+use actors_store::{ACTIVE_ROWS_MAX, ListPage, LogId, StoreFuture};
 use cluster::ownership::claims::{self, SLOTS_PER_PARTITION};
 use cluster::ownership::slots::Slot;
 use proto::v1::{ActiveRow, Head};
@@ -80,7 +80,7 @@ fn key_of(minute: u64, log: &LogId) -> Vec<u8> {
 }
 
 /// Returns a row's minute, and its log unless it is a pointer.
-fn parse(partition: &Partition, row: &Row) -> Result<(u64, Option<LogId>), StoreError> {
+fn parse(partition: &Partition, row: &Row) -> Result<(u64, Option<LogId>)> {
     partition.open::<ActiveRow>(row)?;
     let parsed = keys::parse_number_and_text(&row.key).and_then(|(minute, name)| match name {
         "" => Some((minute, None)),
@@ -118,7 +118,7 @@ impl CassandraStore {
         log: &LogId,
         epoch: u64,
         minutes: Vec<u64>,
-    ) -> Result<(), StoreError> {
+    ) -> Result<()> {
         // Any node applies another region's appends, which may be old, while the slot's owner advances its minute.
         let earliest = if self.is_replicating() { self.0.host.now_us() / MINUTE_US } else { 0 };
         let has_epoch = |known: &SlotActivity| known.epoch == epoch || known.other_epochs.contains(&epoch);
@@ -168,7 +168,7 @@ impl CassandraStore {
     }
 
     /// Deletes a slot's rows before a minute. The next call completes one that failed.
-    async fn prune_active(&self, slot: Slot, oldest: u64) -> Result<(), StoreError> {
+    async fn prune_active(&self, slot: Slot, oldest: u64) -> Result<()> {
         let delete_before =
             |number| Change::DeleteRange { from: KEY_MIN.to_vec(), before: keys::number(number) };
         let oldest_hour = oldest / HOUR_MINUTES;
@@ -263,7 +263,7 @@ impl CassandraStore {
         mut from: BTreeMap<Slot, u64>,
         after: Option<(ChangeKey, LogId)>,
         limit: usize,
-    ) -> Result<ListPage<ChangeKey, LogId>, StoreError> {
+    ) -> Result<ListPage<ChangeKey, LogId>> {
         from.retain(|slot, _| after.as_ref().is_none_or(|((last, _), _)| slot >= last));
         let (limit, mut rows, mut slots) = (rows_max(limit), Vec::new(), from.into_iter());
         // A busy slot fills the page. Quiet ones are read more and more at a time.
@@ -299,10 +299,7 @@ impl CassandraStore {
         })
     }
 
-    pub(super) async fn newest_minutes(
-        &self,
-        slots: &BTreeSet<Slot>,
-    ) -> Result<BTreeMap<Slot, u64>, StoreError> {
+    pub(super) async fn newest_minutes(&self, slots: &BTreeSet<Slot>) -> Result<BTreeMap<Slot, u64>> {
         let partitions: BTreeSet<u16> = slots.iter().map(|slot| claims::partition(*slot)).collect();
         let reads: Vec<_> = partitions.into_iter().map(|partition| self.used_slots(partition)).collect();
         Ok(all(reads).await?.into_iter().flatten().filter(|(slot, _)| slots.contains(slot)).collect())
@@ -313,7 +310,7 @@ impl CassandraStore {
         slots: BTreeSet<Slot>,
         after: Option<LogId>,
         limit: usize,
-    ) -> Result<ListPage<LogId, Head>, StoreError> {
+    ) -> Result<ListPage<LogId, Head>> {
         let used = self.newest_minutes(&slots).await?;
         let reads: Vec<_> =
             used.into_keys().map(|slot| self.active_logs(slot, 0, u64::MAX, LAST_ACTIVE_MINUTES)).collect();

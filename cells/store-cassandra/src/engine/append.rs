@@ -5,7 +5,7 @@ use super::locks::Turn;
 use super::records::{JournalEntry, LogHead, Redo};
 use super::rows::Writes;
 use super::watermarks::Numbered;
-use super::{CassandraStore, keys, outbox, redo};
+use super::{CassandraStore, Result, keys, outbox, redo};
 use crate::statement::{Register, Swap, Versioned};
 use actors_store::fence::{self, BucketAction};
 use actors_store::replica::has_outbox;
@@ -34,7 +34,7 @@ enum Attempt {
 }
 
 impl CassandraStore {
-    pub(super) async fn run_append(&self, append: &Append) -> Result<Appended, StoreError> {
+    pub(super) async fn run_append(&self, append: &Append) -> Result<Appended> {
         let (log, name) = (&append.log, keys::log_name(&append.log));
         self.0.gate.check_closed()?;
         let turn = Arc::new(self.0.locks.turn(Register::Head, &name).await);
@@ -74,7 +74,7 @@ impl CassandraStore {
         name: &str,
         previous: &mut Option<LogHead>,
         turn: &Arc<Turn>,
-    ) -> Result<Attempt, StoreError> {
+    ) -> Result<Attempt> {
         let (log, (mut entry, redo)) = (&append.log, self.prepare(append, name, previous.as_ref()).await?);
         let Some(head) = previous else { return self.swap_head(log, None, entry, redo).boxed().await };
         if self.0.journals.writer(head.journal).is_none() {
@@ -101,7 +101,7 @@ impl CassandraStore {
         append: &Append,
         name: &str,
         previous: Option<&LogHead>,
-    ) -> Result<(JournalEntry, Redo), StoreError> {
+    ) -> Result<(JournalEntry, Redo)> {
         let (log, head) = (&append.log, next_head(append, previous));
         let previous = previous.filter(|previous| !previous.is_vacant());
         let mut redo = redo::compile(append, previous);
@@ -137,7 +137,7 @@ impl CassandraStore {
         expected: Option<u64>,
         entry: JournalEntry,
         redo: Redo,
-    ) -> Result<Attempt, StoreError> {
+    ) -> Result<Attempt> {
         let JournalEntry { log: name, mut head, redo: sealed, opens_bucket } = entry;
         let numbered = self.number_head(&mut head);
         let record = seal_at(name.as_bytes(), &head);
@@ -169,7 +169,7 @@ impl CassandraStore {
     }
 
     /// Returns the outcome of an append that does not fit this head, or `None` if it fits.
-    async fn refusal(&self, append: &Append, head: Option<&LogHead>) -> Result<Option<Appended>, StoreError> {
+    async fn refusal(&self, append: &Append, head: Option<&LogHead>) -> Result<Option<Appended>> {
         let older = match head {
             _ if is_partial(head) => return Ok(Some(Appended::Refused(None))),
             Some(head) if head.bucket > append.bucket => {

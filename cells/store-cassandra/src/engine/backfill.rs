@@ -4,7 +4,7 @@ use super::indexes::due_entry;
 use super::records::Progress;
 use super::redo::{Phase, stamp};
 use super::rows::{PAGE_ROWS_MAX, Writes, all};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{ReadMode, Register, Table};
 use actors_store::row_keys::{ALWAYS, earliest};
 use actors_store::{ListPage, LogId, READ_ROWS_MAX, Store, StoreError, StoreFuture};
@@ -27,7 +27,7 @@ impl CassandraStore {
     }
 
     /// Like [`Self::is_migrated`], but asks the database until the answer is yes.
-    pub(crate) async fn check_migrated(&self) -> Result<bool, StoreError> {
+    pub(crate) async fn check_migrated(&self) -> Result<bool> {
         if !self.is_migrated() && self.get(Register::Cell, INDEXED, ReadMode::Quorum).await?.is_some() {
             self.0.is_migrated.store(true, Relaxed);
         }
@@ -37,7 +37,7 @@ impl CassandraStore {
     /// Indexes all existing rows, and then makes all engines use the indexes. It can be repeated after a failure.
     ///
     /// Older releases must already be unable to change a head. [`crate::Database::migrate`] ensures that.
-    pub async fn build_indexes(&self) -> Result<(), StoreError> {
+    pub async fn build_indexes(&self) -> Result<()> {
         let mut after = None;
         loop {
             let list = |store: Self, after: Option<LogId>| async move {
@@ -60,7 +60,7 @@ impl CassandraStore {
     }
 
     /// Settles a log, and indexes its rows as of that tail. Any later append writes entries with a higher timestamp.
-    async fn index_log(self, log: LogId) -> Result<(), StoreError> {
+    async fn index_log(self, log: LogId) -> Result<()> {
         let Some(head) = self.settle(&log, ReadMode::Quorum).await? else { return Ok(()) };
         let (mut writes, stamp) = (Writes::default(), stamp(head.position(), Phase::Retention));
         let at_us = match self.due(&log).await {
@@ -81,10 +81,7 @@ impl CassandraStore {
     }
 
     /// Indexes a page of one partition's tokens. Returns its last hash if more follow.
-    async fn index_tokens(
-        self,
-        (prefix, after): (u64, Option<String>),
-    ) -> Result<Option<String>, StoreError> {
+    async fn index_tokens(self, (prefix, after): (u64, Option<String>)) -> Result<Option<String>> {
         let ListPage { mut rows, more } =
             self.page::<String, TokenRow>(keys::global(Table::Token, prefix), after, READ_ROWS_MAX).await?;
         let mut writes = Writes::default();
@@ -93,7 +90,7 @@ impl CassandraStore {
         Ok(rows.pop().filter(|_| more).map(|(hash, _)| hash))
     }
 
-    async fn mark_migrated(self, (): ()) -> Result<(), StoreError> {
+    async fn mark_migrated(self, (): ()) -> Result<()> {
         self.update(Register::Cell, INDEXED, |row: &mut Progress, _| row.position = 1).await?;
         self.0.is_migrated.store(true, Relaxed);
         Ok(())
@@ -107,7 +104,7 @@ impl CassandraStore {
     where
         A: Clone + Send + 'static,
         T: Send + 'static,
-        F: Future<Output = Result<T, StoreError>> + Send + 'static,
+        F: Future<Output = Result<T>> + Send + 'static,
     {
         let store = self.clone();
         Box::pin(async move {

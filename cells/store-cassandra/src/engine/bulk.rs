@@ -7,11 +7,11 @@ mod export;
 use super::records::{DirectoryEntry, KeyRow, LogHead, Progress, SlotRows};
 use super::redo::{self, Phase, stamp};
 use super::rows::{LOG_DELETED, LOG_FIRST, PAGE_ROWS_MAX, Writes, all};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, ReadMode, Register, Row as Stored, Swap, Table, Versioned};
 use actors_store::bulk::{Bucket, BulkStore, ChunkSender, Part, Row};
 use actors_store::row_keys::bucket_of;
-use actors_store::{BUCKET_ROWS, LogId, StoreError, StoreFuture};
+use actors_store::{BUCKET_ROWS, LogId, StoreFuture};
 use cluster::ownership::claims;
 use proto::record::{Record, seal_at};
 use proto::v1::{ActiveRow, CellRow, Head};
@@ -26,20 +26,20 @@ const FINISHED: u64 = 2;
 
 impl CassandraStore {
     /// Returns the fingerprint of the source of a copy that has begun and not finished.
-    pub async fn unfinished_copy(&self) -> Result<Option<u64>, StoreError> {
+    pub async fn unfinished_copy(&self) -> Result<Option<u64>> {
         let stored = self.get(Register::Cell, COPY, ReadMode::Quorum).await?;
         let begun = stored.filter(|stored| stored.version == BEGUN);
         begun.map(|stored| Ok(Register::Cell.open::<Progress>(COPY, &stored.record)?.position)).transpose()
     }
 
     /// Marks the keyspace as the target of a copy, so that no node starts on it. Returns false if it was one before.
-    pub async fn begin_copy(&self, fingerprint: u64) -> Result<bool, StoreError> {
+    pub async fn begin_copy(&self, fingerprint: u64) -> Result<bool> {
         self.swap_in(Register::Cell, COPY, (None, BEGUN), &Progress { position: fingerprint, bucket: 0 })
             .await
     }
 
     /// Lets nodes start on the keyspace. Returns false if no copy was in progress.
-    pub async fn finish_copy(&self) -> Result<bool, StoreError> {
+    pub async fn finish_copy(&self) -> Result<bool> {
         self.swap_in(Register::Cell, COPY, (Some(BEGUN), FINISHED), &Progress::default()).await
     }
 
@@ -49,13 +49,13 @@ impl CassandraStore {
         key: &str,
         (expected, version): (Option<u64>, u64),
         record: &R,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<bool> {
         let to = Versioned { version, record: seal_at(key.as_bytes(), record), redo: Vec::new() };
         let swap = Swap { register, key: key.to_owned(), expected, to };
         Ok(self.0.gate.run("swap", |statements| statements.swap(swap)).await?)
     }
 
-    async fn import_rows(&self, part: &Part, rows: Vec<Row>) -> Result<(), StoreError> {
+    async fn import_rows(&self, part: &Part, rows: Vec<Row>) -> Result<()> {
         let (mut events, mut views, mut writes) = (Vec::new(), Vec::new(), Writes::default());
         let (mut buckets, mut cell, mut slots) = (None, None, BTreeMap::<u16, SlotRows>::new());
         for row in rows {
@@ -114,7 +114,7 @@ impl CassandraStore {
         log: &LogId,
         base: u64,
         buckets: &[Bucket],
-    ) -> Result<Option<LogHead>, StoreError> {
+    ) -> Result<Option<LogHead>> {
         let Some(last) = buckets.last() else { return Ok(None) };
         let (mut writes, mut previous) = (Writes::default(), None);
         for (bucket, Bucket { first_seq, first_us, head, .. }) in (0..).zip(buckets.iter().cloned()) {
@@ -146,13 +146,7 @@ impl CassandraStore {
     }
 
     /// Moves imported idempotency keys to their buckets. They arrive first, and are stored as if all buckets were full.
-    async fn move_keys(
-        &self,
-        log: &LogId,
-        base: u64,
-        buckets: &[Bucket],
-        tail: u64,
-    ) -> Result<(), StoreError> {
+    async fn move_keys(&self, log: &LogId, base: u64, buckets: &[Bucket], tail: u64) -> Result<()> {
         let (at, stamp) =
             (|bucket: u32| keys::of_log(Table::IdempotencyKey, log, bucket), stamp(base, Phase::Retention));
         for assumed in 0..=bucket_of(tail) {
@@ -171,7 +165,7 @@ impl CassandraStore {
         Ok(())
     }
 
-    async fn read_all_heads(&self) -> Result<Vec<(LogId, Head)>, StoreError> {
+    async fn read_all_heads(&self) -> Result<Vec<(LogId, Head)>> {
         let (mut heads, mut after) = (Vec::new(), None);
         loop {
             let logs = self.logs(after.as_ref(), PAGE_ROWS_MAX).await?;

@@ -1,9 +1,9 @@
 //! The slot table and the `cell` row. Each change reads a register, and swaps in the result if the version is
 //! unchanged.
 
-use super::CassandraStore;
 use super::gate::Failure;
 use super::records::SlotRows;
+use super::{CassandraStore, Result};
 use crate::statement::{ReadMode, Register, Swap, Versioned};
 use actors_store::{StoreError, StoreFuture};
 use cluster::node::NodeId;
@@ -39,7 +39,7 @@ impl CassandraStore {
         register: Register,
         key: &str,
         mode: ReadMode,
-    ) -> Result<(Option<u64>, R), StoreError> {
+    ) -> Result<(Option<u64>, R)> {
         match self.get(register, key, mode).await? {
             Some(stored) => Ok((Some(stored.version), register.open(key, &stored.record)?)),
             None => Ok((None, R::default())),
@@ -53,7 +53,7 @@ impl CassandraStore {
         register: Register,
         key: &str,
         change: impl Fn(&mut R, bool) -> T,
-    ) -> Result<T, StoreError> {
+    ) -> Result<T> {
         let _turn = self.0.locks.turn(register, key).await;
         let mut unknown_swaps = 0;
         for attempt in 1..=SWAPS_MAX {
@@ -103,7 +103,7 @@ fn apply(slots: &mut SlotRows, claim: &Claim, may_be_applied: bool) -> ClaimOutc
     ClaimOutcome::Applied
 }
 
-fn members(row: &CellRow) -> Result<BTreeSet<NodeId>, StoreError> {
+fn members(row: &CellRow) -> Result<BTreeSet<NodeId>> {
     let members = row.members.iter().map(|name| NodeId::parse(name));
     members.collect::<Result<_, _>>().map_err(|why| Register::Cell.damaged(CELL, why))
 }

@@ -3,12 +3,12 @@
 use super::messages::parse_reaction;
 use super::records::{DirectoryEntry, LogHead};
 use super::rows::{LOG_FIRST, all};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Partition, ReadMode, Row as Stored, Select, Table};
 use actors_store::bulk::{Bucket, Chunker, Row};
 use actors_store::replica::export_outdated;
 use actors_store::row_keys::bucket_of;
-use actors_store::{LogId, Store, StoreError, ViewWrite};
+use actors_store::{LogId, Store, ViewWrite};
 use futures::FutureExt;
 use prost::Message;
 use proto::id::ChannelId;
@@ -98,12 +98,12 @@ impl Cursor {
     }
 }
 
-fn name<K: FromStr>(at: &Partition, stored: &Stored) -> Result<K, StoreError> {
+fn name<K: FromStr>(at: &Partition, stored: &Stored) -> Result<K> {
     let name = keys::parse_text(&stored.key).and_then(|name| name.parse().ok());
     name.ok_or_else(|| at.damaged(&stored.key, "its key does not parse"))
 }
 
-fn parse(at: &Partition, stored: &Stored) -> Result<Row, StoreError> {
+fn parse(at: &Partition, stored: &Stored) -> Result<Row> {
     Ok(Row::View(match at.table {
         Table::Log => return Ok(Row::Event(at.open(stored)?)),
         Table::Message => ViewWrite::Message(at.open(stored)?),
@@ -130,7 +130,7 @@ impl CassandraStore {
         log: &LogId,
         cursor: Option<Vec<u8>>,
         purpose: Purpose,
-    ) -> Result<(Vec<Row>, Option<Vec<u8>>), StoreError> {
+    ) -> Result<(Vec<Row>, Option<Vec<u8>>)> {
         let mut cursor = match cursor {
             Some(bytes) => {
                 let cursor = Cursor::decode(bytes.as_slice()).map_err(|_| export_outdated(log))?;
@@ -175,7 +175,7 @@ impl CassandraStore {
     }
 
     /// Fails if retention or a reset has removed events since the export began.
-    async fn check_cursor(&self, log: &LogId, cursor: &Cursor) -> Result<(), StoreError> {
+    async fn check_cursor(&self, log: &LogId, cursor: &Cursor) -> Result<()> {
         let is_pruned =
             self.progress(log, LOG_FIRST).await?.position > cursor.first.min(cursor.head.head.tail);
         if is_pruned || self.was_reset(log, &cursor.head).await? {
@@ -185,7 +185,7 @@ impl CassandraStore {
     }
 
     /// Runs one query. Returns its rows, and the rest of the range.
-    async fn export_range(self, log: LogId, range: Select) -> Result<(Rows, Option<Select>), StoreError> {
+    async fn export_range(self, log: LogId, range: Select) -> Result<(Rows, Option<Select>)> {
         let (page, at) = (self.0.selects.read(range.clone()).await?, &range.partition);
         let (mut rows, mut hashes, mut threads) = (Rows::new(), Vec::<String>::new(), BTreeMap::new());
         for stored in page.iter().filter(|stored| !stored.value.is_empty()) {
@@ -215,7 +215,7 @@ impl CassandraStore {
         Ok((rows, from.map(|from| Select { from, ..range }).filter(|rest| rest.from < rest.before)))
     }
 
-    async fn conversation_row(&self, log: &LogId, purpose: Purpose) -> Result<Option<Row>, StoreError> {
+    async fn conversation_row(&self, log: &LogId, purpose: Purpose) -> Result<Option<Row>> {
         let (ChannelId::Conversation(channel), Purpose::Replica) = (&log.channel, purpose) else {
             return Ok(None);
         };
@@ -224,12 +224,7 @@ impl CassandraStore {
     }
 
     /// Returns a log's single rows and its buckets, after verifying that the export has missed no event.
-    async fn last_rows(
-        &self,
-        log: &LogId,
-        cursor: &Cursor,
-        purpose: Purpose,
-    ) -> Result<Vec<Row>, StoreError> {
+    async fn last_rows(&self, log: &LogId, cursor: &Cursor, purpose: Purpose) -> Result<Vec<Row>> {
         let mut rows = Vec::from_iter(self.conversation_row(log, purpose).await?);
         let due = self.due(log).await?;
         if !due.dues.is_empty() {

@@ -5,12 +5,12 @@
 
 use super::records::Progress;
 use super::rows::{Writes, all};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, Partition, Row, Select, Table};
 use actors_store::indexes::{self, is_named, name_bucket, name_buckets, page_of};
 use actors_store::page::rows_max;
 use actors_store::row_keys::{ALWAYS, earliest, home_slot};
-use actors_store::{ListPage, LogId, Store, StoreError, StoreFuture};
+use actors_store::{ListPage, LogId, Store, StoreFuture};
 use cluster::ownership::claims;
 use cluster::ownership::slots::Slot;
 use proto::id::{UserId, WorkspaceId};
@@ -86,7 +86,7 @@ impl Writes {
 }
 
 impl CassandraStore {
-    pub(super) async fn read_workspace(self, id: WorkspaceId) -> Result<Option<WorkspaceRow>, StoreError> {
+    pub(super) async fn read_workspace(self, id: WorkspaceId) -> Result<Option<WorkspaceRow>> {
         let partition = match self.check_migrated().await? {
             true => keys::of_workspace(Table::Workspace, &id),
             false => keys::global(Table::Workspace, 0u64),
@@ -94,10 +94,7 @@ impl CassandraStore {
         self.record(partition, keys::text(id.as_str())).await
     }
 
-    pub(super) async fn read_named(
-        self,
-        name: String,
-    ) -> Result<Vec<(WorkspaceId, WorkspaceRow)>, StoreError> {
+    pub(super) async fn read_named(self, name: String) -> Result<Vec<(WorkspaceId, WorkspaceRow)>> {
         if !self.check_migrated().await? {
             return indexes::scan_names(&self, name).await;
         }
@@ -114,7 +111,7 @@ impl CassandraStore {
         workspace: WorkspaceId,
         mut after: Option<String>,
         limit: usize,
-    ) -> Result<ListPage<String, TokenRow>, StoreError> {
+    ) -> Result<ListPage<String, TokenRow>> {
         if !self.check_migrated().await? {
             return indexes::scan_tokens(self, workspace, after, limit).await;
         }
@@ -141,7 +138,7 @@ impl CassandraStore {
         until_us: Micros,
         after: Option<LogId>,
         limit: usize,
-    ) -> Result<ListPage<LogId, Micros>, StoreError> {
+    ) -> Result<ListPage<LogId, Micros>> {
         if !self.check_migrated().await? {
             return indexes::scan_due(self, slots, until_us, after, limit).await;
         }
@@ -196,7 +193,7 @@ impl CassandraStore {
 }
 
 /// Joins the results of reads in order, until they have `count` rows.
-async fn first_rows<T>(mut reads: Vec<StoreFuture<Vec<T>>>, count: usize) -> Result<Vec<T>, StoreError> {
+async fn first_rows<T>(mut reads: Vec<StoreFuture<Vec<T>>>, count: usize) -> Result<Vec<T>> {
     let mut rows = Vec::new();
     while rows.len() < count && !reads.is_empty() {
         let rest = reads.split_off(DUE_PARTITIONS_AT_ONCE.min(reads.len()));

@@ -1,5 +1,6 @@
 //! Where each row is stored: its partition and its key. Also seals records to that location.
 
+use super::Result;
 use crate::cql;
 use crate::statement::{KEY_END, KEY_MIN, Partition, Register, Row, Select, Table};
 use actors_store::{LogId, StoreError};
@@ -123,7 +124,7 @@ impl Partition {
         Row { value: record::seal_at(&self.location(&key), record), key }
     }
 
-    pub(super) fn open<R: Record>(&self, row: &Row) -> Result<R, StoreError> {
+    pub(super) fn open<R: Record>(&self, row: &Row) -> Result<R> {
         record::open_at(&self.location(&row.key), &row.value).map_err(|why| self.damaged(&row.key, why))
     }
 
@@ -138,7 +139,7 @@ impl Partition {
 }
 
 impl Register {
-    pub(super) fn open<R: Record>(self, key: &str, value: &[u8]) -> Result<R, StoreError> {
+    pub(super) fn open<R: Record>(self, key: &str, value: &[u8]) -> Result<R> {
         record::open_at(key.as_bytes(), value).map_err(|why| self.damaged(key, why))
     }
 

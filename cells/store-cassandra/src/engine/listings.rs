@@ -1,17 +1,17 @@
 //! Lists that span partitions: tokens, schedules and logs.
 
 use super::rows::{FAN_OUT_MAX, after_name, all, first_page};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Partition, Register, Row, Table};
 use actors_store::page::rows_max;
 use actors_store::row_keys::earliest;
-use actors_store::{ListPage, LogId, StoreError};
+use actors_store::{ListPage, LogId};
 use proto::ts::Micros;
 use proto::v1::TokenRow;
 
 impl CassandraStore {
     /// Lists up to `limit` logs that follow `after`, in an arbitrary but stable order. A short page is the last.
-    pub async fn logs(&self, after: Option<&LogId>, limit: usize) -> Result<Vec<LogId>, StoreError> {
+    pub async fn logs(&self, after: Option<&LogId>, limit: usize) -> Result<Vec<LogId>> {
         let (after, limit) = (after.map(keys::log_name), limit.max(1));
         let names =
             self.0.gate.run("list", |statements| statements.list(Register::Head, after, limit)).await?;
@@ -25,7 +25,7 @@ impl CassandraStore {
         &self,
         after: Option<String>,
         limit: usize,
-    ) -> Result<ListPage<String, TokenRow>, StoreError> {
+    ) -> Result<ListPage<String, TokenRow>> {
         let (limit, mut rows) = (rows_max(limit), Vec::new());
         let mut prefixes =
             after.as_deref().map_or(0, |after| keys::of_token(after).part)..keys::TOKEN_PREFIXES;
@@ -46,7 +46,7 @@ impl CassandraStore {
         &self,
         after: Option<LogId>,
         limit: usize,
-    ) -> Result<ListPage<LogId, Micros>, StoreError> {
+    ) -> Result<ListPage<LogId, Micros>> {
         let (after, limit) = (after.as_ref().map(keys::log_name), rows_max(limit));
         let select = |shard: u64| after_name(keys::global(Table::Due, shard), after.as_deref());
         let reads: Vec<_> =
@@ -58,7 +58,7 @@ impl CassandraStore {
 }
 
 /// Decodes a schedule's log and earliest time. A damaged one is due at once, so that its log reports it.
-fn due_time(partition: &Partition, row: &Row) -> Result<(LogId, Micros), StoreError> {
+fn due_time(partition: &Partition, row: &Row) -> Result<(LogId, Micros)> {
     let log = keys::parse_text(&row.key).and_then(keys::parse_log);
     let log = log.ok_or_else(|| partition.damaged(&row.key, "its key does not parse"))?;
     Ok((log, partition.open(row).map_or(0, |due| earliest(&due))))

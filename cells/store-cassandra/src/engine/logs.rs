@@ -2,7 +2,7 @@
 
 use super::records::{DirectoryEntry, KeyRow, LogHead};
 use super::rows::{LOG_FIRST, PAGE_ROWS_MAX};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Partition, ReadMode, Row, Select, Table};
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
 use actors_store::row_keys::bucket_of;
@@ -12,12 +12,7 @@ use prost::Message;
 use proto::v1::{BucketRow, Event, Head, LogRow};
 
 impl CassandraStore {
-    pub(super) async fn read_log(
-        &self,
-        log: &LogId,
-        after: u64,
-        limit: usize,
-    ) -> Result<LogPage, StoreError> {
+    pub(super) async fn read_log(&self, log: &LogId, after: u64, limit: usize) -> Result<LogPage> {
         let (head, first) =
             try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
         self.log_page(log, head.as_ref(), first.position, after, limit).await
@@ -31,7 +26,7 @@ impl CassandraStore {
         mut first: u64,
         after: u64,
         limit: usize,
-    ) -> Result<LogPage, StoreError> {
+    ) -> Result<LogPage> {
         let tail = head.map_or(0, |head| head.head.tail);
         loop {
             let from = after.saturating_add(1).max(first).max(1);
@@ -55,7 +50,7 @@ impl CassandraStore {
     }
 
     /// Returns the events from `from` to `last` that fit a page, or the seq of one that is missing.
-    async fn events(&self, log: &LogId, from: u64, last: u64) -> Result<Result<Vec<Event>, u64>, StoreError> {
+    async fn events(&self, log: &LogId, from: u64, last: u64) -> Result<Result<Vec<Event>, u64>> {
         let (mut events, mut bytes, mut is_full) = (Vec::<Event>::new(), 0, false);
         let mut next = from;
         while next <= last && !is_full {
@@ -91,11 +86,7 @@ impl CassandraStore {
         Box::pin(async move { Ok(rows.await?.into_iter().map(record).collect()) })
     }
 
-    pub(super) async fn read_directory(
-        &self,
-        log: &LogId,
-        limit: usize,
-    ) -> Result<Vec<(u32, BucketRow)>, StoreError> {
+    pub(super) async fn read_directory(&self, log: &LogId, limit: usize) -> Result<Vec<(u32, BucketRow)>> {
         let (head, first) =
             try_join(self.settle(log, ReadMode::Quorum), self.progress(log, LOG_FIRST)).await?;
         self.buckets(log, head.as_ref(), first.position, limit).await
@@ -108,7 +99,7 @@ impl CassandraStore {
         head: Option<&LogHead>,
         first: u64,
         limit: usize,
-    ) -> Result<Vec<(u32, BucketRow)>, StoreError> {
+    ) -> Result<Vec<(u32, BucketRow)>> {
         let Some(head) = head else { return Ok(Vec::new()) };
         let (mut rows, mut last) = (Vec::new(), head.head.clone());
         for entry in self.entries(log, head.first_us, rows_max(limit)).await? {
@@ -136,7 +127,7 @@ impl CassandraStore {
         log: &LogId,
         head: &LogHead,
         bucket: u32,
-    ) -> Result<Option<Head>, StoreError> {
+    ) -> Result<Option<Head>> {
         let mut later = self.entries(log, head.first_us, (head.bucket - bucket) as usize).await?;
         Ok(later.pop().and_then(|next| next.previous))
     }

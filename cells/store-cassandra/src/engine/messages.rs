@@ -1,11 +1,11 @@
 //! Reads messages, replies and reactions. The directory maps their times to the buckets that hold them.
 
 use super::rows::{PAGE_ROWS_MAX, VIEWS_FIRST};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Partition, Row, Select, Table};
 use actors_store::message_pages::PageSize;
 use actors_store::page::{ReactionCounter, rows_max};
-use actors_store::{LogId, MessageRange, ReactionCount, StoreError};
+use actors_store::{LogId, MessageRange, ReactionCount};
 use futures::future::try_join;
 use proto::id::UserId;
 use proto::ts::Micros;
@@ -27,7 +27,7 @@ impl MessagePage {
 
 impl CassandraStore {
     /// Returns the bucket that holds the rows with this time, if there are any.
-    async fn bucket_at(&self, log: &LogId, us: Micros) -> Result<u32, StoreError> {
+    async fn bucket_at(&self, log: &LogId, us: Micros) -> Result<u32> {
         if us == 0 {
             return Ok(0);
         }
@@ -35,18 +35,13 @@ impl CassandraStore {
     }
 
     /// Returns the first and the last bucket of a time range.
-    async fn buckets_between(
-        &self,
-        log: &LogId,
-        from_us: Micros,
-        to_us: Micros,
-    ) -> Result<(u32, u32), StoreError> {
+    async fn buckets_between(&self, log: &LogId, from_us: Micros, to_us: Micros) -> Result<(u32, u32)> {
         let (first, last) = try_join(self.bucket_at(log, from_us), self.bucket_at(log, to_us)).await?;
         Ok((first.min(last), last))
     }
 
     /// Returns the first bucket from `first` to `last` that retention has not emptied, or `last`.
-    async fn skip_dropped(&self, log: &LogId, first: u32, last: u32) -> Result<u32, StoreError> {
+    async fn skip_dropped(&self, log: &LogId, first: u32, last: u32) -> Result<u32> {
         if first == last {
             return Ok(first);
         }
@@ -54,7 +49,7 @@ impl CassandraStore {
     }
 
     /// Adds rows of one partition to a page. Returns whether the page is complete.
-    async fn fill(&self, page: &mut MessagePage, partition: Partition) -> Result<bool, StoreError> {
+    async fn fill(&self, page: &mut MessagePage, partition: Partition) -> Result<bool> {
         let MessageRange { from_us, to_us, newest_first, .. } = page.range;
         let select = Select { descending: newest_first, ..partition.between(from_us, to_us, page.missing()) };
         let is_bounded = page.size.is_bounded();
@@ -77,7 +72,7 @@ impl CassandraStore {
         parent_us: Micros,
         range: MessageRange,
         size: PageSize,
-    ) -> Result<Vec<MessageRow>, StoreError> {
+    ) -> Result<Vec<MessageRow>> {
         let mut page = MessagePage { range, size, rows: Vec::new() };
         self.fill(&mut page, keys::of_log(Table::Thread, log, parent_us)).await?;
         Ok(page.rows)
@@ -88,7 +83,7 @@ impl CassandraStore {
         log: &LogId,
         range: MessageRange,
         size: PageSize,
-    ) -> Result<Vec<MessageRow>, StoreError> {
+    ) -> Result<Vec<MessageRow>> {
         let mut page = MessagePage { range, size, rows: Vec::new() };
         if range.from_us > range.to_us || range.limit == 0 {
             return Ok(page.rows);
@@ -109,11 +104,7 @@ impl CassandraStore {
         Ok(page.rows)
     }
 
-    pub(super) async fn read_message(
-        &self,
-        log: &LogId,
-        us: Micros,
-    ) -> Result<Option<MessageRow>, StoreError> {
+    pub(super) async fn read_message(&self, log: &LogId, us: Micros) -> Result<Option<MessageRow>> {
         // Most reads are of recent messages, whose bucket the cached head names without a query of the directory.
         let guess = self.0.heads.lock().get(log).filter(|head| head.first_us <= us).map(|head| head.bucket);
         if let Some(bucket) = guess
@@ -125,12 +116,7 @@ impl CassandraStore {
         if guess == Some(bucket) { Ok(None) } else { self.message_in(log, bucket, us).await }
     }
 
-    async fn message_in(
-        &self,
-        log: &LogId,
-        bucket: u32,
-        us: Micros,
-    ) -> Result<Option<MessageRow>, StoreError> {
+    async fn message_in(&self, log: &LogId, bucket: u32, us: Micros) -> Result<Option<MessageRow>> {
         if let Some(shown) = self.record(keys::of_log(Table::Message, log, bucket), keys::number(us)).await? {
             return Ok(Some(shown));
         }
@@ -144,7 +130,7 @@ impl CassandraStore {
         log: &LogId,
         from_us: Micros,
         to_us: Micros,
-    ) -> Result<Vec<ReactionCount>, StoreError> {
+    ) -> Result<Vec<ReactionCount>> {
         if from_us > to_us {
             return Ok(Vec::new());
         }
@@ -167,12 +153,7 @@ impl CassandraStore {
         Ok(counter.finish())
     }
 
-    pub(super) async fn has_reaction(
-        &self,
-        log: &LogId,
-        us: Micros,
-        key: Vec<u8>,
-    ) -> Result<bool, StoreError> {
+    pub(super) async fn has_reaction(&self, log: &LogId, us: Micros, key: Vec<u8>) -> Result<bool> {
         let partition = keys::of_log(Table::Reaction, log, self.bucket_at(log, us).await?);
         Ok(self.record::<ReactionRow>(partition, key).await?.is_some())
     }

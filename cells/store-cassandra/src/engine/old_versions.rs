@@ -2,17 +2,17 @@
 //!
 //! It runs once for each log. Its writes are stamped with the position at its start, so those of any later append win.
 
-use super::CassandraStore;
 use super::records::{LogHead, Progress};
 use super::redo::{Phase, stamp};
 use super::rows::{OLD_VERSIONS, Writes};
+use super::{CassandraStore, Result};
 use actors_store::erasure::{self, Erasures};
-use actors_store::{LogId, READ_ROWS_MAX, StoreError, audit_log};
+use actors_store::{LogId, READ_ROWS_MAX, audit_log};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl CassandraStore {
     /// Erases a log's outdated content up to its settled tail, unless that has been done.
-    pub(super) async fn erase_old_versions(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+    pub(super) async fn erase_old_versions(&self, log: &LogId, head: &LogHead) -> Result<()> {
         let tail = head.head.tail;
         if log.workspace.as_str() == audit_log::WORKSPACE
             || self.progress(log, OLD_VERSIONS).await?.position != 0

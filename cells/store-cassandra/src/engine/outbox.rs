@@ -3,12 +3,12 @@
 use super::records::{LogHead, OutboxRow, Progress, Redo, RedoWrite, Source};
 use super::redo::{self, Phase, stamp};
 use super::rows::Writes;
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Row};
 use actors_store::page::{LOG_PAGE_BYTES, rows_max};
 use actors_store::replica::{decode_append, encode_append, without_outbox};
 use actors_store::row_keys::bucket_of;
-use actors_store::{Append, LogId, StoreError};
+use actors_store::{Append, LogId};
 
 /// The `progress` row with the bucket before which the outbox is empty.
 const OUTBOX_FIRST: &str = "outbox_first";
@@ -32,7 +32,7 @@ pub fn add(append: &Append, previous: Option<&LogHead>, redo: &mut Redo) -> Redo
 }
 
 /// Restores the writes of a stored record.
-pub fn expand(stored: Redo) -> Result<Redo, StoreError> {
+pub fn expand(stored: Redo) -> Result<Redo> {
     let Some(source) = &stored.source else { return Ok(stored) };
     let append = decode_append(&source.row.append)?;
     let mut redo = redo::compile(&append, source.previous.as_ref());
@@ -42,7 +42,7 @@ pub fn expand(stored: Redo) -> Result<Redo, StoreError> {
 
 impl CassandraStore {
     /// Returns a log's settled head and the first bucket of its outbox, if it has ever had one.
-    async fn outbox_start(&self, log: &LogId) -> Result<Option<(LogHead, u32)>, StoreError> {
+    async fn outbox_start(&self, log: &LogId) -> Result<Option<(LogHead, u32)>> {
         let head = self.settle(log, ReadMode::Quorum).await?;
         let Some(head) = head.filter(|head| head.outbox_from > 0) else { return Ok(None) };
         let mut first = bucket_of(head.outbox_from);
@@ -52,12 +52,7 @@ impl CassandraStore {
         Ok(Some((head, first)))
     }
 
-    pub(super) async fn read_outbox(
-        &self,
-        log: &LogId,
-        after: u64,
-        limit: usize,
-    ) -> Result<Vec<Append>, StoreError> {
+    pub(super) async fn read_outbox(&self, log: &LogId, after: u64, limit: usize) -> Result<Vec<Append>> {
         let Some((head, first)) = self.outbox_start(log).await? else { return Ok(Vec::new()) };
         let (from, tail) = (after.saturating_add(1), head.head.tail);
         let (mut appends, mut bytes, mut has_room) = (Vec::new(), 0, true);
@@ -80,7 +75,7 @@ impl CassandraStore {
     }
 
     /// Deletes the appends up to a seq. Each range covers the earlier ones, so a partition keeps one tombstone.
-    pub(super) async fn drop_outbox(self, log: LogId, through: u64) -> Result<(), StoreError> {
+    pub(super) async fn drop_outbox(self, log: LogId, through: u64) -> Result<()> {
         let Some((head, first)) = self.outbox_start(&log).await? else { return Ok(()) };
         let through = through.min(head.head.tail);
         let (mut writes, last) = (Writes::default(), bucket_of(through));

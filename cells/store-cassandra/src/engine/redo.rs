@@ -5,12 +5,12 @@
 
 use super::records::{Creations, DirectoryEntry, KeyRow, LogHead, Redo, RedoWrite, Revision};
 use super::rows::{Writes, all};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, Partition, Register, Row, Table};
 use actors_store::erasure::{self, Erasures};
 use actors_store::replica::is_mark;
 use actors_store::row_keys::{bucket_of, kind_of};
-use actors_store::{Append, LogId, StoreError, StoreFuture, ViewWrite, body_hash, key_hash};
+use actors_store::{Append, LogId, StoreFuture, ViewWrite, body_hash, key_hash};
 use cluster::planted;
 use proto::id::ChannelId;
 use proto::record::Record;
@@ -225,7 +225,7 @@ impl CassandraStore {
         position: u64,
         redo: Redo,
         mut writes: Writes,
-    ) -> Result<(), StoreError> {
+    ) -> Result<()> {
         for RedoWrite { table, scope, part, key, value, before } in redo.writes {
             let Some(&table) = Table::ALL.iter().find(|known| **known as u32 == table) else {
                 let why = format!("its last append writes table {table}, which only a newer version knows");
@@ -270,7 +270,7 @@ impl CassandraStore {
         erasures: Erasures<'_>,
         stamp: u64,
         mut writes: Writes,
-    ) -> Result<(), StoreError> {
+    ) -> Result<()> {
         let reads = self.read_events(log, erasures.keys().copied());
         let rows = reads.await?;
         for ((seq, current), row) in erasures.into_iter().zip(rows) {

@@ -9,7 +9,7 @@ use super::indexes::due_entry;
 use super::records::{Creations, LogHead, Progress};
 use super::redo::{self, Phase, final_position, is_creation, stamp};
 use super::rows::{PAGE_ROWS_MAX, Writes, all};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::OpenError;
 use crate::error::during;
 use crate::statement::{Change, Partition, ReadMode, Register, Row as Stored, Table};
@@ -66,7 +66,7 @@ impl CassandraStore {
         self.0.is_replicating.load(Relaxed)
     }
 
-    pub(super) async fn answer(self, request: Request) -> Result<Response, StoreError> {
+    pub(super) async fn answer(self, request: Request) -> Result<Response> {
         match request {
             Request::Outbox(log, after, limit) => {
                 return self.read_outbox(&log, after, limit).boxed().await.map(Response::Appends);
@@ -88,12 +88,7 @@ impl CassandraStore {
     }
 
     /// Replaces a settled head by one that has no redo record.
-    async fn replace_head(
-        &self,
-        log: &LogId,
-        previous: Option<&LogHead>,
-        next: &LogHead,
-    ) -> Result<(), StoreError> {
+    async fn replace_head(&self, log: &LogId, previous: Option<&LogHead>, next: &LogHead) -> Result<()> {
         let (name, versions) = (keys::log_name(log), (previous.map(LogHead::version), next.position()));
         let is_current = match previous {
             Some(previous) => self.release(log, previous).boxed().await?,
@@ -109,7 +104,7 @@ impl CassandraStore {
         Ok(())
     }
 
-    async fn reset(&self, log: &LogId, seen: Option<Head>) -> Result<(), StoreError> {
+    async fn reset(&self, log: &LogId, seen: Option<Head>) -> Result<()> {
         let _turn = self.0.locks.turn(Register::Head, &keys::log_name(log)).await;
         let previous = self.settle_in_turn(log).await?;
         if previous.as_ref().is_some_and(|now| !now.is_vacant() && Some(&now.head) != seen.as_ref()) {
@@ -137,18 +132,13 @@ impl CassandraStore {
         Ok(())
     }
 
-    async fn has_conversation_row(&self, log: &LogId) -> Result<bool, StoreError> {
+    async fn has_conversation_row(&self, log: &LogId) -> Result<bool> {
         let ChannelId::Conversation(id) = &log.channel else { return Ok(false) };
         Ok(self.conversation(&log.workspace, id).await?.is_some())
     }
 
     /// Swaps in a vacant head, and removes the conversation's row.
-    async fn vacate(
-        &self,
-        log: &LogId,
-        previous: Option<&LogHead>,
-        head: &LogHead,
-    ) -> Result<(), StoreError> {
+    async fn vacate(&self, log: &LogId, previous: Option<&LogHead>, head: &LogHead) -> Result<()> {
         self.replace_head(log, previous, head).await?;
         let mut writes = Writes::default();
         if let ChannelId::Conversation(id) = &log.channel {
@@ -159,7 +149,7 @@ impl CassandraStore {
     }
 
     /// Removes a conversation's row if its log has nothing else.
-    async fn reset_if_empty(self, log: LogId) -> Result<(), StoreError> {
+    async fn reset_if_empty(self, log: LogId) -> Result<()> {
         let _turn = self.0.locks.turn(Register::Head, &keys::log_name(&log)).await;
         let previous = self.settle_in_turn(&log).await?;
         let head = vacated(previous.as_ref());
@@ -167,7 +157,7 @@ impl CassandraStore {
     }
 
     /// Deletes a log's threads. They go first, because only `reply_of` leads to them.
-    async fn delete_threads(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+    async fn delete_threads(&self, log: &LogId, head: &LogHead) -> Result<()> {
         for bucket in 0..head.extent {
             let (mut parents, mut writes) = (BTreeSet::new(), Writes::default());
             let replies = keys::of_log(Table::ReplyOf, log, bucket).all(PAGE_ROWS_MAX);
@@ -182,7 +172,7 @@ impl CassandraStore {
         Ok(())
     }
 
-    async fn delete_rows(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+    async fn delete_rows(&self, log: &LogId, head: &LogHead) -> Result<()> {
         let (mut writes, stamp) = (Writes::default(), stamp_before(head));
         let mut own = view_partitions(log, head.extent);
         own.push(keys::whole_log(Table::Directory, log));
@@ -217,7 +207,7 @@ impl CassandraStore {
     }
 
     /// Returns the timestamps with which a workspace's log creates those conversations' rows that are missing.
-    pub(super) async fn creations(&self, log: &LogId, views: &[ViewWrite]) -> Result<Creations, StoreError> {
+    pub(super) async fn creations(&self, log: &LogId, views: &[ViewWrite]) -> Result<Creations> {
         let mut reads = Vec::new();
         for view in views {
             if let (ViewWrite::Conversation { channel, .. }, ChannelId::Workspace(id)) = (view, &log.channel)
@@ -229,17 +219,13 @@ impl CassandraStore {
     }
 
     /// The timestamp is above the last reset of the conversation's log, and below all that the log has written since.
-    async fn creation(
-        self,
-        workspace: WorkspaceId,
-        id: ConversationId,
-    ) -> Result<Option<(String, u64)>, StoreError> {
+    async fn creation(self, workspace: WorkspaceId, id: ConversationId) -> Result<Option<(String, u64)>> {
         let head = self.settle_any(&LogId::of_conversation(&workspace, &id), ReadMode::Quorum).await?;
         let stamp = stamp(head.map_or(0, |head| head.base), Phase::RangeDeletes);
         Ok(self.conversation(&workspace, &id).await?.is_none().then(|| (id.to_string(), stamp)))
     }
 
-    async fn import_page(&self, log: &LogId, rows: Vec<Row>, now_us: Micros) -> Result<(), StoreError> {
+    async fn import_page(&self, log: &LogId, rows: Vec<Row>, now_us: Micros) -> Result<()> {
         let _turn = self.0.locks.turn(Register::Head, &keys::log_name(log)).await;
         let previous = self.settle_in_turn(log).await?;
         if rows.is_empty() || previous.as_ref().is_some_and(|previous| !previous.is_vacant()) {

@@ -5,10 +5,10 @@
 use super::records::{DirectoryEntry, LogHead, Progress};
 use super::redo::{Phase, final_stamp, stamp};
 use super::rows::{LOG_DELETED, LOG_FIRST, PAGE_ROWS_MAX, VIEWS_FIRST, Writes};
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Change, KEY_MIN, Partition, ReadMode, Register, Row, Select, Swap, Table, Versioned};
+use actors_store::LogId;
 use actors_store::row_keys::bucket_of;
-use actors_store::{LogId, StoreError};
 use futures::future::try_join3;
 use proto::ts::Micros;
 use proto::v1::{ReactionRow, ReplyOfRow};
@@ -22,12 +22,7 @@ fn delete_before(number: u64) -> Change {
 }
 
 impl CassandraStore {
-    pub(super) async fn drop_log_rows(
-        &self,
-        log: &LogId,
-        before_us: Micros,
-        keep: usize,
-    ) -> Result<usize, StoreError> {
+    pub(super) async fn drop_log_rows(&self, log: &LogId, before_us: Micros, keep: usize) -> Result<usize> {
         let (head, first, deleted) = try_join3(
             self.settle(log, ReadMode::Quorum),
             self.progress(log, LOG_FIRST),
@@ -71,7 +66,7 @@ impl CassandraStore {
         Ok((new_first.bucket - first.bucket) as usize)
     }
 
-    pub(super) async fn drop_views(&self, log: &LogId, before_us: Micros) -> Result<usize, StoreError> {
+    pub(super) async fn drop_views(&self, log: &LogId, before_us: Micros) -> Result<usize> {
         let (head, first, entry) = try_join3(
             self.settle(log, ReadMode::Quorum),
             self.progress(log, VIEWS_FIRST),
@@ -107,7 +102,7 @@ impl CassandraStore {
         last_us: Micros,
         is_whole: bool,
         stamp: u64,
-    ) -> Result<usize, StoreError> {
+    ) -> Result<usize> {
         let expired = |table, rows| -> Select { keys::of_log(table, log, bucket).between(0, last_us, rows) };
         let mut messages = 0;
         let count = |_: &Partition, _: &Row| {
@@ -146,7 +141,7 @@ impl CassandraStore {
     }
 
     /// Removes the redo record of a settled head, which holds a copy of the last messages.
-    pub(super) async fn clear_redo(&self, log: &LogId, head: &LogHead) -> Result<(), StoreError> {
+    pub(super) async fn clear_redo(&self, log: &LogId, head: &LogHead) -> Result<()> {
         if head.is_attached() {
             return Box::pin(self.remove_from_journal(log, head)).await;
         }

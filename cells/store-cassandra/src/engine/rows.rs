@@ -1,10 +1,10 @@
 //! Reads and writes of plain rows, on which the rest of the engine is built.
 
 use super::records::Progress;
-use super::{CassandraStore, keys};
+use super::{CassandraStore, Result, keys};
 use crate::statement::{Batch, Change, Partition, Row, Select, Table, Write};
 use actors_store::page::rows_max;
-use actors_store::{ListPage, LogId, StoreError, StoreFuture};
+use actors_store::{ListPage, LogId, StoreFuture};
 use futures::{StreamExt, TryStreamExt, stream};
 use proto::record::Record;
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub const VIEWS_FIRST: &str = "views_first";
 pub const OLD_VERSIONS: &str = "old_versions";
 
 /// Runs requests with bounded concurrency, and returns their results in order.
-pub async fn all<T>(requests: Vec<StoreFuture<T>>) -> Result<Vec<T>, StoreError> {
+pub async fn all<T>(requests: Vec<StoreFuture<T>>) -> Result<Vec<T>> {
     stream::iter(requests).buffered(FAN_OUT_MAX).try_collect().await
 }
 
@@ -107,8 +107,8 @@ impl CassandraStore {
     pub(super) async fn scan(
         &self,
         select: Select,
-        visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
-    ) -> Result<(), StoreError> {
+        visit: impl FnMut(&Partition, &Row) -> Result<bool> + Send,
+    ) -> Result<()> {
         self.scan_by(select, |limit, _| limit.max((limit * 2).min(PAGE_ROWS_MAX)), visit).await
     }
 
@@ -117,8 +117,8 @@ impl CassandraStore {
     pub(super) async fn scan_large_rows(
         &self,
         select: Select,
-        visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
-    ) -> Result<(), StoreError> {
+        visit: impl FnMut(&Partition, &Row) -> Result<bool> + Send,
+    ) -> Result<()> {
         let mut wanted = select.limit;
         let next_limit = |_, rows: &[Row]| {
             wanted = wanted.saturating_sub(rows.iter().filter(|row| !row.value.is_empty()).count());
@@ -135,8 +135,8 @@ impl CassandraStore {
         &self,
         mut select: Select,
         mut next_limit: impl FnMut(usize, &[Row]) -> usize + Send,
-        mut visit: impl FnMut(&Partition, &Row) -> Result<bool, StoreError> + Send,
-    ) -> Result<(), StoreError> {
+        mut visit: impl FnMut(&Partition, &Row) -> Result<bool> + Send,
+    ) -> Result<()> {
         // A bound may come from a client. No stored key is this long, so shortening it selects the same rows.
         select.from.truncate(keys::KEY_BYTES_MAX + 1);
         select.before.truncate(keys::KEY_BYTES_MAX + 1);
@@ -163,7 +163,7 @@ impl CassandraStore {
         &self,
         select: Select,
         count: usize,
-        decode: fn(&Partition, &Row) -> Result<T, StoreError>,
+        decode: fn(&Partition, &Row) -> Result<T>,
     ) -> StoreFuture<Vec<T>> {
         let (store, select) = (self.clone(), Select { limit: select.limit.min(count), ..select });
         Box::pin(async move {

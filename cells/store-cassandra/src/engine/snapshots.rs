@@ -1,8 +1,8 @@
 //! Builds consistent snapshots from several reads. The order of the reads takes the place of a transaction.
 
-use super::CassandraStore;
 use super::records::LogHead;
 use super::rows::{LOG_FIRST, all};
+use super::{CassandraStore, Result};
 use crate::statement::ReadMode;
 use actors_store::{
     ActivationSnapshot, AggregateRows, ListPage, LogId, LoginSnapshot, MembershipSnapshot, READ_ROWS_MAX,
@@ -19,7 +19,7 @@ const ATTEMPTS_MAX: usize = 4;
 impl CassandraStore {
     /// Settles a log, reads its rows, and verifies that the head has not moved. Rows are written only after their head,
     /// so the rows then belong to exactly that head.
-    pub(super) async fn read_activation(&self, log: &LogId) -> Result<ActivationSnapshot, StoreError> {
+    pub(super) async fn read_activation(&self, log: &LogId) -> Result<ActivationSnapshot> {
         for _ in 0..ATTEMPTS_MAX {
             let (head, first) =
                 try_join(Box::pin(self.settle_any(log, ReadMode::Serial)), self.progress(log, LOG_FIRST))
@@ -37,12 +37,7 @@ impl CassandraStore {
         Err(StoreError::Busy)
     }
 
-    async fn rows_at(
-        &self,
-        log: &LogId,
-        head: Option<&LogHead>,
-        first: u64,
-    ) -> Result<ActivationSnapshot, StoreError> {
+    async fn rows_at(&self, log: &LogId, head: Option<&LogHead>, first: u64) -> Result<ActivationSnapshot> {
         let followed = head.map_or(0, |head| head.head.followed);
         let keys_before = |distance: u32| -> StoreFuture<_> {
             match head.and_then(|head| head.bucket.checked_sub(distance)) {
@@ -62,7 +57,7 @@ impl CassandraStore {
         Ok(ActivationSnapshot { head, older_keys, keys, directory, unfollowed, about })
     }
 
-    async fn aggregate_rows(&self, log: &LogId) -> Result<AggregateRows, StoreError> {
+    async fn aggregate_rows(&self, log: &LogId) -> Result<AggregateRows> {
         let (workspace, max) = (&log.workspace, READ_ROWS_MAX);
         Ok(match &log.channel {
             ChannelId::Conversation(channel) => {
@@ -93,7 +88,7 @@ impl CassandraStore {
 
     /// Reads a token again after the tail of its user's log. A revocation is then either visible in the token, or among
     /// the events that follow that tail.
-    pub(super) async fn login_snapshot(&self, hash: &str) -> Result<Option<LoginSnapshot>, StoreError> {
+    pub(super) async fn login_snapshot(&self, hash: &str) -> Result<Option<LoginSnapshot>> {
         let Some(token) = self.token(hash).await? else { return Ok(None) };
         let (Ok(workspace), Ok(user)) = (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user))
         else {
@@ -116,7 +111,7 @@ impl CassandraStore {
     }
 
     /// Reads only a token and its user.
-    pub(super) async fn login(self, hash: String) -> Result<Option<LoginSnapshot>, StoreError> {
+    pub(super) async fn login(self, hash: String) -> Result<Option<LoginSnapshot>> {
         let Some(token) = self.token(&hash).await? else { return Ok(None) };
         let user = match (WorkspaceId::parse(&token.workspace), UserId::parse(&token.user)) {
             (Ok(workspace), Ok(user)) => self.user(&workspace, &user).await?,
@@ -125,7 +120,7 @@ impl CassandraStore {
         Ok(Some(LoginSnapshot { token, user, own: 0, stays: ListPage { rows: Vec::new(), more: true } }))
     }
 
-    async fn tail(&self, log: &LogId) -> Result<u64, StoreError> {
+    async fn tail(&self, log: &LogId) -> Result<u64> {
         Ok(self.settle(log, ReadMode::Quorum).await?.map_or(0, |head| head.head.tail))
     }
 

@@ -1,6 +1,6 @@
 //! Reads the rows of one part of a store, at once or in pages.
 
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Result};
 use crate::indexes::{self, unparsed};
 use crate::keys::{Key, KeyReader};
 use crate::replica::own_token;
@@ -29,7 +29,7 @@ struct Export<'a> {
     table: u32,
 }
 
-pub(super) fn export(snapshot: &ReadTransaction, part: &Part, to: ChunkSender) -> Result<(), EngineError> {
+pub(super) fn export(snapshot: &ReadTransaction, part: &Part, to: ChunkSender) -> Result<()> {
     let mut cursor = ExportCursor::default();
     cursor.head.tail = u64::MAX;
     let mut export =
@@ -51,7 +51,7 @@ pub fn page(
     snapshot: &ReadTransaction,
     log: &LogId,
     cursor: Option<ExportCursor>,
-) -> Result<Option<Response>, EngineError> {
+) -> Result<Option<Response>> {
     let (buckets, mut last) = (buckets(snapshot, &Key::log(log))?, Vec::new());
     if let ChannelId::Conversation(channel) = log.channel.clone() {
         let key = Key::workspace(&log.workspace).id(channel.as_str());
@@ -77,7 +77,7 @@ pub fn page(
     }))
 }
 
-fn buckets(snapshot: &ReadTransaction, at: &Key) -> Result<Vec<Bucket>, EngineError> {
+fn buckets(snapshot: &ReadTransaction, at: &Key) -> Result<Vec<Bucket>> {
     let (rows, heads) = (read_table(snapshot, defs::directory)?, read_table(snapshot, defs::head)?);
     let (mut buckets, end) = (Vec::new(), at.end());
     for row in ReadableTable::range::<&[u8]>(&rows, at.bytes()..end.as_slice())? {
@@ -92,7 +92,7 @@ fn buckets(snapshot: &ReadTransaction, at: &Key) -> Result<Vec<Bucket>, EngineEr
 }
 
 impl Export<'_> {
-    fn send(&mut self, chunk: Vec<Row>) -> Result<(), EngineError> {
+    fn send(&mut self, chunk: Vec<Row>) -> Result<()> {
         let Some(to) = &self.to else {
             self.full = Some(chunk);
             return Ok(());
@@ -102,7 +102,7 @@ impl Export<'_> {
         to.blocking_send(chunk).map_err(cancelled)
     }
 
-    fn push(&mut self, row: Row) -> Result<(), EngineError> {
+    fn push(&mut self, row: Row) -> Result<()> {
         match row {
             Row::Event(row) if row.event.as_ref().is_some_and(|event| event.seq > self.cursor.head.tail) => {
                 Ok(())
@@ -116,8 +116,8 @@ impl Export<'_> {
     fn scan(
         &mut self,
         (table, at): (Definition, &Key),
-        select: impl Fn(KeyReader, &[u8], &[u8]) -> Result<Option<Row>, EngineError>,
-    ) -> Result<(), EngineError> {
+        select: impl Fn(KeyReader, &[u8], &[u8]) -> Result<Option<Row>>,
+    ) -> Result<()> {
         self.table += 1;
         if self.full.is_some() || self.table < self.cursor.table {
             return Ok(());
@@ -142,7 +142,7 @@ impl Export<'_> {
         &mut self,
         range: (Definition, &Key),
         row: impl Fn(&mut KeyReader, R) -> Option<Row>,
-    ) -> Result<(), EngineError> {
+    ) -> Result<()> {
         self.scan(range, |mut parts, key, value| {
             row(&mut parts, open(range.0.name(), key, value)?).map(Some).ok_or_else(|| unparsed(range.0, key))
         })
@@ -154,7 +154,7 @@ impl Export<'_> {
         (table, at): (Definition, &Key),
         body: fn(u64) -> BodyKey,
         row: fn(R) -> Row,
-    ) -> Result<(), EngineError> {
+    ) -> Result<()> {
         let bodies = read_table(self.snapshot, defs::body)?;
         self.scan((table, at), |parts, key, value| {
             let Some(number) = parts.rest().last_chunk() else { return Err(unparsed(table, key)) };
@@ -163,7 +163,7 @@ impl Export<'_> {
         })
     }
 
-    fn log(&mut self, log: &LogId, buckets: &[Bucket]) -> Result<(), EngineError> {
+    fn log(&mut self, log: &LogId, buckets: &[Bucket]) -> Result<()> {
         let (at, view) = (&Key::log(log), |view| Some(Row::View(view)));
         self.rows_with_bodies((defs::log, at), BodyKey::Log, Row::Event)?;
         self.rows_with_bodies((defs::message, at), BodyKey::Message, |row| {
@@ -206,7 +206,7 @@ impl Export<'_> {
         Ok(())
     }
 
-    fn shared(&mut self) -> Result<(), EngineError> {
+    fn shared(&mut self) -> Result<()> {
         let all = &Key::default();
         self.rows((defs::token, all), |key, row| Some(Row::Token(key.text()?, row)))?;
         self.rows((defs::active, all), |key, ActiveRow {}| {

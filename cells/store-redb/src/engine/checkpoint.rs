@@ -1,6 +1,6 @@
 //! Moves appends from the write-ahead log into the database, in steps that are short and overlap with later appends.
 
-use super::{Engine, EngineError, State, TransactionFailure};
+use super::{Engine, Result, State, TransactionFailure};
 use crate::pending::Needs;
 use crate::tables::Tables;
 use crate::wal::{self, Position};
@@ -40,7 +40,7 @@ impl State {
     }
 
     /// Applies the needed appends, in a commit that is not written to the disk.
-    pub(super) fn apply(&self, database: &Database, needs: &Needs) -> Result<(), EngineError> {
+    pub(super) fn apply(&self, database: &Database, needs: &Needs) -> Result<()> {
         if matches!(needs, Needs::Nothing) || !self.pending().has(needs) {
             return Ok(());
         }
@@ -56,8 +56,8 @@ impl State {
         &self,
         database: &Database,
         needs: &Needs,
-        prepare: impl FnOnce(&mut WriteTransaction) -> Result<(), EngineError>,
-    ) -> Result<(), EngineError> {
+        prepare: impl FnOnce(&mut WriteTransaction) -> Result<()>,
+    ) -> Result<()> {
         let logs = self.pending().copy(needs);
         let mut transaction = database.begin_write()?;
         let mut tables = Tables::open(&transaction)?;
@@ -76,7 +76,7 @@ impl State {
     }
 
     /// Makes one durable commit, if one is due. The last step of a checkpoint frees the previous generation's half.
-    pub(super) fn step(&self, database: &Database) -> Result<(), EngineError> {
+    pub(super) fn step(&self, database: &Database) -> Result<()> {
         let _applying = self.lock_applying();
         if !self.has_step() {
             return Ok(());

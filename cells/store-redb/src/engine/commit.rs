@@ -1,7 +1,7 @@
 //! Makes writes durable, in the database file or in the write-ahead log, and finds the outcome of a failed commit.
 
 use super::checkpoint::{Progress, commit_durably};
-use super::{Engine, EngineError, State, TransactionFailure, catch_panic};
+use super::{Engine, EngineError, Result, State, TransactionFailure, catch_panic};
 use crate::format;
 use crate::pending::{LazySnapshot, Needs};
 use crate::tables::Tables;
@@ -39,7 +39,7 @@ impl<'a> Group<'a> {
 
     /// Decides which appends are deferred, and returns the minutes of their `active` rows. Prepares the database for
     /// the other appends.
-    fn admit(&self, state: &State, database: &Database) -> Result<Vec<Option<u64>>, EngineError> {
+    fn admit(&self, state: &State, database: &Database) -> Result<Vec<Option<u64>>> {
         let mut counts: FastMap<&LogId, usize> = FastMap::default();
         counts.reserve(self.appends.len());
         self.appends.iter().for_each(|append| *counts.entry(&append.log).or_default() += 1);
@@ -71,8 +71,8 @@ impl Engine {
     pub fn transact<T>(
         &self,
         needs: &Needs,
-        work: impl FnOnce(&mut Tables) -> Result<(T, bool), EngineError>,
-        was_applied: impl Fn(&ReadTransaction, &T) -> Result<Option<bool>, EngineError>,
+        work: impl FnOnce(&mut Tables) -> Result<(T, bool)>,
+        was_applied: impl Fn(&ReadTransaction, &T) -> Result<Option<bool>>,
     ) -> Result<T, TransactionFailure> {
         self.write(
             |state, database, outcome| self.commit_transaction(state, database, needs, work, outcome),
@@ -86,9 +86,9 @@ impl Engine {
         state: &State,
         database: &Database,
         needs: &Needs,
-        work: impl FnOnce(&mut Tables) -> Result<(T, bool), EngineError>,
+        work: impl FnOnce(&mut Tables) -> Result<(T, bool)>,
         outcome: &mut Option<T>,
-    ) -> Result<(), EngineError> {
+    ) -> Result<()> {
         let restarted = self.wal.as_ref().filter(|_| state.progress().position.is_none());
         state.pending().forget_minute(None);
         state.apply(database, if restarted.is_some() { &Needs::All } else { needs })?;
@@ -114,7 +114,7 @@ impl Engine {
     pub fn append(
         &self,
         appends: &[&Append],
-        was_applied: impl Fn(&ReadTransaction, &[Appended]) -> Result<Option<bool>, EngineError>,
+        was_applied: impl Fn(&ReadTransaction, &[Appended]) -> Result<Option<bool>>,
     ) -> Option<Result<Vec<Appended>, TransactionFailure>> {
         let wal = self.wal.as_ref().filter(|wal| wal.is_enabled())?;
         let group = Group::encode(appends);
@@ -147,7 +147,7 @@ impl Engine {
         group: &Group<'_>,
         (wal, at): (&Wal, Position),
         outcome: &mut Option<Option<Vec<Appended>>>,
-    ) -> Result<(), EngineError> {
+    ) -> Result<()> {
         let minutes = group.admit(state, database)?;
         let mut outcomes = vec![Appended::Applied; minutes.len()];
         let transaction = minutes.contains(&None).then(|| database.begin_write()).transpose()?;
@@ -186,8 +186,8 @@ impl Engine {
     /// Runs a commit, which must set its outcome before it writes anything durable.
     pub(super) fn write<T>(
         &self,
-        commit: impl FnOnce(&State, &Database, &mut Option<T>) -> Result<(), EngineError>,
-        was_applied: impl Fn(&ReadTransaction, &T) -> Result<Option<bool>, EngineError>,
+        commit: impl FnOnce(&State, &Database, &mut Option<T>) -> Result<()>,
+        was_applied: impl Fn(&ReadTransaction, &T) -> Result<Option<bool>>,
     ) -> Result<T, TransactionFailure> {
         let state = self.usable(true).map_err(TransactionFailure::NotApplied)?;
         let Some(database) = &state.database else {
@@ -217,10 +217,7 @@ impl Engine {
     ///
     /// Opening the file for writing syncs its header, so whatever is found then is durable. If the disk rejects writes,
     /// the file can still show that the commit is *not* in it. In that case, reads continue on a read-only database.
-    fn resolve_commit(
-        &self,
-        was_applied: impl Fn(&ReadTransaction) -> Result<Option<bool>, EngineError>,
-    ) -> Option<bool> {
+    fn resolve_commit(&self, was_applied: impl Fn(&ReadTransaction) -> Result<Option<bool>>) -> Option<bool> {
         if self.usable(true).is_ok() {
             return self.read(&Needs::All, was_applied).ok().flatten();
         }

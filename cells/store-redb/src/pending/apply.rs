@@ -1,7 +1,7 @@
 //! Writes deferred appends to the tables. Their events and messages are copied in encoded form.
 
 use super::PendingLog;
-use crate::engine::EngineError;
+use crate::engine::{EngineError, Result};
 use crate::keys::Key;
 use crate::tables::{Tables, damaged, put};
 use actors_store::{BatchId, INLINE_BODY_MAX, LogId};
@@ -48,13 +48,13 @@ fn malformed(why: impl std::fmt::Display) -> EngineError {
     EngineError::Damaged(format!("a deferred append is malformed: {why}"))
 }
 
-fn key_of(log: &Key, row: &[u8]) -> Result<Key, EngineError> {
+fn key_of(log: &Key, row: &[u8]) -> Result<Key> {
     Ok(log.clone().u64(RowNumber::decode(row).map_err(malformed)?.number))
 }
 
 impl Tables<'_> {
     /// Applies a log's deferred appends.
-    pub fn apply_pending(&mut self, id: &LogId, pending: &PendingLog) -> Result<(), EngineError> {
+    pub fn apply_pending(&mut self, id: &LogId, pending: &PendingLog) -> Result<()> {
         let log = Key::log(id);
         put(&mut self.head, &log.clone().u32(pending.bucket), &pending.head)?;
         for &(slot, minute) in &pending.active {
@@ -82,7 +82,7 @@ impl Tables<'_> {
         Ok(())
     }
 
-    fn put_encoded_event(&mut self, log: &Key, row: EncodedLogRow) -> Result<(), EngineError> {
+    fn put_encoded_event(&mut self, log: &Key, row: EncodedLogRow) -> Result<()> {
         if row.event.len() > INLINE_BODY_MAX {
             // Its content may belong in the "body" table.
             let batch = BatchId(row.batch[..].try_into().map_err(malformed)?);

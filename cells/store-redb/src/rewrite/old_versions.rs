@@ -1,6 +1,6 @@
 //! Erases the earlier versions of messages, and the names of deleted files, that an older release left in the logs.
 
-use crate::engine::EngineError;
+use crate::engine::Result;
 use crate::keys::{Key, KeyReader};
 use crate::tables::{BodyKey, Tables, get, open_header, open_with_body};
 use crate::views::item_key;
@@ -14,7 +14,7 @@ const STEP_ROWS_MAX: usize = 1000;
 
 impl Tables<'_> {
     /// Handles some log rows from this key on. Returns the key at which to continue, and whether anything was written.
-    pub(super) fn erase_old_versions(&mut self, from: &[u8]) -> Result<(Option<Vec<u8>>, bool), EngineError> {
+    pub(super) fn erase_old_versions(&mut self, from: &[u8]) -> Result<(Option<Vec<u8>>, bool)> {
         let (mut events, mut next) = (Vec::new(), None);
         for (index, row) in self.log.range::<&[u8]>(from..)?.enumerate() {
             let (key, value) = row?;
@@ -37,7 +37,7 @@ impl Tables<'_> {
     }
 
     /// Erases a deleted file's name, or the versions before a message's last change. Returns whether it did.
-    fn erase_outdated(&mut self, log: &Key, event: &Event) -> Result<bool, EngineError> {
+    fn erase_outdated(&mut self, log: &Key, event: &Event) -> Result<bool> {
         if let Some(id) = erasure::described_file(event)
             && self.item.get(item_key(log, ItemKind::File, id).bytes())?.is_none()
         {
@@ -49,7 +49,7 @@ impl Tables<'_> {
         self.erase(log, erasure::of_message(&row)).map(|()| true)
     }
 
-    fn find_message(&self, log: &Key, us: Micros) -> Result<Option<MessageRow>, EngineError> {
+    fn find_message(&self, log: &Key, us: Micros) -> Result<Option<MessageRow>> {
         let reply_of: Option<ReplyOfRow> = get(&self.reply_of, "reply_of", &log.clone().u64(us))?;
         let (rows, table, key, body) = match reply_of {
             Some(reply) => {

@@ -2,6 +2,7 @@
 
 use super::super::export::Purpose;
 use super::super::{CassandraStore, claims::CELL};
+use crate::engine::Result;
 use crate::statement::{ReadMode, Register};
 use actors_store::bulk::{ChunkSender, Chunker, Part, Row, receiver_gone};
 use actors_store::{LogId, READ_ROWS_MAX, Store, StoreError};
@@ -15,7 +16,7 @@ struct Export {
     to: ChunkSender,
 }
 
-pub(super) async fn export(store: CassandraStore, part: Part, to: ChunkSender) -> Result<(), StoreError> {
+pub(super) async fn export(store: CassandraStore, part: Part, to: ChunkSender) -> Result<()> {
     let mut export = Export { store, chunker: Chunker::default(), to };
     match &part {
         Part::Log(log) => Box::pin(export.log(log)).await?,
@@ -25,12 +26,12 @@ pub(super) async fn export(store: CassandraStore, part: Part, to: ChunkSender) -
 }
 
 impl Export {
-    async fn push(&mut self, row: Row) -> Result<(), StoreError> {
+    async fn push(&mut self, row: Row) -> Result<()> {
         let Some(chunk) = self.chunker.push(row) else { return Ok(()) };
         self.to.send(chunk).await.map_err(receiver_gone)
     }
 
-    async fn log(&mut self, log: &LogId) -> Result<(), StoreError> {
+    async fn log(&mut self, log: &LogId) -> Result<()> {
         let mut cursor = None;
         loop {
             let (rows, next) = Box::pin(self.store.export_page(log, cursor, Purpose::WholeStore)).await?;
@@ -44,7 +45,7 @@ impl Export {
         }
     }
 
-    async fn shared(&mut self) -> Result<(), StoreError> {
+    async fn shared(&mut self) -> Result<()> {
         let (mut after, mut more) = (None, true);
         while more {
             let page = self.store.tokens(after, READ_ROWS_MAX).await?;
