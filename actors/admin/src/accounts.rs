@@ -22,55 +22,25 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[
 
 arguments! {
     /// Show how a person can sign in, and where their email goes.
-    struct Show {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..user, ..workspace }
 
     /// Email a sign-in link to a person's own address. It works once, within 24 hours.
-    struct SendLink {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct SendLink { ..user, ..workspace }
 
     /// Sign a person out of all browsers. Their password and their programs' tokens stay valid.
-    struct EndSessions {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct EndSessions { ..user, ..workspace }
 
     /// Remove the second factor of a person who has lost it, and sign them out.
-    struct ResetTwoFactor {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct ResetTwoFactor { ..user, ..workspace }
 
     /// Show whether a workspace requires two-factor sign-in.
-    struct ShowPolicy {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct ShowPolicy { ..workspace }
 
     /// Require two-factor sign-in, or make it optional. People who lack it must set it up before they go on.
     struct SetPolicy {
         /// `required` or `optional`.
         mode: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

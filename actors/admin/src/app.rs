@@ -39,9 +39,7 @@ arguments! {
         /// The app's name, if no manifest is given.
         #[arg(required_unless_present = "manifest", conflicts_with = "manifest")]
         name: Option<String>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Slack app manifest, in YAML or JSON, with the app's name, scopes, events and slash commands.
         #[arg(long, value_name = "FILE")]
         manifest: Option<Value>,
@@ -104,9 +102,7 @@ arguments! {
     struct Change {
         /// Name or id of the app's bot.
         user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Slack app manifest, in YAML or JSON.
         #[arg(long, value_name = "FILE")]
         manifest: Value,
@@ -143,9 +139,7 @@ arguments! {
     struct Install {
         /// The app's client id, as shown by `list` in the workspace that created it.
         client_id: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -191,11 +185,7 @@ enum AppIds {
 
 arguments! {
     /// List the apps of a workspace.
-    struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct List { ..workspace }
 }
 
 impl Command for List {

@@ -37,9 +37,7 @@ arguments! {
     struct Create {
         /// The channel's name.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Make the channel invitation-only.
         #[arg(long)]
         private: bool,
@@ -73,9 +71,7 @@ struct Created {
 arguments! {
     /// List a workspace's public and private channels.
     struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// List only the channels with this text in their name.
         #[arg(long, value_name = "TEXT")]
         query: Option<String>,
@@ -88,9 +84,7 @@ arguments! {
         /// Maximum number of rows in a page.
         #[arg(skip)]
         limit: Option<u64>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -166,17 +160,7 @@ async fn memberships(manager: &Manager<'_>) -> Result<BTreeSet<ConversationId>, 
 
 arguments! {
     /// List a channel's members.
-    struct Members {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
-    }
+    struct Members { ..workspace, ..channel, ..after }
 }
 managed!(
     Members,
@@ -208,12 +192,8 @@ impl Members {
 arguments! {
     /// Add a user to a channel and print the channel's id.
     struct Join {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
+        ..workspace,
+        ..channel,
         /// User name or id.
         #[arg(long)]
         user: String,
@@ -244,14 +224,7 @@ struct Joined {
 
 arguments! {
     /// Describe a channel.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
-    }
+    struct Show { ..workspace, ..channel }
 }
 
 impl Command for Show {

@@ -32,9 +32,7 @@ arguments! {
     struct DeleteChannel {
         /// Channel name or id.
         channel: Secret,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Only count what would be deleted.
         #[arg(long)]
         dry_run: bool,
@@ -47,9 +45,7 @@ arguments! {
     struct EraseUser {
         /// User handle or id.
         user: Secret,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Also delete the person's messages.
         #[arg(long)]
         messages: bool,
@@ -88,9 +84,7 @@ arguments! {
     struct Rename {
         /// The new name.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

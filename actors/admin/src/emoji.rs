@@ -27,9 +27,7 @@ arguments! {
     struct Add {
         /// The emoji's name.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// URL of the emoji's image.
         #[arg(long, required_unless_present_any = ["alias_for", "image"], conflicts_with = "alias_for")]
         url: Option<Secret>,
@@ -47,31 +45,23 @@ arguments! {
         name: String,
         /// The new name.
         new_name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 
     /// Remove an emoji and print its name.
     struct Remove {
         /// The emoji's name.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 
     /// List a workspace's custom emoji.
     struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Maximum number of rows in a page.
         #[arg(skip)]
         limit: Option<u64>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 managed!(Add, "emoji.add", "emoji add", ManageWorkspace, Change, EditEmoji, Changed);

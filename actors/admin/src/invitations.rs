@@ -36,25 +36,17 @@ arguments! {
         /// A note for the list of invitations.
         #[arg(long)]
         note: Option<Secret>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 
     /// List the open invitations.
-    struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct List { ..workspace }
 
     /// Withdraw an invitation. People who have used it stay.
     struct Revoke {
         /// The invitation's id.
         id: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

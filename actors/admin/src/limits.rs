@@ -16,11 +16,7 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::
 
 arguments! {
     /// Show the limits.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -40,9 +36,7 @@ arguments! {
     /// Show or change a workspace's rate limits. A RATE is a number per second and node, `unlimited` or `default`. A
     /// limit that you set always applies; a default applies only while another workspace is waiting.
     struct Set {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Posts, edits, reactions and other commands.
         #[arg(long, value_name = "RATE")]
         messages: Option<Rate>,

@@ -53,12 +53,8 @@ arguments! {
     struct DeleteMessage {
         /// The message's timestamp.
         ts: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..channel,
+        ..workspace,
     }
 }
 
@@ -100,9 +96,7 @@ arguments! {
     struct DeleteFile {
         /// The file's id.
         file: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -141,9 +135,7 @@ arguments! {
     struct Unpublish {
         /// The file's id.
         file: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -166,14 +158,7 @@ impl Command for Unpublish {
 
 arguments! {
     /// List the files that have a public link.
-    struct Links {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
-    }
+    struct Links { ..workspace, ..after }
 }
 
 impl Command for Links {

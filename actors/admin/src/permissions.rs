@@ -23,11 +23,7 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::
 
 arguments! {
     /// List who may do what in a workspace, with the possible values.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -57,9 +53,7 @@ arguments! {
         /// One of the setting's choices. For edit_window: forever, never, or a time such as 15m. For call_url: off,
         /// or a URL with {room}. For default_channels: none, or channels separated by commas.
         value: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -23,9 +23,7 @@ arguments! {
     struct Show {
         /// Channel name or id.
         channel: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -71,9 +69,7 @@ arguments! {
         /// Let all of the channel's members reply in threads.
         #[arg(long, requires = "mode")]
         threads: bool,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

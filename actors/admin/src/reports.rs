@@ -109,9 +109,7 @@ arguments! {
         kind: String,
         /// An explanation for the administrators.
         note: Option<Secret>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -157,14 +155,7 @@ impl Command for Create {
 
 arguments! {
     /// List the open reports of messages.
-    struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
-    }
+    struct List { ..workspace, ..after }
 }
 
 impl Command for List {
@@ -269,9 +260,7 @@ arguments! {
         /// Also delete the reported message.
         #[arg(long)]
         delete: bool,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -13,11 +13,7 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::
 
 arguments! {
     /// Show the setting, and the period that results from it.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -39,9 +35,7 @@ arguments! {
     struct Set {
         /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
         period: Option<String>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -20,13 +20,10 @@ struct Assigned {
 arguments! {
     /// Change a person's role. The last owner keeps theirs until there is another.
     struct Assign {
-        /// User name or id.
-        user: String,
+        ..user,
         /// owner, admin, member or guest.
         role: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -73,9 +70,7 @@ arguments! {
         /// The new owner's name or id.
         #[arg(long)]
         to: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -13,13 +13,7 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Create>()];
 
 arguments! {
     /// Print a link that signs a user in to the web client. It works once, within 24 hours.
-    struct Create {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Create { ..user, ..workspace }
 }
 
 impl Command for Create {

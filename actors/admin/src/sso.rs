@@ -44,11 +44,7 @@ async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Value, A
 
 arguments! {
     /// Show the settings of single sign-on and SCIM, and the URLs that the provider needs.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -90,9 +86,7 @@ arguments! {
         /// Whether everyone but owners must use single sign-on.
         #[arg(long)]
         required: Option<bool>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -132,11 +126,7 @@ impl Command for Set {
 
 arguments! {
     /// Turn single sign-on off. People then need a password or a sign-in link.
-    struct Remove {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Remove { ..workspace }
 }
 
 impl Command for Remove {
@@ -157,13 +147,7 @@ impl Command for Remove {
 
 arguments! {
     /// List the active people, and whether their accounts are linked to the provider.
-    struct People {
-        #[arg(skip)]
-        after: Option<String>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct People { ..after, ..workspace }
 }
 
 impl Command for People {
@@ -193,13 +177,7 @@ json!({ "id": id.as_str(), "name": row.name, "real_name": row.real_name, "linked
 
 arguments! {
     /// List the accounts that SCIM does not manage and whose people probably have another one.
-    struct Duplicates {
-        #[arg(skip)]
-        after: Option<String>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Duplicates { ..after, ..workspace }
 }
 
 impl Command for Duplicates {
@@ -223,11 +201,7 @@ impl Command for Duplicates {
 
 arguments! {
     /// End the browser sessions that did not begin with single sign-on, except those of owners.
-    struct EndSessions {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct EndSessions { ..workspace }
 }
 
 #[derive(Serialize)]
@@ -256,13 +230,7 @@ impl Command for EndSessions {
 
 arguments! {
     /// Print a URL with which a person links their account to the provider. It works once, within an hour.
-    struct Link {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Link { ..user, ..workspace }
 }
 
 impl Command for Link {
@@ -287,13 +255,7 @@ impl Command for Link {
 
 arguments! {
     /// Remove the link between a person's account and the provider. Their sessions stay.
-    struct Unlink {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Unlink { ..user, ..workspace }
 }
 
 impl Command for Unlink {
@@ -315,11 +277,7 @@ impl Command for Unlink {
 
 arguments! {
     /// Create the workspace's SCIM token and print it. The previous one stops working.
-    struct CreateToken {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct CreateToken { ..workspace }
 }
 
 impl Command for CreateToken {
@@ -340,11 +298,7 @@ impl Command for CreateToken {
 
 arguments! {
     /// Revoke the workspace's SCIM token. Accounts and groups stay as they are.
-    struct RevokeToken {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct RevokeToken { ..workspace }
 }
 
 impl Command for RevokeToken {

@@ -22,11 +22,7 @@ const BYTES_MAX: f64 = 1e15;
 
 arguments! {
     /// Show the size of a workspace's files, its quotas, and the 500 users who store the most.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -78,9 +74,7 @@ arguments! {
         /// A size such as 500MB, 1.5TB or 20GiB, or `unlimited`.
         #[arg(value_name = "SIZE")]
         bytes: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 
@@ -103,9 +97,7 @@ arguments! {
         /// A size such as 500MB or 20GiB; `unlimited`; or `default` to remove one user's own quota.
         #[arg(value_name = "SIZE")]
         bytes: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// User name or id. Without it, the quota applies to each user who has none of their own.
         #[arg(long)]
         user: Option<String>,

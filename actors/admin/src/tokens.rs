@@ -39,9 +39,7 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[
 arguments! {
     /// Create a token and print it.
     struct Create {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// User name or id.
         #[arg(long)]
         user: String,
@@ -171,15 +169,11 @@ struct Revoked {
 arguments! {
     /// List a workspace's tokens, without their secrets.
     struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// List only the tokens of this user (name or id).
         #[arg(long)]
         user: Option<String>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -264,12 +258,8 @@ struct Listed {
 arguments! {
     /// Create an incoming webhook and print its URL. Keep the URL secret.
     struct CreateWebhook {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
+        ..workspace,
+        ..channel,
         /// Name or id of the bot that posts the messages.
         #[arg(long)]
         user: String,
@@ -322,14 +312,7 @@ struct Webhook {
 
 arguments! {
     /// List a workspace's valid webhooks, without their URLs. `token revoke` takes their ids.
-    struct ListWebhooks {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
-    }
+    struct ListWebhooks { ..workspace, ..after }
 }
 managed!(
     ListWebhooks,

@@ -23,24 +23,18 @@ pub(crate) const COMMANDS: &[Definition<Context>] =
 arguments! {
     /// List a workspace's user groups.
     struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// List only this group (handle, name or id).
         #[arg(long)]
         usergroup: Option<String>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 
     /// Create a user group and print its id.
     struct Create {
         /// The group's name.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// The name in mentions, without `@`.
         #[arg(long)]
         handle: Option<Text>,
@@ -53,9 +47,7 @@ arguments! {
     struct Change {
         /// The group's handle, name or id.
         usergroup: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// The new name.
         #[arg(long)]
         name: Option<String>,
@@ -74,9 +66,7 @@ arguments! {
     struct Add {
         /// The group's handle, name or id.
         usergroup: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Comma-separated user names or ids.
         #[arg(long, value_delimiter = ',', required_unless_present = "channel")]
         user: Vec<String>,
@@ -89,9 +79,7 @@ arguments! {
     struct Remove {
         /// The group's handle, name or id.
         usergroup: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Comma-separated user names or ids.
         #[arg(long, value_delimiter = ',', required_unless_present = "channel")]
         user: Vec<String>,

@@ -40,9 +40,7 @@ arguments! {
     struct Create {
         /// The user's handle.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Create a bot user.
         #[arg(long)]
         bot: bool,
@@ -112,11 +110,8 @@ struct Created {
 arguments! {
     /// Change a user's full name, display name or handle.
     struct Rename {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..user,
+        ..workspace,
         /// The new full name.
         #[arg(long, value_name = "NAME", required_unless_present_any = ["display_name", "handle"])]
         real_name: Option<Text>,
@@ -147,13 +142,7 @@ impl Rename {
 
 arguments! {
     /// Revoke a user's credentials and cancel their reminders and scheduled messages. Their messages are kept.
-    struct Deactivate {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Deactivate { ..user, ..workspace }
 }
 
 impl Command for Deactivate {
@@ -186,13 +175,7 @@ impl Command for Deactivate {
 
 arguments! {
     /// Restore a user's account. Old tokens, sessions and the password stay revoked, so issue a new token or link.
-    struct Reactivate {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Reactivate { ..user, ..workspace }
 }
 
 impl Command for Reactivate {
@@ -227,9 +210,7 @@ struct Standing {
 arguments! {
     /// List a workspace's users and bots.
     struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// List only the users with this text in their handle, name or email address.
         #[arg(long, value_name = "TEXT")]
         query: Option<String>,
@@ -242,9 +223,7 @@ arguments! {
         /// Maximum number of rows in a page.
         #[arg(skip)]
         limit: Option<u64>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -312,13 +291,7 @@ impl Listed {
 
 arguments! {
     /// Describe a user.
-    struct Show {
-        /// User name or id.
-        user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..user, ..workspace }
 }
 
 impl Command for Show {

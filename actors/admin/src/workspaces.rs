@@ -110,9 +110,7 @@ arguments! {
         /// The size of a page. Without it, the result has all workspaces.
         #[arg(skip = Some(PAGE_ROWS as u64))]
         limit: Option<u64>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -158,11 +156,7 @@ struct Listed {
 
 arguments! {
     /// Describe a workspace.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -206,9 +200,7 @@ arguments! {
         /// The size of a page. Without it, the result has all workspaces.
         #[arg(skip = Some(PAGE_ROWS as u64))]
         limit: Option<u64>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 

@@ -14,11 +14,7 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::
 
 arguments! {
     /// Show the setting.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 impl Command for Show {
@@ -41,9 +37,7 @@ arguments! {
         /// The new setting.
         #[arg(value_name = "SETTING", value_parser = PossibleValuesParser::new(["on", "off"]).map(|on| on == "on"))]
         on: Option<bool>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -26,9 +26,7 @@ pub fn commands() -> impl Iterator<Item = &'static Definition<Context>> {
 arguments! {
     /// Keep a copy of a workspace in another region, which can take over. The copy is made in the background.
     struct Standby {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// The region for the copy. It replaces any other standby.
         #[arg(long, required_unless_present = "remove")]
         region: Option<String>,
@@ -55,9 +53,7 @@ arguments! {
 
     /// Move a workspace to another region, without loss. The move continues if this command is interrupted.
     struct Move {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// The new home. Naming the present home cancels a move.
         #[arg(long, value_name = "REGION")]
         to: String,

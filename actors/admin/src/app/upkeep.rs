@@ -26,9 +26,7 @@ arguments! {
     struct Show {
         /// Name or id of the app's bot, or the app's id.
         user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 
     /// Replace an app's tokens or one of its secrets, and print the new values. The old ones stop working.
@@ -38,9 +36,7 @@ arguments! {
         /// What to replace. `tokens` revokes all of the bot's tokens and webhooks.
         #[arg(value_parser = CREDENTIALS)]
         kind: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// One of the bot's valid tokens. An administrator needs it if the bot sees more than they do.
         #[arg(skip)]
         current_token: Option<Secret>,
@@ -50,9 +46,7 @@ arguments! {
     struct Remove {
         /// Name or id of the app's bot, or the app's id.
         user: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 managed!(Show, "app.show", "app show", ManageWorkspace, Read, Administer, Shown);

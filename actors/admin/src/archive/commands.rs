@@ -322,9 +322,7 @@ arguments! {
     pub struct ListUsers {
         /// Workspace name or id.
         workspace: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -348,9 +346,7 @@ arguments! {
         /// Whether to include private and direct ones.
         #[arg(skip)]
         all: bool,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -373,9 +369,7 @@ arguments! {
         workspace: String,
         /// The conversation's id in this installation.
         channel: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 

@@ -85,14 +85,11 @@ arguments! {
     pub struct ListReadable {
         /// Workspace name or id.
         workspace: String,
-        /// User name or id.
-        user: String,
+        ..user,
         /// Whether to include private and direct ones.
         #[arg(skip)]
         all: bool,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 
@@ -116,8 +113,7 @@ arguments! {
     pub struct Person {
         /// Workspace name or id.
         workspace: String,
-        /// User name or id.
-        user: String,
+        ..user,
     }
 }
 
@@ -141,13 +137,10 @@ arguments! {
     pub struct PersonalItems {
         /// Workspace name or id.
         workspace: String,
-        /// User name or id.
-        user: String,
+        ..user,
         /// The name of the list.
         list: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 

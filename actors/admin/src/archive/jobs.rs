@@ -247,11 +247,7 @@ async fn take_upload(context: &Context, me: &Identity, id: FileId) -> Result<Job
 
 arguments! {
     /// List the exports and imports that people have started in the browser in the last 24 hours.
-    struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct List { ..workspace }
 }
 
 impl Command for List {
@@ -297,9 +293,7 @@ arguments! {
     struct Delete {
         /// The id from `workspace archives`.
         id: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -33,9 +33,7 @@ arguments! {
         /// Whether to include private and direct conversations.
         #[arg(skip)]
         all: bool,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 }
 

@@ -96,9 +96,7 @@ impl WorkspaceEntry {
 arguments! {
     /// List a workspace's sign-ins and administrative actions, newest first.
     pub struct Entries {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// Number of entries per page.
         #[arg(long)]
         limit: Option<u64>,
@@ -124,19 +122,13 @@ impl Command for Entries {
 
 arguments! {
     /// Show how long a workspace's audit log is kept.
-    struct ShowRetention {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct ShowRetention { ..workspace }
 
     /// Show or change how long a workspace's audit log is kept. Older entries are deleted permanently.
     struct SetRetention {
         /// A period such as 90d or 7y, or `forever`.
         period: Option<String>,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 

@@ -25,52 +25,23 @@ arguments! {
     struct Rename {
         /// The new name.
         name: String,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
+        ..workspace,
+        ..channel,
     }
 
     /// Archive a channel and print its id. Its messages stay readable.
-    struct Archive {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
-    }
+    struct Archive { ..workspace, ..channel }
 
     /// Reopen an archived channel and print its id.
-    struct Unarchive {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
-    }
+    struct Unarchive { ..workspace, ..channel }
 
     /// Make a public channel private for good, and print its id. Its members stay.
-    struct MakePrivate {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
-    }
+    struct MakePrivate { ..workspace, ..channel }
 
     /// Remove a user from a channel and print the channel's id.
     struct Kick {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// Channel name or id.
-        #[arg(long)]
-        channel: String,
+        ..workspace,
+        ..channel,
         /// User name or id.
         #[arg(long)]
         user: String,

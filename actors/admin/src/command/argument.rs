@@ -20,9 +20,46 @@ pub trait Arguments: clap::Args + Send + 'static {
 
 /// Declares a command's arguments as a struct. Its doc comments are the help text, and `#[arg]` is clap's attribute.
 /// Each field's type is an [`Argument`](crate::command::Argument).
+///
+/// An entry such as `..workspace` stands for an argument that many commands share, with its help:
+///
+/// | Entry | Field | Command line |
+/// |---|---|---|
+/// | `..workspace` | `workspace: String` | `--workspace` |
+/// | `..channel` | `channel: String` | `--channel` |
+/// | `..user` | `user: String` | Positional |
+/// | `..after` | `after: Option<String>` | None. It is the cursor of a list. |
 #[macro_export]
 macro_rules! arguments {
-    ($($(#[$meta:meta])* $vis:vis struct $name:ident { $($(#[$attr:meta])* $field:ident: $type:ty,)* })+) => {$(
+    // These rules move one field at a time from the input to the list `done`.
+    (@fields $head:tt [$($done:tt)*] ..workspace $(, $($rest:tt)*)?) => {
+        $crate::arguments!(@fields $head [$($done)*
+            /// Workspace name or id.
+            #[arg(long)] workspace: String,
+        ] $($($rest)*)?);
+    };
+    (@fields $head:tt [$($done:tt)*] ..channel $(, $($rest:tt)*)?) => {
+        $crate::arguments!(@fields $head [$($done)*
+            /// Channel name or id.
+            #[arg(long)] channel: String,
+        ] $($($rest)*)?);
+    };
+    (@fields $head:tt [$($done:tt)*] ..user $(, $($rest:tt)*)?) => {
+        $crate::arguments!(@fields $head [$($done)*
+            /// User name or id.
+            user: String,
+        ] $($($rest)*)?);
+    };
+    (@fields $head:tt [$($done:tt)*] ..after $(, $($rest:tt)*)?) => {
+        $crate::arguments!(@fields $head [$($done)*
+            /// The `next` of the previous page.
+            #[arg(skip)] after: Option<String>,
+        ] $($($rest)*)?);
+    };
+    (@fields $head:tt [$($done:tt)*] $(#[$attr:meta])* $field:ident: $type:ty, $($rest:tt)*) => {
+        $crate::arguments!(@fields $head [$($done)* $(#[$attr])* $field: $type,] $($rest)*);
+    };
+    (@fields [$(#[$meta:meta])* $vis:vis struct $name:ident] [$($(#[$attr:meta])* $field:ident: $type:ty,)*]) => {
         $(#[$meta])*
         #[derive(Debug, Clone, Default, clap::Args)]
         #[non_exhaustive]
@@ -44,7 +81,10 @@ macro_rules! arguments {
                 all.contains(&(name, true))
             }
         }
-    )+};
+    };
+    ($($(#[$meta:meta])* $vis:vis struct $name:ident { $($fields:tt)* })+) => {
+        $($crate::arguments!(@fields [$(#[$meta])* $vis struct $name] [] $($fields)*);)+
+    };
 }
 
 /// The type of one argument.

@@ -24,24 +24,18 @@ pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<List>(), define::
 arguments! {
     /// List the browser sessions in a workspace.
     struct List {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
         /// List only the sessions of this user (name or id).
         #[arg(long)]
         user: Option<String>,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
+        ..after,
     }
 
     /// End one browser session, and print its user's id.
     struct End {
         /// The session's id, from `user sessions`.
         session: u64,
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
+        ..workspace,
     }
 }
 managed!(List, "session.list", "user sessions", ManageWorkspace, Read, Administer, Page<Listed>);

@@ -21,14 +21,7 @@ const MEMBERS_MAX: usize = 9;
 
 arguments! {
     /// List what could not be recovered after a workspace's failovers.
-    struct Report {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
-    }
+    struct Report { ..workspace, ..after }
 }
 
 #[derive(Serialize)]

@@ -26,18 +26,10 @@ arguments! {
     struct Status {}
 
     /// List the workspaces that this region stores, with their home and standby.
-    struct List {
-        /// The `next` of the previous page.
-        #[arg(skip)]
-        after: Option<String>,
-    }
+    struct List { ..after }
 
     /// Show a workspace's home and standby, and the progress of a copy or move.
-    struct Show {
-        /// Workspace name or id.
-        #[arg(long)]
-        workspace: String,
-    }
+    struct Show { ..workspace }
 }
 
 /// Another region, as this one sees it.
