@@ -1,24 +1,25 @@
 //! Helps people back into their accounts, signs them out, and requires a second factor.
 
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find};
-use actors_access::auth::Identity;
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands, find};
 use actors_accounts::two_factor::{self, policy};
 use actors_accounts::{overview, recovery, sessions};
 use actors_context::Context;
-use actors_model::access::InWorkspace;
 use actors_slack::failure::Failure;
+use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use serde_json::{Value, json};
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Show>(),
-    define::<SendLink>(),
-    define::<EndSessions>(),
-    define::<ResetTwoFactor>(),
-    define::<ShowPolicy>(),
-    define::<SetPolicy>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Workspace) -> Value = "user.account" as "user account", ManageWorkspace, Read, Administer;
+    SendLink(Manager) -> Value = "user.send_link" as "user send-link", ManageWorkspace, Change, Administer;
+    EndSessions(Manager) -> Value = "user.end_sessions" as "user end-sessions", ManageWorkspace, Change, Administer;
+    ResetTwoFactor(Manager) -> Value = "user.reset_two_factor" as "user reset-two-factor",
+        ManageWorkspace, Change, Administer;
+    ShowPolicy(Workspace) -> Value = "two_factor.show" as "two-factor show", ManageWorkspace, Read, Administer;
+    SetPolicy(Manager) -> Value = "two_factor.set" as "two-factor set", ManageWorkspace, Change, Own;
+}
 
 arguments! {
     /// Show how a person can sign in, and where their email goes.
@@ -54,121 +55,54 @@ pub(crate) fn explained(failure: Failure) -> AdminError {
     }
 }
 
-impl Command for Show {
-    const VERB: &'static str = "user.account";
-    const WORDS: &'static str = "user account";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         Ok(Box::pin(overview::account(context, (&workspace, &user))).await.map_err(explained)?.into())
     }
 }
 
-impl Command for SendLink {
-    const VERB: &'static str = "user.send_link";
-    const WORDS: &'static str = "user send-link";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        Box::pin(recovery::send_link(context, (&workspace, &user))).await.map_err(explained)?;
+impl SendLink {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, user) = (manager.context, manager.user(&self.user).await?);
+        Box::pin(recovery::send_link(context, (&manager.workspace, &user))).await.map_err(explained)?;
         Ok(json!({ "id": user.as_str() }))
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let user = find::user_for(context, admin, &self.user).await?.to_string();
-        Self { user, ..self }.run(context).await
     }
 }
 
-impl Command for EndSessions {
-    const VERB: &'static str = "user.end_sessions";
-    const WORDS: &'static str = "user end-sessions";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        let ended = Box::pin(sessions::end_all(context, (&workspace, &user))).await.map_err(explained)?;
+impl EndSessions {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, user) = (manager.context, manager.user(&self.user).await?);
+        let ended =
+            Box::pin(sessions::end_all(context, (&manager.workspace, &user))).await.map_err(explained)?;
         Ok(json!({ "id": user.as_str(), "ended": ended }))
     }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let user = find::user_for(context, admin, &self.user).await?.to_string();
-        Self { user, ..self }.run(context).await
-    }
 }
 
-impl Command for ResetTwoFactor {
-    const VERB: &'static str = "user.reset_two_factor";
-    const WORDS: &'static str = "user reset-two-factor";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        Box::pin(two_factor::reset(context, (&workspace, &user))).await.map_err(explained)?;
-        Ok(json!({ "id": user.as_str() }))
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let user = find::user_for(context, admin, &self.user).await?.to_string();
+impl ResetTwoFactor {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, user) = (manager.context, manager.user(&self.user).await?);
         // A stolen session must not be enough to remove the factor.
-        if user == admin.login.user.as_str() {
+        if manager.sender() == Some(&user) {
             return Err(AdminError::Usage(
                 "Change your own second factor in Settings, with a code.".to_owned(),
             ));
         }
-        Self { user, ..self }.run(context).await
+        Box::pin(two_factor::reset(context, (&manager.workspace, &user))).await.map_err(explained)?;
+        Ok(json!({ "id": user.as_str() }))
     }
 }
 
-impl Command for ShowPolicy {
-    const VERB: &'static str = "two_factor.show";
-    const WORDS: &'static str = "two-factor show";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl ShowPolicy {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let required = policy::is_required(context, &workspace).await.map_err(explained)?;
         Ok(json!({ "required": required }))
     }
 }
 
-impl Command for SetPolicy {
-    const VERB: &'static str = "two_factor.set";
-    const WORDS: &'static str = "two-factor set";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl SetPolicy {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
         let required = match self.mode.as_str() {
             "required" => true,
             "optional" => false,
@@ -176,17 +110,14 @@ impl Command for SetPolicy {
                 return Err(AdminError::Usage(format!("mode must be required or optional, not {other:?}")));
             }
         };
-        Box::pin(policy::set(context, &workspace, required)).await.map_err(explained)?;
-        Ok(json!({ "required": required }))
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let me = (&admin.login.workspace, &admin.login.user);
-        if self.mode == "required" && !two_factor::is_enrolled(context, me).await.map_err(explained)? {
+        if let Some(me) = manager.sender().filter(|_| required)
+            && !two_factor::is_enrolled(context, (workspace, me)).await.map_err(explained)?
+        {
             return Err(AdminError::Usage(
                 "Set up two-factor sign-in for your own account first.".to_owned(),
             ));
         }
-        self.run(context).await
+        Box::pin(policy::set(context, workspace, required)).await.map_err(explained)?;
+        Ok(json!({ "required": required }))
     }
 }

@@ -3,9 +3,9 @@
 pub(crate) mod guard;
 pub(crate) mod upkeep;
 
-use crate::command::{Arguments, Command, Definition, Effect, Right, Secret, define};
-use crate::manager::{Manager, managed};
-use crate::{AdminError, arguments, find};
+use crate::command::{Arguments, Command, Secret};
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands, find};
 use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
@@ -14,7 +14,6 @@ use actors_apps::{event_scopes, install, manifest, oauth};
 use actors_context::Context;
 use actors_context::app_registry::{app_settings, is_uninstalled};
 use actors_edge::edge_cache;
-use actors_model::access::InWorkspace;
 use actors_model::login;
 use actors_model::schedule::uses_http;
 use actors_model::scopes::Scopes;
@@ -30,8 +29,13 @@ const BOT_TOKEN: &str = "SLACK_BOT_TOKEN";
 /// Maximum number that is appended to a handle which the bots of removed apps have.
 const HANDLE_NUMBER_MAX: usize = 100;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<Change>(), define::<Install>(), define::<List>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Workspace) -> Changed = "app.create" as "app create", ManageWorkspace, Change, InstallApps with to_request;
+    Change(Manager) -> Changed = "app.change" as "app change", ManageWorkspace, Change, Administer;
+    Install(Workspace) -> Changed = "app.install" as "app install", Operate, Change;
+    List(Workspace) -> Apps = "app.list" as "app list", ManageWorkspace, Read, Administer;
+}
 
 arguments! {
     /// Create an app and print its credentials as environment variables.
@@ -44,19 +48,34 @@ arguments! {
         #[arg(long, value_name = "FILE")]
         manifest: Option<Value>,
     }
+
+    /// Update an app from a manifest. Its tokens and secrets stay valid. Prints a new bot token if the bot's scopes
+    /// change.
+    struct Change {
+        /// Name or id of the app's bot.
+        user: String,
+        ..workspace,
+        /// Slack app manifest, in YAML or JSON.
+        #[arg(long, value_name = "FILE")]
+        manifest: Value,
+        /// One of the bot's valid tokens. An administrator needs it if the bot sees more than they do.
+        #[arg(skip)]
+        current_token: Option<Secret>,
+    }
+
+    /// Install an app from another workspace and print its bot token for this one.
+    struct Install {
+        /// The app's client id, as shown by `list` in the workspace that created it.
+        client_id: String,
+        ..workspace,
+    }
+
+    /// List the apps of a workspace.
+    struct List { ..workspace }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "app.create";
-    const WORDS: &'static str = "app create";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::InstallApps);
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Create {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         let mut plan = plan(self.manifest.unwrap_or_default())?;
         plan.name = free_handle(context, &workspace, &plan.name).await?;
         let bot = UserId::parse(&context.mint('U')).map_err(|error| AdminError::Usage(error.to_string()))?;
@@ -89,30 +108,12 @@ impl Command for Create {
         Ok(Changed { app, environment, warnings })
     }
 
-    fn request(&self) -> (&'static str, Value) {
+    fn to_request(&self) -> (&'static str, Value) {
         let named = || json!({ "display_information": { "name": self.name } });
         let manifest = Some(self.manifest.clone().unwrap_or_else(named));
         (Self::VERB, Self { name: None, workspace: self.workspace.clone(), manifest }.to_json())
     }
 }
-
-arguments! {
-    /// Update an app from a manifest. Its tokens and secrets stay valid. Prints a new bot token if the bot's scopes
-    /// change.
-    struct Change {
-        /// Name or id of the app's bot.
-        user: String,
-        ..workspace,
-        /// Slack app manifest, in YAML or JSON.
-        #[arg(long, value_name = "FILE")]
-        manifest: Value,
-        /// One of the bot's valid tokens. An administrator needs it if the bot sees more than they do.
-        #[arg(skip)]
-        current_token: Option<Secret>,
-    }
-}
-
-managed!(Change, "app.change", "app change", ManageWorkspace, Change, Administer, Changed);
 
 impl Change {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
@@ -134,25 +135,8 @@ impl Change {
     }
 }
 
-arguments! {
-    /// Install an app from another workspace and print its bot token for this one.
-    struct Install {
-        /// The app's client id, as shown by `list` in the workspace that created it.
-        client_id: String,
-        ..workspace,
-    }
-}
-
-impl Command for Install {
-    const VERB: &'static str = "app.install";
-    const WORDS: &'static str = "app install";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Changed, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Install {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         let found = oauth::OauthClient::find(context, &self.client_id).await;
         let client = found.map_err(|_| AdminError::NotFound { kind: "app", name: self.client_id })?;
         client.install(context, &workspace).await?;
@@ -183,22 +167,8 @@ enum AppIds {
     Installed { user: String },
 }
 
-arguments! {
-    /// List the apps of a workspace.
-    struct List { ..workspace }
-}
-
-impl Command for List {
-    const VERB: &'static str = "app.list";
-    const WORDS: &'static str = "app list";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Apps;
-
-    async fn run(self, context: &Context) -> Result<Apps, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl List {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Apps, AdminError> {
         let mut bots: Vec<_> = edge_cache::current(context, &workspace)
             .await?
             .read(|directory| directory.bots().map(|(id, row)| (id.clone(), row.clone())).collect());

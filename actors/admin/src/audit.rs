@@ -11,8 +11,7 @@ pub mod workspace;
 pub use action::{Action, Caller, Outcome};
 pub use actors_store::audit_log::log_id;
 
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments};
+use crate::{AdminError, arguments, define_commands};
 use actors_audit::appender::{Appender, InUse, Write};
 use actors_audit::shards;
 use actors_context::Context;
@@ -26,7 +25,10 @@ use std::sync::Arc;
 /// Maximum number of entries in one page. A full page fits an operator response.
 pub const PAGE_ENTRIES_MAX: u64 = 100;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<List>(), define::<console::Revoke>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    List(Context) -> Value = "audit.list", Observe, Read;
+}
 
 /// Writes to the audit log. Concurrent writes through one instance and its clones share appends.
 #[derive(Clone)]
@@ -136,19 +138,11 @@ arguments! {
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "audit.list";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl List {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         self.read(context, &operators_logs()).await
     }
-}
 
-impl List {
     async fn read(self, context: &Context, logs: &[LogId]) -> Result<Value, AdminError> {
         let limit = self.limit.unwrap_or(PAGE_ENTRIES_MAX);
         if !(1..=PAGE_ENTRIES_MAX).contains(&limit) {

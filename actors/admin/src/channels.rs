@@ -2,10 +2,9 @@
 
 pub(crate) mod changes;
 
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::manager::{Manager, Text, managed, one_of};
+use crate::manager::{Manager, Text, one_of};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, find, users};
+use crate::{AdminError, arguments, define_commands, find, users};
 use actors_api::provision::invite;
 use actors_channel::channel::load;
 use actors_context::Context;
@@ -29,8 +28,14 @@ const MESSAGES_MAX: usize = 10;
 const KINDS: [&str; 2] = ["public", "private"];
 const STATES: [&str; 2] = ["active", "archived"];
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<List>(), define::<Join>(), define::<Members>(), define::<Show>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Manager) -> Created = "channel.create" as "channel create", ManageWorkspace, Change, Administer;
+    List(Manager) -> Page<Listed> = "channel.list" as "channel list", Observe, Read, Administer;
+    Join(Manager) -> Joined = "channel.join" as "channel join", ManageWorkspace, Change, Administer;
+    Members(Manager) -> Page<users::Listed> = "channel.members" as "channel members", ManageWorkspace, Read, Administer;
+    Show(Workspace) -> Shown = "channel.show", Inspect, Read;
+}
 
 arguments! {
     /// Create a channel and print its id.
@@ -45,9 +50,40 @@ arguments! {
         #[arg(long, value_name = "TEXT")]
         purpose: Option<Text>,
     }
-}
 
-managed!(Create, "channel.create", "channel create", ManageWorkspace, Change, Administer, Created);
+    /// List a workspace's public and private channels.
+    struct List {
+        ..workspace,
+        /// List only the channels with this text in their name.
+        #[arg(long, value_name = "TEXT")]
+        query: Option<String>,
+        /// List only the channels of this kind.
+        #[arg(long, value_parser = KINDS)]
+        kind: Option<String>,
+        /// List only the channels in this state.
+        #[arg(long, value_parser = STATES)]
+        state: Option<String>,
+        /// Maximum number of rows in a page.
+        #[arg(skip)]
+        limit: Option<u64>,
+        ..after,
+    }
+
+    /// List a channel's members.
+    struct Members { ..workspace, ..channel, ..after }
+
+    /// Add a user to a channel and print the channel's id.
+    struct Join {
+        ..workspace,
+        ..channel,
+        /// User name or id.
+        #[arg(long)]
+        user: String,
+    }
+
+    /// Describe a channel.
+    struct Show { ..workspace, ..channel }
+}
 
 impl Create {
     async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
@@ -67,28 +103,6 @@ struct Created {
     name: String,
     workspace: String,
 }
-
-arguments! {
-    /// List a workspace's public and private channels.
-    struct List {
-        ..workspace,
-        /// List only the channels with this text in their name.
-        #[arg(long, value_name = "TEXT")]
-        query: Option<String>,
-        /// List only the channels of this kind.
-        #[arg(long, value_parser = KINDS)]
-        kind: Option<String>,
-        /// List only the channels in this state.
-        #[arg(long, value_parser = STATES)]
-        state: Option<String>,
-        /// Maximum number of rows in a page.
-        #[arg(skip)]
-        limit: Option<u64>,
-        ..after,
-    }
-}
-
-managed!(List, "channel.list", "channel list", Observe, Read, Administer, Page<Listed>);
 
 impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
@@ -158,20 +172,6 @@ async fn memberships(manager: &Manager<'_>) -> Result<BTreeSet<ConversationId>, 
     Ok(own)
 }
 
-arguments! {
-    /// List a channel's members.
-    struct Members { ..workspace, ..channel, ..after }
-}
-managed!(
-    Members,
-    "channel.members",
-    "channel members",
-    ManageWorkspace,
-    Read,
-    Administer,
-    Page<users::Listed>
-);
-
 impl Members {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<users::Listed>, AdminError> {
         let (store, workspace) = (&manager.context.store, &manager.workspace);
@@ -188,19 +188,6 @@ impl Members {
         Ok(Page::new("members", rows, &page))
     }
 }
-
-arguments! {
-    /// Add a user to a channel and print the channel's id.
-    struct Join {
-        ..workspace,
-        ..channel,
-        /// User name or id.
-        #[arg(long)]
-        user: String,
-    }
-}
-
-managed!(Join, "channel.join", "channel join", ManageWorkspace, Change, Administer, Joined);
 
 impl Join {
     async fn apply(self, manager: &Manager<'_>) -> Result<Joined, AdminError> {
@@ -222,20 +209,8 @@ struct Joined {
     joined: bool,
 }
 
-arguments! {
-    /// Describe a channel.
-    struct Show { ..workspace, ..channel }
-}
-
-impl Command for Show {
-    const VERB: &'static str = "channel.show";
-    const RIGHT: Right = Right::Inspect;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Shown;
-
-    async fn run(self, context: &Context) -> Result<Shown, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         let channel = find::channel(context, &workspace, &self.channel).await?;
         let (store, log) = (&context.store, Context::conversation(&workspace, &channel));
         let row = store.conversation(&workspace, &channel).await?.unwrap_or_default();

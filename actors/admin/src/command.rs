@@ -1,10 +1,11 @@
 //! The definition of an operator command. The command line, the operator socket, remote operators, the console and the
 //! audit log all work from it.
 //!
-//! To add a command, declare its arguments with [`arguments!`](crate::arguments), implement [`Command`] for them, and
-//! add the type to its file's `COMMANDS`.
+//! To add a command, declare its arguments with [`arguments!`](crate::arguments), give them a method `apply`, and
+//! add an entry to its file's [`define_commands!`](crate::define_commands).
 
 mod argument;
+mod table;
 
 pub use argument::{Argument, Arguments, Secret};
 

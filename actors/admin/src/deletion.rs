@@ -2,27 +2,29 @@
 //!
 //! A subject's name is a [`Secret`], because the command's own audit entry would otherwise bring it back.
 
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::{AdminError, arguments, find, settings};
-use actors_access::auth::Identity;
+use crate::command::Secret;
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands, find, settings};
 use actors_access::deactivation;
 use actors_context::{Context, workspaces};
 use actors_deletion::Subject;
-use actors_model::access::{GENERAL, InWorkspace, Role};
+use actors_model::access::{GENERAL, Role};
 use actors_model::deletion::WORKSPACE_NAME_ITEM_ID;
-use proto::id::{ConversationId, WorkspaceId};
+use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use proto::v1::{ConversationKind, Deletion};
 use serde::Serialize;
 use serde_json::json;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<DeleteChannel>(),
-    define::<EraseUser>(),
-    define::<DeleteWorkspace>(),
-    define::<List>(),
-    define::<Rename>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    DeleteChannel(Manager) -> Planned = "channel.delete" as "channel delete",
+        ManageWorkspace, ChangeOrDryRun, Administer;
+    EraseUser(Workspace) -> Planned = "user.erase" as "user erase", ManageWorkspace, ChangeOrDryRun, Own;
+    DeleteWorkspace(Context) -> Planned = "workspace.delete" as "workspace delete", Operate, ChangeOrDryRun, Own;
+    List(Context) -> Deletions = "deletion.list" as "workspace deletions", Inspect, FrequentRead, Administer;
+    Rename(Workspace) -> Renamed = "workspace.rename" as "workspace rename", ManageWorkspace, Change, Own;
+}
 
 /// Maximum number of a channel's earlier names that a deletion looks for in the operators' audit log.
 const EARLIER_NAMES_MAX: usize = 100;
@@ -159,12 +161,9 @@ impl Plan {
 }
 
 impl DeleteChannel {
-    async fn delete(
-        self,
-        context: &Context,
-        workspace: WorkspaceId,
-        id: ConversationId,
-    ) -> Result<Planned, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Planned, AdminError> {
+        let (context, workspace) = (manager.context, manager.workspace.clone());
+        let id = manager.channel(self.channel.expose()).await?;
         let row =
             context.store.conversation(&workspace, &id).await?.ok_or(Refusal::Named("channel_not_found"))?;
         match row.kind() {
@@ -178,38 +177,8 @@ impl DeleteChannel {
     }
 }
 
-impl Command for DeleteChannel {
-    const VERB: &'static str = "channel.delete";
-    const WORDS: &'static str = "channel delete";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Planned;
-
-    async fn run(self, context: &Context) -> Result<Planned, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let id = find::channel(context, &workspace, self.channel.expose()).await?;
-        self.delete(context, workspace, id).await
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Planned, AdminError> {
-        let id = find::channel_for(context, admin, self.channel.expose()).await?;
-        self.delete(context, admin.login.workspace.clone(), id).await
-    }
-}
-
-impl Command for EraseUser {
-    const VERB: &'static str = "user.erase";
-    const WORDS: &'static str = "user erase";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Planned;
-
-    async fn run(self, context: &Context) -> Result<Planned, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl EraseUser {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Planned, AdminError> {
         let user = find::user(context, &workspace, self.user.expose()).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         if row.bot {
@@ -224,16 +193,8 @@ impl Command for EraseUser {
     }
 }
 
-impl Command for DeleteWorkspace {
-    const VERB: &'static str = "workspace.delete";
-    const WORDS: &'static str = "workspace delete";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Planned;
-
-    async fn run(self, context: &Context) -> Result<Planned, AdminError> {
+impl DeleteWorkspace {
+    async fn apply(self, context: &Context) -> Result<Planned, AdminError> {
         let workspace = find::workspace(context, self.workspace.expose()).await?;
         let row = workspaces::row(context, &workspace).await?.ok_or(Refusal::Named("team_not_found"))?;
         let plan =
@@ -242,16 +203,8 @@ impl Command for DeleteWorkspace {
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "deletion.list";
-    const WORDS: &'static str = "workspace deletions";
-    const RIGHT: Right = Right::Inspect;
-    const EFFECT: Effect = Effect::FrequentRead;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Deletions;
-
-    async fn run(self, context: &Context) -> Result<Deletions, AdminError> {
+impl List {
+    async fn apply(self, context: &Context) -> Result<Deletions, AdminError> {
         let workspace = match &self.workspace {
             Some(name) => Some(find::workspace(context, name).await?),
             None => None,
@@ -294,17 +247,8 @@ impl Progress {
     }
 }
 
-impl Command for Rename {
-    const VERB: &'static str = "workspace.rename";
-    const WORDS: &'static str = "workspace rename";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Renamed;
-
-    async fn run(self, context: &Context) -> Result<Renamed, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Rename {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Renamed, AdminError> {
         let name = self.name.trim().to_owned();
         if name.is_empty() || name.chars().any(char::is_control) {
             return usage("name must not be blank or contain control characters");

@@ -1,9 +1,9 @@
 //! The commands for a workspace's custom emoji.
 
-use crate::command::{Definition, Secret, define};
-use crate::manager::{Changed, Manager, managed};
+use crate::command::Secret;
+use crate::manager::{Changed, Manager};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments};
+use crate::{AdminError, arguments, define_commands};
 use actors_api::account::base_url;
 use actors_api::items::ITEMS_MAX;
 use actors_context::Context;
@@ -19,8 +19,13 @@ use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Add>(), define::<Rename>(), define::<Remove>(), define::<List>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Add(Manager) -> Changed = "emoji.add" as "emoji add", ManageWorkspace, Change, EditEmoji;
+    Rename(Manager) -> Changed = "emoji.rename" as "emoji rename", ManageWorkspace, Change, EditEmoji;
+    Remove(Manager) -> Changed = "emoji.remove" as "emoji remove", ManageWorkspace, Change, EditEmoji;
+    List(Manager) -> Page<Listed> = "emoji.list" as "emoji list", ManageWorkspace, Read, EditEmoji;
+}
 
 arguments! {
     /// Add an emoji and print its name.
@@ -64,10 +69,6 @@ arguments! {
         ..after,
     }
 }
-managed!(Add, "emoji.add", "emoji add", ManageWorkspace, Change, EditEmoji, Changed);
-managed!(Rename, "emoji.rename", "emoji rename", ManageWorkspace, Change, EditEmoji, Changed);
-managed!(Remove, "emoji.remove", "emoji remove", ManageWorkspace, Change, EditEmoji, Changed);
-managed!(List, "emoji.list", "emoji list", ManageWorkspace, Read, EditEmoji, Page<Listed>);
 
 impl Add {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {

@@ -1,16 +1,20 @@
 //! Creates, lists and withdraws invitations.
 
 use crate::accounts::explained;
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::{AdminError, arguments, find};
-use actors_access::auth::Identity;
+use crate::command::Secret;
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands};
 use actors_accounts::invitations::{self, Details};
 use actors_context::Context;
-use actors_model::access::InWorkspace;
+use proto::id::WorkspaceId;
 use serde_json::{Value, json};
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<List>(), define::<Revoke>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Manager) -> Value = "invitation.create" as "invitation create", ManageWorkspace, Change, Administer;
+    List(Manager) -> Value = "invitation.list" as "invitation list", ManageWorkspace, Read, Administer;
+    Revoke(Workspace) -> Value = "invitation.revoke" as "invitation revoke", ManageWorkspace, Change, Administer;
+}
 
 arguments! {
     /// Print an invitation link, or email one.
@@ -51,65 +55,28 @@ arguments! {
 }
 
 impl Create {
-    async fn create(self, context: &Context, inviter: Option<&Identity>) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, workspace, inviter) = (manager.context, &manager.workspace, manager.admin);
         let text = |secret: Option<Secret>| secret.unwrap_or_default().expose().to_owned();
         let mut details = Details::default();
         (details.email, details.domains) = (text(self.email), self.domain);
         (details.reusable, details.guest, details.channels) = (self.reusable, self.guest, self.channel);
-        let created = invitations::create(context, &workspace, inviter, details, text(self.note), self.days);
+        let created = invitations::create(context, workspace, inviter, details, text(self.note), self.days);
         Ok(Box::pin(created).await.map_err(explained)?.into())
     }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "invitation.create";
-    const WORDS: &'static str = "invitation create";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        self.create(context, None).await
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        self.create(context, Some(admin)).await
+impl List {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        Ok(invitations::list(manager.context, &manager.workspace, manager.admin)
+            .await
+            .map_err(explained)?
+            .into())
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "invitation.list";
-    const WORDS: &'static str = "invitation list";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        Ok(invitations::list(context, &workspace, None).await.map_err(explained)?.into())
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        Ok(invitations::list(context, &admin.login.workspace, Some(admin)).await.map_err(explained)?.into())
-    }
-}
-
-impl Command for Revoke {
-    const VERB: &'static str = "invitation.revoke";
-    const WORDS: &'static str = "invitation revoke";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Revoke {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         Box::pin(invitations::revoke(context, &workspace, None, &self.id)).await.map_err(explained)?;
         Ok(json!({ "id": self.id }))
     }

@@ -1,7 +1,7 @@
 //! The commands that read and change a workspace's rate limits.
 
-use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings};
+use crate::command::{Argument, Arguments, Command};
+use crate::{AdminError, arguments, define_commands, settings};
 use actors_channel::fairness::limits::{ITEM_ID, Overrides, default_rates};
 use actors_context::Context;
 use proto::id::WorkspaceId;
@@ -12,27 +12,16 @@ use serde_json::{Value, json};
 /// The highest rate. It is exact as a JSON number.
 const RATE_MAX: u64 = 1_000_000_000_000;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Workspace) -> Limits = "limits.show", Operate, Read;
+    Set(Workspace) -> Limits = "limits.set" as "workspace limit", Operate, Change with to_request;
+}
 
 arguments! {
     /// Show the limits.
     struct Show { ..workspace }
-}
 
-impl Command for Show {
-    const VERB: &'static str = "limits.show";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Limits;
-
-    async fn run(self, context: &Context) -> Result<Limits, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        Ok(describe(context, &workspace, read(context, &workspace).await?))
-    }
-}
-
-arguments! {
     /// Show or change a workspace's rate limits. A RATE is a number per second and node, `unlimited` or `default`. A
     /// limit that you set always applies; a default applies only while another workspace is waiting.
     struct Set {
@@ -49,16 +38,14 @@ arguments! {
     }
 }
 
-impl Command for Set {
-    const VERB: &'static str = "limits.set";
-    const WORDS: &'static str = "workspace limit";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Limits;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Limits, AdminError> {
+        Ok(describe(context, &workspace, read(context, &workspace).await?))
+    }
+}
 
-    async fn run(self, context: &Context) -> Result<Limits, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Set {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Limits, AdminError> {
         let before = read(context, &workspace).await?;
         let overrides = Overrides {
             messages_per_s: rate("messages", self.messages, before.messages_per_s)?,
@@ -71,15 +58,9 @@ impl Command for Set {
         Ok(describe(context, &workspace, overrides))
     }
 
-    fn request(&self) -> (&'static str, Value) {
-        (
-            if self.messages.is_some() || self.bytes.is_some() || self.fan_out.is_some() {
-                Self::VERB
-            } else {
-                Show::VERB
-            },
-            self.to_json(),
-        )
+    fn to_request(&self) -> (&'static str, Value) {
+        let is_change = self.messages.is_some() || self.bytes.is_some() || self.fan_out.is_some();
+        (if is_change { Self::VERB } else { Show::VERB }, self.to_json())
     }
 }
 

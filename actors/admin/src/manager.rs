@@ -19,37 +19,6 @@ use serde_json::Value;
 /// Maximum length of a [`Text`], in characters. It is that of a channel's purpose.
 const TEXT_CHARS_MAX: usize = 250;
 
-/// Implements `Command` for arguments that have a `workspace` and a method `apply(self, &Manager)`. The command's words
-/// are followed by its right, its effect and the action that an administrator needs.
-macro_rules! managed {
-    ($name:ty, $verb:literal, $words:literal, $right:ident, $effect:ident, $action:ident, $output:ty) => {
-        impl $crate::command::Command for $name {
-            const VERB: &'static str = $verb;
-            const WORDS: &'static str = $words;
-            const RIGHT: $crate::command::Right = $crate::command::Right::$right;
-            const EFFECT: $crate::command::Effect = $crate::command::Effect::$effect;
-            const ADMINISTRATORS: Option<actors_model::access::InWorkspace> =
-                Some(actors_model::access::InWorkspace::$action);
-            type Target = Context;
-            type Output = $output;
-
-            async fn run(self, context: &Context) -> Result<$output, AdminError> {
-                let workspace = $crate::find::workspace(context, &self.workspace).await?;
-                Box::pin(self.apply(&Manager { context, workspace, admin: None })).await
-            }
-
-            async fn run_as(
-                self,
-                context: &Context,
-                admin: &actors_access::auth::Identity,
-            ) -> Result<$output, AdminError> {
-                Box::pin(self.apply(&Manager::of(context, admin))).await
-            }
-        }
-    };
-}
-pub(crate) use managed;
-
 /// An operator or an administrator, in one workspace.
 pub(crate) struct Manager<'a> {
     pub(crate) context: &'a Context,

@@ -1,13 +1,11 @@
 //! The commands that delete any user's messages and files, and list and revoke public links.
 
-use crate::command::{Command, Definition, Effect, Right, define};
+use crate::manager::{Changed, Manager};
 use crate::page::{self, Page};
-use crate::{AdminError, arguments, find};
-use actors_access::auth::Identity;
+use crate::{AdminError, arguments, define_commands};
 use actors_api::files::removal;
 use actors_context::Context;
 use actors_files::access;
-use actors_model::access::InWorkspace;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_store::LogId;
 use proto::id::{ConversationId, FileId, UserId, WorkspaceId};
@@ -22,13 +20,13 @@ const LINK_USERS: usize = 50;
 /// Number of files in one read. A page of links ends once it has read as many.
 const LINK_FILES: usize = 200;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<DeleteMessage>(), define::<DeleteFile>(), define::<Unpublish>(), define::<Links>()];
-
-/// The object of a change.
-#[derive(Serialize)]
-pub(crate) struct Changed {
-    pub(crate) id: String,
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    DeleteMessage(Manager) -> Changed = "message.delete" as "message delete", ManageWorkspace, Change, Moderate;
+    DeleteFile(Manager) -> Changed = "file.delete" as "file delete", ManageWorkspace, Change, Moderate;
+    // Revoking a link shows nothing of the file, so an administrator may do it to one that they cannot read.
+    Unpublish(Workspace) -> Changed = "file.unpublish" as "file unpublish", ManageWorkspace, Change, Moderate;
+    Links(Manager) -> Page<Link> = "file.links" as "file links", ManageWorkspace, Read, Moderate;
 }
 
 /// Parses the argument `ts`.
@@ -56,29 +54,29 @@ arguments! {
         ..channel,
         ..workspace,
     }
-}
 
-impl Command for DeleteMessage {
-    const VERB: &'static str = "message.delete";
-    const WORDS: &'static str = "message delete";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let log =
-            Context::conversation(&workspace, &find::channel(context, &workspace, &self.channel).await?);
-        delete_message(context, log, None, message_time(&self.ts)?).await?;
-        Ok(Changed { id: self.ts })
+    /// Delete any user's file, wherever it is shared.
+    struct DeleteFile {
+        /// The file's id.
+        file: String,
+        ..workspace,
     }
 
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        let log =
-            Context::conversation(&me.login.workspace, &find::channel_for(context, me, &self.channel).await?);
-        delete_message(context, log, Some(&me.login.user), message_time(&self.ts)?).await?;
+    /// Revoke a file's public link.
+    struct Unpublish {
+        /// The file's id.
+        file: String,
+        ..workspace,
+    }
+
+    /// List the files that have a public link.
+    struct Links { ..workspace, ..after }
+}
+
+impl DeleteMessage {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let log = Context::conversation(&manager.workspace, &manager.channel(&self.channel).await?);
+        delete_message(manager.context, log, manager.sender(), message_time(&self.ts)?).await?;
         Ok(Changed { id: self.ts })
     }
 }
@@ -91,103 +89,46 @@ fn file_id(name: &str) -> Result<FileId, AdminError> {
     FileId::parse(name).map_err(|_| no_file(name))
 }
 
-arguments! {
-    /// Delete any user's file, wherever it is shared.
-    struct DeleteFile {
-        /// The file's id.
-        file: String,
-        ..workspace,
-    }
-}
-
-impl Command for DeleteFile {
-    const VERB: &'static str = "file.delete";
-    const WORDS: &'static str = "file delete";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl DeleteFile {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
         let id = file_id(&self.file)?;
+        if let Some(me) = manager.admin {
+            access::find(context, &me.login, &id).await?.ok_or_else(|| no_file(&self.file))?;
+        }
         let stored =
-            access::stored_metadata(context, &workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
+            access::stored_metadata(context, workspace, &id).await?.ok_or_else(|| no_file(&self.file))?;
         let channels: Vec<_> =
             stored.channels.iter().filter_map(|id| ConversationId::parse(id).ok()).collect();
-        match Box::pin(removal::delete(context, &workspace, &id, &channels)).await {
+        match Box::pin(removal::delete(context, workspace, &id, &channels)).await {
             Ok(()) => Ok(Changed { id: self.file }),
             Err(failure) if failure.code == "file_not_found" => Err(no_file(&self.file)),
             Err(failure) if failure.code == Refusal::Unknown.code() => Err(Refusal::Unknown.into()),
             Err(failure) => Err(Refusal::Unavailable(format!("cannot delete the file: {failure}")).into()),
         }
     }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        access::find(context, &me.login, &file_id(&self.file)?).await?.ok_or_else(|| no_file(&self.file))?;
-        self.run(context).await
-    }
 }
 
-arguments! {
-    /// Revoke a file's public link.
-    struct Unpublish {
-        /// The file's id.
-        file: String,
-        ..workspace,
-    }
-}
-
-// Revoking a link shows nothing of the file, so an administrator may do it to one that they cannot read.
-impl Command for Unpublish {
-    const VERB: &'static str = "file.unpublish";
-    const WORDS: &'static str = "file unpublish";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Unpublish {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         removal::unpublish(context, &workspace, &file_id(&self.file)?).await?;
         Ok(Changed { id: self.file })
     }
 }
 
-arguments! {
-    /// List the files that have a public link.
-    struct Links { ..workspace, ..after }
-}
-
-impl Command for Links {
-    const VERB: &'static str = "file.links";
-    const WORDS: &'static str = "file links";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
-    type Target = Context;
-    type Output = Page<Link>;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let (links, next) = self.read(context, &workspace).await?;
-        Ok(Page::until("links", links, next))
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        let (mut links, next) = self.read(context, &me.login.workspace).await?;
+impl Links {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Link>, AdminError> {
+        let (mut links, next) = self.read(manager.context, &manager.workspace).await?;
         for link in &mut links {
-            if access::find(context, &me.login, &file_id(&link.id)?).await?.is_none() {
+            if let Some(me) = manager.admin
+                && access::find(manager.context, &me.login, &file_id(&link.id)?).await?.is_none()
+            {
                 link.name.clear();
             }
         }
         Ok(Page::until("links", links, next))
     }
-}
 
-impl Links {
     /// Reads one page. The cursor is the last completed user, a colon, and the last file of the next user.
     async fn read(
         &self,

@@ -1,13 +1,13 @@
 //! The commands for a workspace's settings: its access policy, language, calls and default channels.
 
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings};
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands, settings};
 use actors_access::auth::Identity;
 use actors_accounts::first_channels;
 use actors_api::calls::room_url;
 use actors_context::Context;
+use actors_model::access::InWorkspace;
 use actors_model::access::settings::{Audience, EditWindow, ITEM_PREFIX, PERMISSIONS, Permission};
-use actors_model::access::{Actor, InWorkspace};
 use actors_model::words::language::Language;
 use proto::id::WorkspaceId;
 use serde::Serialize;
@@ -19,33 +19,16 @@ const DEFAULT_CHANNELS: &str = "default_channels";
 /// The value of [`DEFAULT_CHANNELS`] without a channel.
 const NONE: &str = "none";
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Manager) -> Shown = "settings.show" as "settings show", ManageWorkspace, Read, Act;
+    Set(Manager) -> Shown = "settings.set" as "settings set", ManageWorkspace, Change, Administer;
+}
 
 arguments! {
     /// List who may do what in a workspace, with the possible values.
     struct Show { ..workspace }
-}
 
-impl Command for Show {
-    const VERB: &'static str = "settings.show";
-    const WORDS: &'static str = "settings show";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Act);
-    type Target = Context;
-    type Output = Shown;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        show(context, &workspace, None).await
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        show(context, &me.login.workspace, Some(me.actor())).await
-    }
-}
-
-arguments! {
     /// Change a setting of a workspace, such as who may do something.
     struct Set {
         /// A name from `settings show`, such as create_channels.
@@ -57,38 +40,21 @@ arguments! {
     }
 }
 
-impl Command for Set {
-    const VERB: &'static str = "settings.set";
-    const WORDS: &'static str = "settings set";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Shown;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        self.set(context, &workspace, None).await
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        self.set(context, &me.login.workspace, Some(me.actor())).await
+impl Show {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Shown, AdminError> {
+        show(manager).await
     }
 }
 
 impl Set {
-    async fn set(
-        &self,
-        context: &Context,
-        workspace: &WorkspaceId,
-        caller: Option<Actor>,
-    ) -> Result<Shown, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Shown, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
         if self.setting == LANGUAGE {
             let invalid =
                 || AdminError::Usage(format!("{LANGUAGE} must be one of: {}", languages().join(", ")));
             let language = Language::parse(&self.value).ok_or_else(invalid)?;
             Box::pin(actors_search::language::set(context, workspace, language)).await?;
-            return show(context, workspace, caller).await;
+            return show(manager).await;
         }
         let value = match self.setting.as_str() {
             CALL_URL => room_url::checked(&self.value).map_err(AdminError::Usage)?,
@@ -101,7 +67,7 @@ impl Set {
         };
         let id = format!("{ITEM_PREFIX}{}", self.setting);
         settings::put(context, workspace, &id, value.into()).await?;
-        show(context, workspace, caller).await
+        show(manager).await
     }
 
     fn checked_value(&self) -> Result<String, AdminError> {
@@ -160,11 +126,9 @@ struct Row {
     allowed: Option<bool>,
 }
 
-async fn show(
-    context: &Context,
-    workspace: &WorkspaceId,
-    caller: Option<Actor>,
-) -> Result<Shown, AdminError> {
+async fn show(manager: &Manager<'_>) -> Result<Shown, AdminError> {
+    let (context, workspace) = (manager.context, &manager.workspace);
+    let caller = manager.admin.map(Identity::actor);
     let stored = actors_access::settings::read(context, workspace).await?;
     let row = |permission: &Permission| Row {
         setting: permission.name,

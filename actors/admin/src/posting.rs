@@ -1,13 +1,12 @@
 //! The commands that show and change who may post in a channel.
 
-use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find, permissions};
-use actors_access::auth::Identity;
+use crate::command::{Argument, Arguments, Command};
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands, find, permissions};
 use actors_context::Context;
-use actors_model::access::{InWorkspace, posting};
+use actors_model::access::posting;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::item_table::PutCondition;
-use proto::id::{ConversationId, WorkspaceId};
 use proto::v1::item_row::What;
 use proto::v1::{ConversationKind, ItemRow, Preference};
 use serde_json::{Value, json};
@@ -16,7 +15,11 @@ use std::collections::BTreeSet;
 /// Maximum number of users that a rule names. They are part of the conversation's row.
 const USERS_MAX: usize = 100;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Manager) -> Value = "channel.posting.show", ManageWorkspace, Read, Act;
+    Set(Manager) -> Value = "channel.posting" as "channel posting", ManageWorkspace, Change, Administer with to_request;
+}
 
 arguments! {
     /// Show who may post in a channel.
@@ -25,38 +28,7 @@ arguments! {
         channel: String,
         ..workspace,
     }
-}
 
-impl Command for Show {
-    const VERB: &'static str = "channel.posting.show";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Act);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let channel = find::channel(context, &workspace, &self.channel).await?;
-        show(context, &workspace, &channel).await
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        let channel = find::channel_for(context, me, &self.channel).await?;
-        show(context, &me.login.workspace, &channel).await
-    }
-}
-
-async fn show(
-    context: &Context,
-    workspace: &WorkspaceId,
-    channel: &ConversationId,
-) -> Result<Value, AdminError> {
-    let row = context.store.conversation(workspace, channel).await?.unwrap_or_default();
-    Ok(posting::to_json(row.posting.as_ref()))
-}
-
-arguments! {
     /// Show or limit who may post in a channel, to make it an announcement channel.
     struct Set {
         /// Channel name or id.
@@ -73,38 +45,22 @@ arguments! {
     }
 }
 
-impl Command for Set {
-    const VERB: &'static str = "channel.posting";
-    const WORDS: &'static str = "channel posting";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let channel = find::channel(context, &workspace, &self.channel).await?;
-        self.set(context, &workspace, &channel).await
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        let channel = find::channel_for(context, me, &self.channel).await?;
-        self.set(context, &me.login.workspace, &channel).await
-    }
-
-    fn request(&self) -> (&'static str, Value) {
-        (if self.mode.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
+impl Show {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let channel = manager.channel(&self.channel).await?;
+        let row = manager.context.store.conversation(&manager.workspace, &channel).await?.unwrap_or_default();
+        Ok(posting::to_json(row.posting.as_ref()))
     }
 }
 
 impl Set {
-    async fn set(
-        &self,
-        context: &Context,
-        workspace: &WorkspaceId,
-        channel: &ConversationId,
-    ) -> Result<Value, AdminError> {
+    fn to_request(&self) -> (&'static str, Value) {
+        (if self.mode.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
+    }
+
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        let channel = &manager.channel(&self.channel).await?;
         let mode = permissions::audience("mode", posting::MODES, &String::read("mode", &self.mode.write())?)?;
         let kind = context.store.conversation(workspace, channel).await?.unwrap_or_default().kind();
         if !matches!(kind, ConversationKind::Public | ConversationKind::Private) {

@@ -4,18 +4,19 @@
 //! of the workspace's log, and its note is one of the reporter's log, so erasing the reporter erases the note. Both
 //! are `Credential` items, which no subscriber and no export receives.
 
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::moderation::{Changed, delete_message, message_time};
+use crate::command::Secret;
+use crate::manager::{Changed, Manager};
+use crate::moderation::{delete_message, message_time};
 use crate::page::Page;
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_access::auth::{self, Identity};
 use actors_access::visibility;
 use actors_context::Context;
-use actors_model::access::{InConversation, InWorkspace};
+use actors_model::access::InConversation;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::item_table::PutCondition;
 use actors_store::{LogId, StoreError};
-use proto::id::{ConversationId, UserId, WorkspaceId};
+use proto::id::{ConversationId, UserId};
 use proto::refusal::Refusal;
 use proto::ts::{self, Micros};
 use proto::v1::item_row::What;
@@ -34,8 +35,12 @@ const PAGE_ROWS: usize = 25;
 /// Maximum length of a message's text in a list, in characters.
 const TEXT_CHARS_MAX: usize = 1000;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<List>(), define::<Resolve>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Context, Identity) -> Changed = "message.report", ManageWorkspace, Change, SignIn;
+    List(Manager) -> Page<Listed> = "report.list" as "report list", ManageWorkspace, Read, Moderate;
+    Resolve(Manager) -> Changed = "report.resolve" as "report resolve", ManageWorkspace, Change, Moderate;
+}
 
 /// A stored report.
 struct Report {
@@ -111,21 +116,26 @@ arguments! {
         note: Option<Secret>,
         ..workspace,
     }
+
+    /// List the open reports of messages.
+    struct List { ..workspace, ..after }
+
+    /// Close a report.
+    struct Resolve {
+        /// The report's id.
+        id: String,
+        /// Also delete the reported message.
+        #[arg(long)]
+        delete: bool,
+        ..workspace,
+    }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "message.report";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, _: &Context) -> Result<Self::Output, AdminError> {
-        Err(AdminError::Usage("only a signed-in user can report a message".to_owned()))
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
+impl Create {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
+        let Some(me) = caller else {
+            return Err(AdminError::Usage("only a signed-in user can report a message".to_owned()));
+        };
         if !KINDS.contains(&self.kind.as_str()) {
             return Err(AdminError::Usage(format!("kind must be one of: {}", KINDS.join(", "))));
         }
@@ -153,46 +163,15 @@ impl Command for Create {
     }
 }
 
-arguments! {
-    /// List the open reports of messages.
-    struct List { ..workspace, ..after }
-}
-
-impl Command for List {
-    const VERB: &'static str = "report.list";
-    const WORDS: &'static str = "report list";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
-    type Target = Context;
-    type Output = Page<Listed>;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        self.list(context, &workspace, None).await
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        self.list(context, &me.login.workspace, Some(me)).await
-    }
-}
-
 impl List {
-    async fn list(
-        &self,
-        context: &Context,
-        workspace: &WorkspaceId,
-        reader: Option<&Identity>,
-    ) -> Result<Page<Listed>, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
         let after = Some(format!("{PREFIX}{}", self.after.as_deref().unwrap_or_default()));
-        let page = context
-            .store
-            .items(&Context::workspace(workspace), ItemKind::Credential, after, PAGE_ROWS)
-            .await?;
+        let page =
+            manager.context.store.items(&manager.log(), ItemKind::Credential, after, PAGE_ROWS).await?;
         let mut reports = Vec::new();
         for (id, row) in &page.rows {
             if let (Some(id), Some(report)) = (id.strip_prefix(PREFIX), Report::of(row)) {
-                reports.push(Box::pin(describe(context, workspace, reader, id, &report)).await?);
+                reports.push(Box::pin(describe(manager, id, &report)).await?);
             }
         }
         let next = page.rows.last().filter(|_| page.more).and_then(|(id, _)| id.strip_prefix(PREFIX));
@@ -216,13 +195,8 @@ struct Listed {
     files: Vec<String>,
 }
 
-async fn describe(
-    context: &Context,
-    workspace: &WorkspaceId,
-    reader: Option<&Identity>,
-    id: &str,
-    report: &Report,
-) -> Result<Listed, StoreError> {
+async fn describe(manager: &Manager<'_>, id: &str, report: &Report) -> Result<Listed, StoreError> {
+    let (context, workspace) = (manager.context, &manager.workspace);
     let note = get(context, &Context::user(workspace, &report.reporter), id).await?.as_ref().and_then(data);
     let mut listed = Listed {
         id: id.to_owned(),
@@ -237,7 +211,7 @@ async fn describe(
     let Some(conversation) = context.store.conversation(workspace, &report.channel).await? else {
         return Ok(listed);
     };
-    if !report.is_readable(context, reader).await? {
+    if !report.is_readable(context, manager.admin).await? {
         return Ok(Listed { state: "hidden", ..listed });
     }
     (listed.channel, listed.channel_name) = (report.channel.to_string(), conversation.name);
@@ -252,53 +226,18 @@ async fn describe(
     Ok(listed)
 }
 
-arguments! {
-    /// Close a report.
-    struct Resolve {
-        /// The report's id.
-        id: String,
-        /// Also delete the reported message.
-        #[arg(long)]
-        delete: bool,
-        ..workspace,
-    }
-}
-
-impl Command for Resolve {
-    const VERB: &'static str = "report.resolve";
-    const WORDS: &'static str = "report resolve";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Moderate);
-    type Target = Context;
-    type Output = Changed;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        self.resolve(context, &workspace, None).await
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Self::Output, AdminError> {
-        self.resolve(context, &me.login.workspace, Some(me)).await
-    }
-}
-
 impl Resolve {
-    async fn resolve(
-        self,
-        context: &Context,
-        workspace: &WorkspaceId,
-        by: Option<&Identity>,
-    ) -> Result<Changed, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
         let report =
             get(context, &Context::workspace(workspace), &self.id).await?.as_ref().and_then(Report::of);
         let report = report.ok_or_else(|| AdminError::NotFound { kind: "report", name: self.id.clone() })?;
         if self.delete {
-            if !report.is_readable(context, by).await? {
+            if !report.is_readable(context, manager.admin).await? {
                 return Err(Refusal::Named("channel_not_found").into());
             }
             let log = Context::conversation(workspace, &report.channel);
-            match delete_message(context, log, by.map(|me| &me.login.user), report.us).await {
+            match delete_message(context, log, manager.sender(), report.us).await {
                 Err(Refusal::Named("message_not_found")) => {}
                 done => done?,
             }

@@ -1,36 +1,24 @@
 //! The commands that read and change how long a workspace keeps messages and files.
 
-use crate::command::{Argument, Arguments, Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings};
+use crate::command::{Argument, Arguments, Command};
+use crate::{AdminError, arguments, define_commands, settings};
 use actors_context::Context;
-use actors_model::access::InWorkspace;
 use actors_retention::{ITEM_ID, Period};
 use proto::id::WorkspaceId;
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Workspace) -> Setting = "retention.show", ManageWorkspace, Read, Administer;
+    // It also deletes the messages of private conversations.
+    Set(Workspace) -> Setting = "retention.set" as "workspace retention", ManageWorkspace, Change, Own with to_request;
+}
 
 arguments! {
     /// Show the setting, and the period that results from it.
     struct Show { ..workspace }
-}
 
-impl Command for Show {
-    const VERB: &'static str = "retention.show";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Setting;
-
-    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        Ok(describe(context, &workspace, Period::of(context, &workspace).await?))
-    }
-}
-
-arguments! {
     /// Show or change how long messages and files are kept. Older ones are deleted permanently.
     struct Set {
         /// A period such as 12h, 90d or 7y; `forever`; or `default` to follow actors.retention_hours.
@@ -39,18 +27,14 @@ arguments! {
     }
 }
 
-impl Command for Set {
-    const VERB: &'static str = "retention.set";
-    const WORDS: &'static str = "workspace retention";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    // It also deletes the messages of private conversations.
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Setting;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Setting, AdminError> {
+        Ok(describe(context, &workspace, Period::of(context, &workspace).await?))
+    }
+}
 
-    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Set {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Setting, AdminError> {
         let period = String::read("period", &self.period.write())?.parse::<Period>();
         let period = period.map_err(|error| AdminError::Usage(error.to_string()))?;
         // The nodes apply it in their next pass.
@@ -61,7 +45,7 @@ impl Command for Set {
         Ok(Setting { warnings, ..describe(context, &workspace, period) })
     }
 
-    fn request(&self) -> (&'static str, Value) {
+    fn to_request(&self) -> (&'static str, Value) {
         (if self.period.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
     }
 }

@@ -4,8 +4,8 @@
 //! and extend it whichever other nodes are down.
 
 use crate::audit::console;
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments};
+use crate::command::Command;
+use crate::{AdminError, arguments, define_commands};
 use actors_audit::appender::{Appender, Write};
 use actors_context::Context;
 use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, audit_log};
@@ -14,7 +14,11 @@ use proto::ts::Micros;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Revoke>(), define::<List>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Revoke(Context) -> Revoked = "operator.revoke" as "operator revoke", Operate, Change;
+    List(Context) -> Listed = "operator.revoked" as "operator revoked", Operate, Read;
+}
 
 /// A node's copy of the list: the time of the revocation, by the certificate's id.
 #[derive(Default)]
@@ -58,15 +62,8 @@ struct Revoked {
     revoked_us: Micros,
 }
 
-impl Command for Revoke {
-    const VERB: &'static str = "operator.revoke";
-    const WORDS: &'static str = "operator revoke";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Revoked;
-
-    async fn run(self, context: &Context) -> Result<Revoked, AdminError> {
+impl Revoke {
+    async fn apply(self, context: &Context) -> Result<Revoked, AdminError> {
         let id = self.revoked;
         let Some((name, _)) = id.split_once(':') else {
             return Err(AdminError::Usage("revoked must be a certificate's id, NAME:KEY_HASH".to_owned()));
@@ -84,15 +81,8 @@ struct Listed {
     certificates: Vec<Revoked>,
 }
 
-impl Command for List {
-    const VERB: &'static str = "operator.revoked";
-    const WORDS: &'static str = "operator revoked";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Listed;
-
-    async fn run(self, context: &Context) -> Result<Listed, AdminError> {
+impl List {
+    async fn apply(self, context: &Context) -> Result<Listed, AdminError> {
         let all = Revocations::default();
         all.refresh(context).await?;
         let certificates = all.0.into_inner().into_iter().map(|(id, revoked_us)| Revoked { id, revoked_us });

@@ -1,31 +1,26 @@
 //! Creates one-time sign-in links, for an operator's command and for the first start.
 
 use crate::bootstrap::{ADMIN, NAME};
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_accounts::{links, passwords, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
 use serde::Serialize;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Create>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Workspace) -> Link = "user.link" as "user link", ManageWorkspace, Change;
+}
 
 arguments! {
     /// Print a link that signs a user in to the web client. It works once, within 24 hours.
     struct Create { ..user, ..workspace }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "user.link";
-    const WORDS: &'static str = "user link";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Link;
-
-    async fn run(self, context: &Context) -> Result<Link, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Create {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Link, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         let (row, name) = (context.store.user(&workspace, &user).await?.unwrap_or_default(), self.user);
         if row.bot {

@@ -1,9 +1,9 @@
 //! The commands for single sign-on and SCIM. They decide who gets into a workspace, so only its owners have them.
 
 use crate::accounts::explained;
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
+use crate::command::Secret;
 use crate::page::{PAGE_ROWS, Page};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_accounts::sessions;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
@@ -14,18 +14,20 @@ use proto::id::WorkspaceId;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Show>(),
-    define::<Set>(),
-    define::<Remove>(),
-    define::<People>(),
-    define::<Duplicates>(),
-    define::<EndSessions>(),
-    define::<Link>(),
-    define::<Unlink>(),
-    define::<CreateToken>(),
-    define::<RevokeToken>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Workspace) -> Value = "sso.show" as "sso show", ManageWorkspace, Read, Own;
+    Set(Workspace) -> Value = "sso.set" as "sso set", ManageWorkspace, Change, Own;
+    Remove(Workspace) -> Value = "sso.remove" as "sso remove", ManageWorkspace, Change, Own;
+    People(Workspace) -> Value = "sso.people" as "sso people", ManageWorkspace, Read, Own;
+    Duplicates(Workspace) -> Page<Duplicate> = "sso.duplicates" as "sso duplicates", ManageWorkspace, Read, Own;
+    EndSessions(Workspace) -> Ended = "sso.end_sessions" as "sso end-sessions", ManageWorkspace, Change, Own;
+    // The URL gives access to the account, so owners do not get it.
+    Link(Workspace) -> Value = "sso.link" as "sso link", ManageWorkspace, Change;
+    Unlink(Workspace) -> Value = "sso.unlink" as "sso unlink", ManageWorkspace, Change, Own;
+    CreateToken(Workspace) -> Value = "scim.token.create" as "scim create-token", ManageWorkspace, Change, Own;
+    RevokeToken(Workspace) -> Value = "scim.token.revoke" as "scim revoke-token", ManageWorkspace, Change, Own;
+}
 
 async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Value, AdminError> {
     let provider = settings::read(context, workspace).await?.map(|settings| {
@@ -45,24 +47,7 @@ async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Value, A
 arguments! {
     /// Show the settings of single sign-on and SCIM, and the URLs that the provider needs.
     struct Show { ..workspace }
-}
 
-impl Command for Show {
-    const VERB: &'static str = "sso.show";
-    const WORDS: &'static str = "sso show";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        describe(context, &workspace).await
-    }
-}
-
-arguments! {
     /// Set up single sign-on by OpenID Connect, or change it. Omitted settings keep their values.
     struct Set {
         /// The provider's issuer URL.
@@ -88,19 +73,40 @@ arguments! {
         required: Option<bool>,
         ..workspace,
     }
+
+    /// Turn single sign-on off. People then need a password or a sign-in link.
+    struct Remove { ..workspace }
+
+    /// List the active people, and whether their accounts are linked to the provider.
+    struct People { ..after, ..workspace }
+
+    /// List the accounts that SCIM does not manage and whose people probably have another one.
+    struct Duplicates { ..after, ..workspace }
+
+    /// End the browser sessions that did not begin with single sign-on, except those of owners.
+    struct EndSessions { ..workspace }
+
+    /// Print a URL with which a person links their account to the provider. It works once, within an hour.
+    struct Link { ..user, ..workspace }
+
+    /// Remove the link between a person's account and the provider. Their sessions stay.
+    struct Unlink { ..user, ..workspace }
+
+    /// Create the workspace's SCIM token and print it. The previous one stops working.
+    struct CreateToken { ..workspace }
+
+    /// Revoke the workspace's SCIM token. Accounts and groups stay as they are.
+    struct RevokeToken { ..workspace }
 }
 
-impl Command for Set {
-    const VERB: &'static str = "sso.set";
-    const WORDS: &'static str = "sso set";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+        describe(context, &workspace).await
+    }
+}
 
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Set {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let before = settings::read(context, &workspace).await?.unwrap_or_default();
         let text =
             |given: Option<Secret>, old: &str| given.as_ref().map_or(old, Secret::expose).trim().to_owned();
@@ -124,49 +130,21 @@ impl Command for Set {
     }
 }
 
-arguments! {
-    /// Turn single sign-on off. People then need a password or a sign-in link.
-    struct Remove { ..workspace }
-}
-
-impl Command for Remove {
-    const VERB: &'static str = "sso.remove";
-    const WORDS: &'static str = "sso remove";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Remove {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         settings::remove(context, &workspace).await?;
         describe(context, &workspace).await
     }
 }
 
-arguments! {
-    /// List the active people, and whether their accounts are linked to the provider.
-    struct People { ..after, ..workspace }
-}
-
-impl Command for People {
-    const VERB: &'static str = "sso.people";
-    const WORDS: &'static str = "sso people";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl People {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let issuer = settings::read(context, &workspace).await?.unwrap_or_default().issuer;
         let mut all = identities::list(context, &workspace, &issuer).await?;
         all.retain(|(id, ..)| Some(id.as_str()) > self.after.as_deref());
         let people = all.iter().take(PAGE_ROWS).map(|(id, row, linked)| {
 json!({ "id": id.as_str(), "name": row.name, "real_name": row.real_name, "linked": linked })
-});
+  });
         let mut page = json!({ "people": people.collect::<Value>() });
         if all.len() > PAGE_ROWS {
             page["next"] = all[PAGE_ROWS - 1].0.as_str().into();
@@ -175,22 +153,8 @@ json!({ "id": id.as_str(), "name": row.name, "real_name": row.real_name, "linked
     }
 }
 
-arguments! {
-    /// List the accounts that SCIM does not manage and whose people probably have another one.
-    struct Duplicates { ..after, ..workspace }
-}
-
-impl Command for Duplicates {
-    const VERB: &'static str = "sso.duplicates";
-    const WORDS: &'static str = "sso duplicates";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Page<Duplicate>;
-
-    async fn run(self, context: &Context) -> Result<Self::Output, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Duplicates {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Duplicate>, AdminError> {
         let mut all = Box::pin(duplicates::list(context, &workspace)).await?;
         all.retain(|duplicate| Some(&duplicate.id) > self.after.as_ref());
         let next = (all.len() > PAGE_ROWS).then(|| all[PAGE_ROWS - 1].id.clone());
@@ -199,27 +163,13 @@ impl Command for Duplicates {
     }
 }
 
-arguments! {
-    /// End the browser sessions that did not begin with single sign-on, except those of owners.
-    struct EndSessions { ..workspace }
-}
-
 #[derive(Serialize)]
 struct Ended {
     ended: usize,
 }
 
-impl Command for EndSessions {
-    const VERB: &'static str = "sso.end_sessions";
-    const WORDS: &'static str = "sso end-sessions";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Ended;
-
-    async fn run(self, context: &Context) -> Result<Ended, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl EndSessions {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Ended, AdminError> {
         if !settings::read(context, &workspace).await?.is_some_and(|settings| settings.required) {
             return Err(AdminError::Usage("Require single sign-on first. No session was ended.".to_owned()));
         }
@@ -228,23 +178,8 @@ impl Command for EndSessions {
     }
 }
 
-arguments! {
-    /// Print a URL with which a person links their account to the provider. It works once, within an hour.
-    struct Link { ..user, ..workspace }
-}
-
-impl Command for Link {
-    const VERB: &'static str = "sso.link";
-    const WORDS: &'static str = "sso link";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    // The URL gives access to the account, so owners do not get it.
-    const ADMINISTRATORS: Option<InWorkspace> = None;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Link {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         Actor::of(&row).may(InWorkspace::SignIn)?;
@@ -253,65 +188,23 @@ impl Command for Link {
     }
 }
 
-arguments! {
-    /// Remove the link between a person's account and the provider. Their sessions stay.
-    struct Unlink { ..user, ..workspace }
-}
-
-impl Command for Unlink {
-    const VERB: &'static str = "sso.unlink";
-    const WORDS: &'static str = "sso unlink";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Unlink {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         identities::unlink(context, &workspace, &user).await?;
         Ok(json!({ "id": user.as_str() }))
     }
 }
 
-arguments! {
-    /// Create the workspace's SCIM token and print it. The previous one stops working.
-    struct CreateToken { ..workspace }
-}
-
-impl Command for CreateToken {
-    const VERB: &'static str = "scim.token.create";
-    const WORDS: &'static str = "scim create-token";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl CreateToken {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let token = scim::token::create(context, &workspace).await?;
         Ok(json!({ "token": token, "scim_url": scim::base_url(context) }))
     }
 }
 
-arguments! {
-    /// Revoke the workspace's SCIM token. Accounts and groups stay as they are.
-    struct RevokeToken { ..workspace }
-}
-
-impl Command for RevokeToken {
-    const VERB: &'static str = "scim.token.revoke";
-    const WORDS: &'static str = "scim revoke-token";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl RevokeToken {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         scim::token::revoke(context, &workspace).await?;
         Ok(json!({ "id": workspace.as_str() }))
     }

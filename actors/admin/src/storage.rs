@@ -1,8 +1,8 @@
 //! The commands that show the storage that files use, and set its quotas.
 
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings};
-use actors_access::auth::{self, Identity};
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands, find, settings};
+use actors_access::auth;
 use actors_context::Context;
 use actors_files::quota::{Quota, UNLIMITED};
 use actors_files::usage::{self, Usage};
@@ -11,8 +11,12 @@ use futures::future::try_join_all;
 use proto::id::{UserId, WorkspaceId};
 use serde_json::{Value, json};
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Show>(), define::<SetQuota>(), define::<SetUserQuota>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Workspace) -> Value = "storage.show" as "workspace storage", ManageWorkspace, Read, Administer;
+    SetQuota(Workspace) -> Value = "storage.quota" as "workspace quota", Operate, Change;
+    SetUserQuota(Manager) -> Value = "storage.user_quota" as "user quota", ManageWorkspace, Change, Administer;
+}
 
 /// Maximum number of users in a result, and of those whose rows are read concurrently.
 const USERS_MAX: usize = 500;
@@ -23,19 +27,29 @@ const BYTES_MAX: f64 = 1e15;
 arguments! {
     /// Show the size of a workspace's files, its quotas, and the 500 users who store the most.
     struct Show { ..workspace }
+
+    /// Limit the total size of a workspace's files. Its administrators cannot change this quota.
+    struct SetQuota {
+        /// A size such as 500MB, 1.5TB or 20GiB, or `unlimited`.
+        #[arg(value_name = "SIZE")]
+        bytes: String,
+        ..workspace,
+    }
+
+    /// Limit the total size of each user's files, or of one user's.
+    struct SetUserQuota {
+        /// A size such as 500MB or 20GiB; `unlimited`; or `default` to remove one user's own quota.
+        #[arg(value_name = "SIZE")]
+        bytes: String,
+        ..workspace,
+        /// User name or id. Without it, the quota applies to each user who has none of their own.
+        #[arg(long)]
+        user: Option<String>,
+    }
 }
 
-impl Command for Show {
-    const VERB: &'static str = "storage.show";
-    const WORDS: &'static str = "workspace storage";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let mut all = usage::by_user(context, &workspace).await?;
         let bytes: u64 = all.iter().map(|(_, usage)| usage.bytes).sum();
         let files: u64 = all.iter().map(|(_, usage)| usage.files).sum();
@@ -68,70 +82,26 @@ async fn describe(
     )
 }
 
-arguments! {
-    /// Limit the total size of a workspace's files. Its administrators cannot change this quota.
-    struct SetQuota {
-        /// A size such as 500MB, 1.5TB or 20GiB, or `unlimited`.
-        #[arg(value_name = "SIZE")]
-        bytes: String,
-        ..workspace,
+impl SetQuota {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+        set(context, &workspace, Quota::Workspace, &self.bytes).await
     }
 }
 
-impl Command for SetQuota {
-    const VERB: &'static str = "storage.quota";
-    const WORDS: &'static str = "workspace quota";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        set(context, &find::workspace(context, &self.workspace).await?, Quota::Workspace, &self.bytes).await
-    }
-}
-
-arguments! {
-    /// Limit the total size of each user's files, or of one user's.
-    struct SetUserQuota {
-        /// A size such as 500MB or 20GiB; `unlimited`; or `default` to remove one user's own quota.
-        #[arg(value_name = "SIZE")]
-        bytes: String,
-        ..workspace,
-        /// User name or id. Without it, the quota applies to each user who has none of their own.
-        #[arg(long)]
-        user: Option<String>,
-    }
-}
-
-impl Command for SetUserQuota {
-    const VERB: &'static str = "storage.user_quota";
-    const WORDS: &'static str = "user quota";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl SetUserQuota {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
         let Some(user) = &self.user else {
-            return set(context, &workspace, Quota::EachUser, &self.bytes).await;
+            return set(context, workspace, Quota::EachUser, &self.bytes).await;
         };
-        set(context, &workspace, Quota::User(&find::user(context, &workspace, user).await?), &self.bytes)
-            .await
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Value, AdminError> {
-        let workspace = &admin.login.workspace;
-        if let Some(user) = &self.user
-            && let Some(target) =
-                auth::actor(context, workspace, &find::user(context, workspace, user).await?).await?
+        let user = find::user(context, workspace, user).await?;
+        if let Some(admin) = manager.admin
+            && let Some(target) = auth::actor(context, workspace, &user).await?
             && target.may(InWorkspace::Own).is_ok()
         {
             admin.actor().may(InWorkspace::Own)?;
         }
-        self.run(context).await
+        set(context, workspace, Quota::User(&user), &self.bytes).await
     }
 }
 

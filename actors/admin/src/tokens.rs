@@ -2,16 +2,16 @@
 
 use crate::app::guard;
 use crate::channels::changes;
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::manager::{Manager, managed};
+use crate::command::Secret;
+use crate::manager::Manager;
 use crate::page::{self, PAGE_ROWS, Page};
 use crate::users::sessions::is_session;
-use crate::{AdminError, arguments, find, regions};
+use crate::{AdminError, arguments, define_commands, find, regions};
 use actors_access::auth::{self, Identity};
 use actors_api::provision::{create_webhook, issue_token};
 use actors_api::webhook;
 use actors_context::Context;
-use actors_model::access::{InConversation, InWorkspace, may_use_credential};
+use actors_model::access::{InConversation, may_use_credential};
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::scopes::Scopes;
 use actors_store::StoreError;
@@ -28,13 +28,14 @@ const CURSOR_DIGITS: usize = 14;
 const SCOPES_MAX: usize = 100;
 const NEEDS_BOT: &str = "requires a bot user; create one with `user create --bot`";
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Create>(),
-    define::<Revoke>(),
-    define::<List>(),
-    define::<CreateWebhook>(),
-    define::<ListWebhooks>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Manager) -> Created = "token.create" as "token create", ManageWorkspace, Change, Administer;
+    Revoke(Context, Identity) -> Revoked = "token.revoke" as "token revoke", Operate, Change, Administer;
+    List(Manager) -> Page<Listed> = "token.list" as "token list", ManageWorkspace, Read, Administer;
+    CreateWebhook(Manager) -> Webhook = "webhook.create" as "webhook create", ManageWorkspace, Change, Administer;
+    ListWebhooks(Manager) -> Page<ListedWebhook> = "webhook.list" as "webhook list", ManageWorkspace, Read, Administer;
+}
 
 arguments! {
     /// Create a token and print it.
@@ -53,9 +54,34 @@ arguments! {
         #[arg(skip)]
         current_token: Option<Secret>,
     }
-}
 
-managed!(Create, "token.create", "token create", ManageWorkspace, Change, Administer, Created);
+    /// Revoke a token and close the sessions opened with it.
+    struct Revoke {
+        /// The token, or its id from `token list`.
+        token: Secret,
+    }
+
+    /// List a workspace's tokens, without their secrets.
+    struct List {
+        ..workspace,
+        /// List only the tokens of this user (name or id).
+        #[arg(long)]
+        user: Option<String>,
+        ..after,
+    }
+
+    /// Create an incoming webhook and print its URL. Keep the URL secret.
+    struct CreateWebhook {
+        ..workspace,
+        ..channel,
+        /// Name or id of the bot that posts the messages.
+        #[arg(long)]
+        user: String,
+    }
+
+    /// List a workspace's valid webhooks, without their URLs. `token revoke` takes their ids.
+    struct ListWebhooks { ..workspace, ..after }
+}
 
 impl Create {
     async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
@@ -102,32 +128,6 @@ struct Created {
     scope: Vec<String>,
 }
 
-arguments! {
-    /// Revoke a token and close the sessions opened with it.
-    struct Revoke {
-        /// The token, or its id from `token list`.
-        token: Secret,
-    }
-}
-
-impl Command for Revoke {
-    const VERB: &'static str = "token.revoke";
-    const WORDS: &'static str = "token revoke";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Revoked;
-
-    async fn run(self, context: &Context) -> Result<Revoked, AdminError> {
-        self.apply(context, None).await
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Revoked, AdminError> {
-        self.apply(context, Some(admin)).await
-    }
-}
-
 impl Revoke {
     async fn apply(self, context: &Context, admin: Option<&Identity>) -> Result<Revoked, AdminError> {
         let not_found = || AdminError::NotFound { kind: "token", name: "<redacted>".to_owned() };
@@ -165,19 +165,6 @@ struct Revoked {
     id: String,
     revoked: bool,
 }
-
-arguments! {
-    /// List a workspace's tokens, without their secrets.
-    struct List {
-        ..workspace,
-        /// List only the tokens of this user (name or id).
-        #[arg(long)]
-        user: Option<String>,
-        ..after,
-    }
-}
-
-managed!(List, "token.list", "token list", ManageWorkspace, Read, Administer, Page<Listed>);
 
 impl List {
     /// An administrator's list leaves out revoked tokens, webhooks and browser sessions.
@@ -255,35 +242,20 @@ struct Listed {
     revoked: bool,
 }
 
-arguments! {
-    /// Create an incoming webhook and print its URL. Keep the URL secret.
-    struct CreateWebhook {
-        ..workspace,
-        ..channel,
-        /// Name or id of the bot that posts the messages.
-        #[arg(long)]
-        user: String,
-    }
-}
-
-impl Command for CreateWebhook {
-    const VERB: &'static str = "webhook.create";
-    const WORDS: &'static str = "webhook create";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Webhook;
-
-    async fn run(self, context: &Context) -> Result<Webhook, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        let channel = find::channel(context, &workspace, &self.channel).await?;
-        let bot = context.store.user(&workspace, &user).await?.unwrap_or_default().bot_id;
+impl CreateWebhook {
+    async fn apply(mut self, manager: &Manager<'_>) -> Result<Webhook, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        if manager.admin.is_some() {
+            // A webhook's token reads nothing, so the bot's other conversations do not matter.
+            self.channel = changes::allowing(manager, &self.channel, InConversation::Join).await?.to_string();
+        }
+        let user = find::user(context, workspace, &self.user).await?;
+        let channel = find::channel(context, workspace, &self.channel).await?;
+        let bot = context.store.user(workspace, &user).await?.unwrap_or_default().bot_id;
         if bot.is_empty() {
             return Err(AdminError::Usage(format!("a webhook {NEEDS_BOT}")));
         }
-        let (url, token) = create_webhook(context, &workspace, &channel, (&user, &bot)).await?;
+        let (url, token) = create_webhook(context, workspace, &channel, (&user, &bot)).await?;
         Ok(Webhook {
             id: token_id(&auth::hash(&token)),
             url,
@@ -291,13 +263,6 @@ impl Command for CreateWebhook {
             channel: channel.to_string(),
             user: user.to_string(),
         })
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Webhook, AdminError> {
-        // A webhook's token reads nothing, so the bot's other conversations do not matter.
-        let channel =
-            changes::allowing(&Manager::of(context, admin), &self.channel, InConversation::Join).await?;
-        Self { channel: channel.to_string(), ..self }.run(context).await
     }
 }
 
@@ -309,20 +274,6 @@ struct Webhook {
     channel: String,
     user: String,
 }
-
-arguments! {
-    /// List a workspace's valid webhooks, without their URLs. `token revoke` takes their ids.
-    struct ListWebhooks { ..workspace, ..after }
-}
-managed!(
-    ListWebhooks,
-    "webhook.list",
-    "webhook list",
-    ManageWorkspace,
-    Read,
-    Administer,
-    Page<ListedWebhook>
-);
 
 impl ListWebhooks {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<ListedWebhook>, AdminError> {

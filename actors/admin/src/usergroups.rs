@@ -1,9 +1,8 @@
 //! The commands for user groups.
 
-use crate::command::{Definition, define};
-use crate::manager::{Changed, Manager, Text, managed};
+use crate::manager::{Changed, Manager, Text};
 use crate::page::Page;
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_api::items::ITEMS_MAX;
 use actors_api::usergroups::{USERS_MAX, conflict, is_valid_handle};
 use actors_context::Context;
@@ -17,8 +16,14 @@ use serde::Serialize;
 /// Number of groups in a page. Each can take 64 KiB.
 const GROUPS_PER_PAGE: usize = 32;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<List>(), define::<Create>(), define::<Change>(), define::<Add>(), define::<Remove>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    List(Manager) -> Page<Listed> = "usergroup.list" as "usergroup list", ManageWorkspace, Read, Administer;
+    Create(Manager) -> Changed = "usergroup.create" as "usergroup create", ManageWorkspace, Change, Administer;
+    Change(Manager) -> Changed = "usergroup.change" as "usergroup change", ManageWorkspace, Change, Administer;
+    Add(Manager) -> Changed = "usergroup.add" as "usergroup add", ManageWorkspace, Change, Administer;
+    Remove(Manager) -> Changed = "usergroup.remove" as "usergroup remove", ManageWorkspace, Change, Administer;
+}
 
 arguments! {
     /// List a workspace's user groups.
@@ -88,11 +93,6 @@ arguments! {
         channel: Vec<String>,
     }
 }
-managed!(List, "usergroup.list", "usergroup list", ManageWorkspace, Read, Administer, Page<Listed>);
-managed!(Create, "usergroup.create", "usergroup create", ManageWorkspace, Change, Administer, Changed);
-managed!(Change, "usergroup.change", "usergroup change", ManageWorkspace, Change, Administer, Changed);
-managed!(Add, "usergroup.add", "usergroup add", ManageWorkspace, Change, Administer, Changed);
-managed!(Remove, "usergroup.remove", "usergroup remove", ManageWorkspace, Change, Administer, Changed);
 
 #[derive(Serialize)]
 struct Listed {

@@ -3,14 +3,13 @@
 pub(crate) mod sessions;
 
 use crate::channels::kind;
-use crate::command::{Command, Definition, Effect, Right, Secret, define};
-use crate::manager::{Changed, Manager, Text, managed, one_of};
+use crate::command::Secret;
+use crate::manager::{Changed, Manager, Text, one_of};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, find};
-use actors_access::auth::Identity;
+use crate::{AdminError, arguments, define_commands, find};
 use actors_access::{deactivation, roles};
 use actors_context::Context;
-use actors_model::access::{InWorkspace, Role};
+use actors_model::access::Role;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_model::names;
 use actors_model::workspace_log::profile::{GUEST, HANDLE};
@@ -26,14 +25,15 @@ const CONVERSATIONS_MAX: usize = 50;
 const ROLES: [&str; 6] = ["owner", "admin", "member", "guest", "bot", "person"];
 const STATES: [&str; 2] = ["active", "deactivated"];
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Create>(),
-    define::<Rename>(),
-    define::<Deactivate>(),
-    define::<Reactivate>(),
-    define::<List>(),
-    define::<Show>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Manager) -> Created = "user.create" as "user create", ManageWorkspace, Change, Administer;
+    Rename(Manager) -> Changed = "user.rename" as "user rename", ManageWorkspace, Change, Administer;
+    Deactivate(Manager) -> Standing = "user.deactivate" as "user deactivate", ManageWorkspace, Change, Administer;
+    Reactivate(Manager) -> Standing = "user.reactivate" as "user reactivate", ManageWorkspace, Change, Administer;
+    List(Manager) -> Page<Listed> = "user.list" as "user list", Observe, Read, Administer;
+    Show(Workspace) -> Shown = "user.show", Inspect, Read;
+}
 
 arguments! {
     /// Create a user or a bot and print its id.
@@ -57,57 +57,7 @@ arguments! {
         #[arg(skip)]
         admin: Option<bool>,
     }
-}
 
-impl Command for Create {
-    const VERB: &'static str = "user.create";
-    const WORDS: &'static str = "user create";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Created;
-
-    async fn run(self, context: &Context) -> Result<Created, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let role = self.role.as_deref().and_then(Role::parse).filter(|_| !self.bot);
-        if role.is_none() && self.role.is_some() {
-            return Err(AdminError::Usage(
-                "role must be owner, admin, member or guest, and a bot has none".to_owned(),
-            ));
-        }
-        let email = self.email.map(|email| email.expose().to_owned()).unwrap_or_default();
-        let user = NewUser { name: self.name, email, bot: self.bot, admin: self.admin == Some(true) };
-        let id = create_user(context, &workspace, &user).await?;
-        if self.guest {
-            let fields = vec![(GUEST.to_owned(), "true".to_owned())];
-            let change = LogCommand::system("", Operation::ChangeUser { user: id.clone(), fields });
-            context.execute(Context::workspace(&workspace), change).await?;
-        }
-        if let Some(role) = role {
-            roles::assign(context, &workspace, None, &id, role).await?;
-        }
-        Ok(Created { id: id.to_string(), name: user.name, workspace: workspace.to_string() })
-    }
-
-    async fn run_as(self, context: &Context, _admin: &Identity) -> Result<Created, AdminError> {
-        if !self.bot || self.guest || self.email.is_some() || self.admin == Some(true) {
-            let why =
-                "an administrator can create only a bot, without a role or an address; invite people instead";
-            return Err(AdminError::Usage(why.to_owned()));
-        }
-        self.run(context).await
-    }
-}
-
-#[derive(Serialize)]
-struct Created {
-    id: String,
-    name: String,
-    workspace: String,
-}
-
-arguments! {
     /// Change a user's full name, display name or handle.
     struct Rename {
         ..user,
@@ -122,92 +72,13 @@ arguments! {
         #[arg(long)]
         handle: Option<Text>,
     }
-}
-managed!(Rename, "user.rename", "user rename", ManageWorkspace, Change, Administer, Changed);
 
-impl Rename {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
-        let user = manager.user(&self.user).await?;
-        let given =
-            [("real_name", self.real_name), ("display_name", self.display_name), (HANDLE, self.handle)];
-        let fields: Vec<_> =
-            given.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.0))).collect();
-        if fields.is_empty() {
-            return Err(AdminError::Usage("real_name, display_name or handle is missing".to_owned()));
-        }
-        manager.execute(Operation::ChangeUser { user: user.clone(), fields }).await?;
-        Ok(Changed { id: user.to_string() })
-    }
-}
-
-arguments! {
     /// Revoke a user's credentials and cancel their reminders and scheduled messages. Their messages are kept.
     struct Deactivate { ..user, ..workspace }
-}
 
-impl Command for Deactivate {
-    const VERB: &'static str = "user.deactivate";
-    const WORDS: &'static str = "user deactivate";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Standing;
-
-    async fn run(self, context: &Context) -> Result<Standing, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        deactivation::deactivate_for_operator(context, &workspace, &user).await?;
-        Ok(Standing { id: user.to_string(), deactivated: true })
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Standing, AdminError> {
-        let user = find::user_for(context, admin, &self.user).await?;
-        if user == admin.login.user {
-            return Err(AdminError::Usage(
-                "you cannot deactivate yourself; ask another administrator".to_owned(),
-            ));
-        }
-        deactivation::deactivate_as(context, &admin.login.workspace, &admin.login.user, &user).await?;
-        Ok(Standing { id: user.to_string(), deactivated: true })
-    }
-}
-
-arguments! {
     /// Restore a user's account. Old tokens, sessions and the password stay revoked, so issue a new token or link.
     struct Reactivate { ..user, ..workspace }
-}
 
-impl Command for Reactivate {
-    const VERB: &'static str = "user.reactivate";
-    const WORDS: &'static str = "user reactivate";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Standing;
-
-    async fn run(self, context: &Context) -> Result<Standing, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        let user = find::user(context, &workspace, &self.user).await?;
-        deactivation::reactivate(context, &workspace, &user).await?;
-        Ok(Standing { id: user.to_string(), deactivated: false })
-    }
-
-    async fn run_as(self, context: &Context, admin: &Identity) -> Result<Standing, AdminError> {
-        let user = find::user_for(context, admin, &self.user).await?;
-        deactivation::reactivate_as(context, &admin.login.workspace, &admin.login.user, &user).await?;
-        Ok(Standing { id: user.to_string(), deactivated: false })
-    }
-}
-
-#[derive(Serialize)]
-struct Standing {
-    id: String,
-    deactivated: bool,
-}
-
-arguments! {
     /// List a workspace's users and bots.
     struct List {
         ..workspace,
@@ -225,9 +96,97 @@ arguments! {
         limit: Option<u64>,
         ..after,
     }
+
+    /// Describe a user.
+    struct Show { ..user, ..workspace }
 }
 
-managed!(List, "user.list", "user list", Observe, Read, Administer, Page<Listed>);
+impl Create {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Created, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        let is_plain_bot = self.bot && !self.guest && self.email.is_none() && self.admin != Some(true);
+        if manager.admin.is_some() && !is_plain_bot {
+            let why =
+                "an administrator can create only a bot, without a role or an address; invite people instead";
+            return Err(AdminError::Usage(why.to_owned()));
+        }
+        let role = self.role.as_deref().and_then(Role::parse).filter(|_| !self.bot);
+        if role.is_none() && self.role.is_some() {
+            return Err(AdminError::Usage(
+                "role must be owner, admin, member or guest, and a bot has none".to_owned(),
+            ));
+        }
+        let email = self.email.map(|email| email.expose().to_owned()).unwrap_or_default();
+        let user = NewUser { name: self.name, email, bot: self.bot, admin: self.admin == Some(true) };
+        let id = create_user(context, workspace, &user).await?;
+        if self.guest {
+            let fields = vec![(GUEST.to_owned(), "true".to_owned())];
+            let change = LogCommand::system("", Operation::ChangeUser { user: id.clone(), fields });
+            context.execute(Context::workspace(workspace), change).await?;
+        }
+        if let Some(role) = role {
+            roles::assign(context, workspace, None, &id, role).await?;
+        }
+        Ok(Created { id: id.to_string(), name: user.name, workspace: workspace.to_string() })
+    }
+}
+
+#[derive(Serialize)]
+struct Created {
+    id: String,
+    name: String,
+    workspace: String,
+}
+
+impl Rename {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
+        let user = manager.user(&self.user).await?;
+        let given =
+            [("real_name", self.real_name), ("display_name", self.display_name), (HANDLE, self.handle)];
+        let fields: Vec<_> =
+            given.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.0))).collect();
+        if fields.is_empty() {
+            return Err(AdminError::Usage("real_name, display_name or handle is missing".to_owned()));
+        }
+        manager.execute(Operation::ChangeUser { user: user.clone(), fields }).await?;
+        Ok(Changed { id: user.to_string() })
+    }
+}
+
+impl Deactivate {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Standing, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        let user = manager.user(&self.user).await?;
+        match manager.sender() {
+            Some(me) if *me == user => {
+                return Err(AdminError::Usage(
+                    "you cannot deactivate yourself; ask another administrator".to_owned(),
+                ));
+            }
+            Some(me) => deactivation::deactivate_as(context, workspace, me, &user).await?,
+            None => deactivation::deactivate_for_operator(context, workspace, &user).await?,
+        }
+        Ok(Standing { id: user.to_string(), deactivated: true })
+    }
+}
+
+impl Reactivate {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Standing, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        let user = manager.user(&self.user).await?;
+        match manager.sender() {
+            Some(me) => deactivation::reactivate_as(context, workspace, me, &user).await?,
+            None => deactivation::reactivate(context, workspace, &user).await?,
+        }
+        Ok(Standing { id: user.to_string(), deactivated: false })
+    }
+}
+
+#[derive(Serialize)]
+struct Standing {
+    id: String,
+    deactivated: bool,
+}
 
 impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
@@ -289,20 +248,8 @@ impl Listed {
     }
 }
 
-arguments! {
-    /// Describe a user.
-    struct Show { ..user, ..workspace }
-}
-
-impl Command for Show {
-    const VERB: &'static str = "user.show";
-    const RIGHT: Right = Right::Inspect;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Shown;
-
-    async fn run(self, context: &Context) -> Result<Shown, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         let head = context

@@ -1,13 +1,12 @@
 //! The commands that create, list and describe workspaces.
 
-use crate::command::{Arguments, Command, Definition, Effect, Right, define};
+use crate::command::{Arguments, Command};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands};
 use crate::{regions, retention, write_behind};
 use actors_channel::channel::load;
 use actors_context::Context;
 use actors_context::workspaces;
-use actors_model::access::InWorkspace;
 use actors_model::command::{Command as LogCommand, Operation};
 use actors_store::READ_ROWS_MAX;
 use cluster::ownership::slots::BLOCKS;
@@ -16,8 +15,14 @@ use proto::v1::WorkspaceRow;
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Create>(), define::<CreateIn>(), define::<List>(), define::<Show>(), define::<Count>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Create(Context) -> Created = "workspace.create" as "workspace create", Operate, Change with to_request;
+    CreateIn(Context) -> Created = "workspace.create_in", Operate, Change;
+    List(Context) -> Page<Listed> = "workspace.list" as "workspace list", Observe, Read;
+    Show(Workspace) -> Shown = "workspace.show", Inspect, Read, Administer;
+    Count(Context) -> Page<Counted> = "store.stat" as "store stat", Operate, Read;
+}
 
 arguments! {
     /// Create a workspace and print its id.
@@ -43,17 +48,29 @@ arguments! {
         spread: Option<u64>,
         block: Option<u64>,
     }
+
+    /// List all workspaces.
+    struct List {
+        /// The size of a page. Without it, the result has all workspaces.
+        #[arg(skip = Some(PAGE_ROWS as u64))]
+        limit: Option<u64>,
+        ..after,
+    }
+
+    /// Describe a workspace.
+    struct Show { ..workspace }
+
+    /// Count the stored data, by workspace.
+    struct Count {
+        /// The size of a page. Without it, the result has all workspaces.
+        #[arg(skip = Some(PAGE_ROWS as u64))]
+        limit: Option<u64>,
+        ..after,
+    }
 }
 
-impl Command for Create {
-    const VERB: &'static str = "workspace.create";
-    const WORDS: &'static str = "workspace create";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Created;
-
-    async fn run(self, context: &Context) -> Result<Created, AdminError> {
+impl Create {
+    async fn apply(self, context: &Context) -> Result<Created, AdminError> {
         let id = WorkspaceId::new(context.host.entropy().next_u64(), self.spread()?);
         match (&self.region, regions::directory(context)) {
             (None, _) => Box::pin(regions::create_here(context, &self.name, &id)).await?,
@@ -63,31 +80,10 @@ impl Command for Create {
         Ok(Created { id: id.to_string(), name: self.name })
     }
 
-    fn request(&self) -> (&'static str, Value) {
+    fn to_request(&self) -> (&'static str, Value) {
         (if self.region.is_some() { CreateIn::VERB } else { Self::VERB }, self.to_json())
     }
-}
 
-impl Command for CreateIn {
-    const VERB: &'static str = "workspace.create_in";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Created;
-
-    async fn run(self, context: &Context) -> Result<Created, AdminError> {
-        let Self { name, region, spread, block } = self;
-        Create { name, spread, block, region: Some(region) }.run(context).await
-    }
-}
-
-#[derive(Serialize)]
-struct Created {
-    id: String,
-    name: String,
-}
-
-impl Create {
     /// Returns the workspace's placement: the number of slot blocks to spread over, or one specific block.
     fn spread(&self) -> Result<Spread, AdminError> {
         let (usage, blocks) = (|why: &str| Err(AdminError::Usage(why.to_owned())), u64::from(BLOCKS));
@@ -104,25 +100,21 @@ impl Create {
     }
 }
 
-arguments! {
-    /// List all workspaces.
-    struct List {
-        /// The size of a page. Without it, the result has all workspaces.
-        #[arg(skip = Some(PAGE_ROWS as u64))]
-        limit: Option<u64>,
-        ..after,
+impl CreateIn {
+    async fn apply(self, context: &Context) -> Result<Created, AdminError> {
+        let Self { name, region, spread, block } = self;
+        Create { name, spread, block, region: Some(region) }.run(context).await
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "workspace.list";
-    const WORDS: &'static str = "workspace list";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Page<Listed>;
+#[derive(Serialize)]
+struct Created {
+    id: String,
+    name: String,
+}
 
-    async fn run(self, context: &Context) -> Result<Page<Listed>, AdminError> {
+impl List {
+    async fn apply(self, context: &Context) -> Result<Page<Listed>, AdminError> {
         let (rows, next) = read_page(context, self.after, self.limit).await?;
         let listed = rows.into_iter().map(|(id, row)| Listed {
             id: id.to_string(),
@@ -154,21 +146,8 @@ struct Listed {
     domain: String,
 }
 
-arguments! {
-    /// Describe a workspace.
-    struct Show { ..workspace }
-}
-
-impl Command for Show {
-    const VERB: &'static str = "workspace.show";
-    const RIGHT: Right = Right::Inspect;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Shown;
-
-    async fn run(self, context: &Context) -> Result<Shown, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         let row = workspaces::row(context, &workspace).await?.unwrap_or_default();
         let retention =
             retention::in_force(context, actors_retention::Period::of(context, &workspace).await?);
@@ -194,25 +173,8 @@ struct Shown {
     write_behind: bool,
 }
 
-arguments! {
-    /// Count the stored data, by workspace.
-    struct Count {
-        /// The size of a page. Without it, the result has all workspaces.
-        #[arg(skip = Some(PAGE_ROWS as u64))]
-        limit: Option<u64>,
-        ..after,
-    }
-}
-
-impl Command for Count {
-    const VERB: &'static str = "store.stat";
-    const WORDS: &'static str = "store stat";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Page<Counted>;
-
-    async fn run(self, context: &Context) -> Result<Page<Counted>, AdminError> {
+impl Count {
+    async fn apply(self, context: &Context) -> Result<Page<Counted>, AdminError> {
         let (store, mut workspaces) = (&context.store, Vec::new());
         let (rows, next) = read_page(context, self.after, self.limit).await?;
         for (id, row) in rows {

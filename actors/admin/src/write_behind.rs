@@ -1,7 +1,7 @@
 //! The commands that read and change a workspace's write-behind setting.
 
-use crate::command::{Arguments, Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings};
+use crate::command::{Arguments, Command};
+use crate::{AdminError, arguments, define_commands, settings};
 use actors_context::Context;
 use actors_session::write_behind::setting::{ITEM_ID, is_on};
 use clap::builder::{PossibleValuesParser, TypedValueParser};
@@ -10,27 +10,16 @@ use proto::v1::ItemKind;
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Show>(), define::<Set>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Workspace) -> Setting = "write_behind.show", Operate, Read;
+    Set(Workspace) -> Setting = "write_behind.set" as "workspace write-behind", Operate, Change with to_request;
+}
 
 arguments! {
     /// Show the setting.
     struct Show { ..workspace }
-}
 
-impl Command for Show {
-    const VERB: &'static str = "write_behind.show";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Setting;
-
-    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
-        Ok(Setting { write_behind: read(context, &workspace).await?, workspace: workspace.to_string() })
-    }
-}
-
-arguments! {
     /// Show or change whether gateways accept native clients' posts while the store is slow or down. Such a post is
     /// lost if its gateway's disk is lost before the store returns.
     struct Set {
@@ -41,23 +30,21 @@ arguments! {
     }
 }
 
-impl Command for Set {
-    const VERB: &'static str = "write_behind.set";
-    const WORDS: &'static str = "workspace write-behind";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Setting;
+impl Show {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Setting, AdminError> {
+        Ok(Setting { write_behind: read(context, &workspace).await?, workspace: workspace.to_string() })
+    }
+}
 
-    async fn run(self, context: &Context) -> Result<Setting, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Set {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Setting, AdminError> {
         // Posts that are already in a journal are appended in either case.
         let write_behind = self.on == Some(true);
         settings::put(context, &workspace, ITEM_ID, write_behind.into()).await?;
         Ok(Setting { workspace: workspace.to_string(), write_behind })
     }
 
-    fn request(&self) -> (&'static str, Value) {
+    fn to_request(&self) -> (&'static str, Value) {
         (if self.on.is_some() { Self::VERB } else { Show::VERB }, self.to_json())
     }
 }

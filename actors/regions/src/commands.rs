@@ -7,16 +7,21 @@ pub(crate) mod status;
 use crate::peer::Request;
 use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
-use actors_admin::command::{Command, Definition, Effect, Right, define};
+use actors_admin::command::Definition;
 use actors_admin::regions::homed_elsewhere;
-use actors_admin::{AdminError, arguments};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_context::Context;
 use actors_replication::{Divergence, HomeRecord, Mode};
 use cluster::node::RegionId;
 use proto::id::WorkspaceId;
 use serde_json::{Value, json};
 
-const COMMANDS: &[Definition<Context>] = &[define::<Standby>(), define::<RegionStandby>(), define::<Move>()];
+define_commands! {
+    const COMMANDS for Context;
+    Standby(Context) -> Value = "workspace.standby" as "workspace standby", Operate, Change;
+    RegionStandby(Context) -> Value = "region.standby" as "region standby", Operate, Change;
+    Move(Context) -> Value = "workspace.move" as "workspace move", Operate, ChangeOrDryRun;
+}
 
 /// Returns the commands that this crate defines.
 pub fn commands() -> impl Iterator<Item = &'static Definition<Context>> {
@@ -134,15 +139,8 @@ impl Region {
     }
 }
 
-impl Command for Standby {
-    const VERB: &'static str = "workspace.standby";
-    const WORDS: &'static str = "workspace standby";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl Standby {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let wish = region.wish(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
         let (id, records) = region.prepare(&self.workspace, wish.standby.as_ref()).await?;
@@ -170,15 +168,8 @@ impl Command for Standby {
     }
 }
 
-impl Command for RegionStandby {
-    const VERB: &'static str = "region.standby";
-    const WORDS: &'static str = "region standby";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl RegionStandby {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let wish = region.wish(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
         let wanted = wish.after(&region.default_protection().await?, Mode::Async);
@@ -206,15 +197,8 @@ impl Command for RegionStandby {
     }
 }
 
-impl Command for Move {
-    const VERB: &'static str = "workspace.move";
-    const WORDS: &'static str = "workspace move";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl Move {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let target = (self.to != region.id().as_str()).then(|| region.peer(&self.to)).transpose()?;
         let (id, mut home) = region.find_home(&self.workspace).await?;

@@ -3,28 +3,29 @@
 use super::Node;
 pub use super::overrides::commands::{AutoMove, Move, Overrides, Release, Spread};
 use actors_admin::audit::console;
-use actors_admin::command::{Command, Definition, Description, Effect, Right, define};
-use actors_admin::{AdminError, arguments};
+use actors_admin::command::{Definition, Description};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_channel::router::Router;
 use actors_store::identity::StoreIdentity;
 use cluster::ownership::layout::{DrainOrigin, Order};
 use futures::future::{OptionFuture, join3};
 use serde_json::{Value, json};
 
-const COMMANDS: &[Definition<Node>] = &[
-    define::<Status>(),
-    define::<Ring>(),
-    define::<Health>(),
-    define::<Placement>(),
-    define::<Trace>(),
-    define::<Forget>(),
-    define::<Drain>(),
-    define::<Undrain>(),
-    define::<Rebalance>(),
-    define::<Moves>(),
-    define::<Latency>(),
-    define::<Slots>(),
-];
+define_commands! {
+    const COMMANDS for Node;
+    Status(Node) -> Value = "cluster.status", Observe, Read;
+    Ring(Node) -> Value = "cluster.ring", Operate, Read;
+    Health(Node) -> Value = "cluster.health", Observe, Read;
+    Placement(Node) -> Value = "cluster.placement", Observe, Read;
+    Trace(Node) -> Value = "cluster.trace", Inspect, Read;
+    Forget(Node) -> Value = "cluster.forget", Operate, Change;
+    Drain(Node) -> Value = "cluster.drain", Drain, ChangeOrDryRun;
+    Undrain(Node) -> Value = "cluster.undrain", Drain, ChangeOrDryRun;
+    Rebalance(Node) -> Value = "cluster.rebalance", Operate, ChangeOrDryRun;
+    Moves(Node) -> Value = "cluster.moves", Observe, Read;
+    Latency(Node) -> Value = "cluster.latency", Observe, FrequentRead;
+    Slots(Node) -> Value = "cluster.slots", Observe, FrequentRead;
+}
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
     COMMANDS.iter().chain(super::search::COMMANDS).chain(super::overrides::commands::COMMANDS)
@@ -77,16 +78,84 @@ arguments! {
         #[arg(skip)]
         hot_spots: Option<bool>,
     }
+
+    /// Compare each node's slots with its assignment on the hash ring.
+    pub struct Ring {}
+
+    /// Check the cluster's health. If there are issues, print one per line and exit with code 1.
+    pub struct Health {}
+
+    /// Show which node owns a channel.
+    pub struct Placement {
+        /// Channel name or id.
+        channel: String,
+        /// Workspace name or id. Required if there are several workspaces.
+        #[arg(long)]
+        workspace: Option<String>,
+    }
+
+    /// Trace a message from its sender through its owner and the store to each gateway.
+    pub struct Trace {
+        /// CHANNEL/TS, such as general/1767225600.000100, or the link to the message.
+        message: LongText,
+        /// Workspace name or id. Required if there are several workspaces.
+        #[arg(long)]
+        workspace: Option<String>,
+    }
+
+    /// Remove a permanently dead node and print the remaining members.
+    pub struct Forget {
+        /// The node's name.
+        member: String,
+    }
+
+    /// Move the channels and clients of a cell or node to the others, or the clients of a region to the next one. The
+    /// drain lasts until `undrain`.
+    pub struct Drain {
+        /// The name of a region, cell or node.
+        #[arg(value_name = "REGION|CELL|NODE")]
+        target: String,
+        /// The share of a cell's blocks to move, from 1 to 100. Repeat the command to raise it.
+        #[arg(long, value_name = "P", default_value = "100", allow_negative_numbers = true,
+              value_parser = clap::value_parser!(u64).range(1..=100))]
+        percent: Option<u64>,
+        /// Show the moves and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    }
+
+    /// End the drain of a region, cell or node, and move its share of the work back.
+    pub struct Undrain {
+        /// The name of a drained region, cell or node.
+        #[arg(value_name = "REGION|CELL|NODE")]
+        target: String,
+        /// Show the moves and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    }
+
+    /// Move every slot to the node that the hash ring assigns to it, without waiting for a stable membership.
+    pub struct Rebalance {
+        /// Show the moves and change nothing.
+        #[arg(long)]
+        dry_run: bool,
+    }
+
+    /// Count the work that still has to move.
+    pub struct Moves {
+        /// The drained region, cell or node. Without one, count the slots that are not in their place on the ring.
+        target: Option<String>,
+    }
+
+    /// Report the latencies between the nodes.
+    struct Latency {}
+
+    /// Report the owner of each slot.
+    struct Slots {}
 }
 
-impl Command for Status {
-    const VERB: &'static str = "cluster.status";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Status {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let mut answer = node.answer("nodes", node.status().await);
         let store = node.context.router.extensions().get::<StoreIdentity>();
         answer["store"] = store.map(|store| store.to_string()).into();
@@ -94,36 +163,14 @@ impl Command for Status {
     }
 }
 
-arguments! {
-    /// Compare each node's slots with its assignment on the hash ring.
-    pub struct Ring {}
-}
-
-impl Command for Ring {
-    const VERB: &'static str = "cluster.ring";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Ring {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         Ok(node.answer("nodes", json!(node.overview().ring())))
     }
 }
 
-arguments! {
-    /// Check the cluster's health. If there are issues, print one per line and exit with code 1.
-    pub struct Health {}
-}
-
-impl Command for Health {
-    const VERB: &'static str = "cluster.health";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Health {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let gray = super::gray::gray_cells(&node.context, node.cluster.as_ref());
         let regions = OptionFuture::from(actors_regions::health(&node.context));
         let (mut troubles, gray, regions) = join3(node.health_issues(), gray, regions).await;
@@ -140,25 +187,8 @@ impl Command for Health {
     }
 }
 
-arguments! {
-    /// Show which node owns a channel.
-    pub struct Placement {
-        /// Channel name or id.
-        channel: String,
-        /// Workspace name or id. Required if there are several workspaces.
-        #[arg(long)]
-        workspace: Option<String>,
-    }
-}
-
-impl Command for Placement {
-    const VERB: &'static str = "cluster.placement";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Placement {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let (workspace, log) =
             actors_admin::log(&node.context, self.workspace.as_deref(), &self.channel).await?;
         let mut answer = node.answer("placement", json!(node.overview().slot(Router::slot(&log))));
@@ -168,25 +198,8 @@ impl Command for Placement {
     }
 }
 
-arguments! {
-    /// Trace a message from its sender through its owner and the store to each gateway.
-    pub struct Trace {
-        /// CHANNEL/TS, such as general/1767225600.000100, or the link to the message.
-        message: LongText,
-        /// Workspace name or id. Required if there are several workspaces.
-        #[arg(long)]
-        workspace: Option<String>,
-    }
-}
-
-impl Command for Trace {
-    const VERB: &'static str = "cluster.trace";
-    const RIGHT: Right = Right::Inspect;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Trace {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         Ok(node.answer("trace", node.trace(self.workspace.as_deref(), &self.message.0).await?))
     }
 }
@@ -210,52 +223,15 @@ impl actors_admin::command::Argument for LongText {
     }
 }
 
-arguments! {
-    /// Remove a permanently dead node and print the remaining members.
-    pub struct Forget {
-        /// The node's name.
-        member: String,
-    }
-}
-
-impl Command for Forget {
-    const VERB: &'static str = "cluster.forget";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Forget {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let standalone = || AdminError::Usage("cannot forget a member: this node is standalone".to_owned());
         Ok(node.answer("members", node.cluster.as_ref().ok_or_else(standalone)?.forget(&self.member).await?))
     }
 }
 
-arguments! {
-    /// Move the channels and clients of a cell or node to the others, or the clients of a region to the next one. The
-    /// drain lasts until `undrain`.
-    pub struct Drain {
-        /// The name of a region, cell or node.
-        #[arg(value_name = "REGION|CELL|NODE")]
-        target: String,
-        /// The share of a cell's blocks to move, from 1 to 100. Repeat the command to raise it.
-        #[arg(long, value_name = "P", default_value = "100", allow_negative_numbers = true,
-              value_parser = clap::value_parser!(u64).range(1..=100))]
-        percent: Option<u64>,
-        /// Show the moves and change nothing.
-        #[arg(long)]
-        dry_run: bool,
-    }
-}
-
-impl Command for Drain {
-    const VERB: &'static str = "cluster.drain";
-    const RIGHT: Right = Right::Drain;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Drain {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let (target, origin) = (node.drain_target(&self.target)?, DrainOrigin::Operator);
         let percent = u32::try_from(self.percent.unwrap_or(100)).unwrap_or(u32::MAX);
         let order =
@@ -264,103 +240,34 @@ impl Command for Drain {
     }
 }
 
-arguments! {
-    /// End the drain of a region, cell or node, and move its share of the work back.
-    pub struct Undrain {
-        /// The name of a drained region, cell or node.
-        #[arg(value_name = "REGION|CELL|NODE")]
-        target: String,
-        /// Show the moves and change nothing.
-        #[arg(long)]
-        dry_run: bool,
-    }
-}
-
-impl Command for Undrain {
-    const VERB: &'static str = "cluster.undrain";
-    const RIGHT: Right = Right::Drain;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Undrain {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let order =
             Order::Undrain { target: node.drain_target(&self.target)?, origin: DrainOrigin::Operator };
         Ok(node.answer("order", node.order(order, self.dry_run).await?))
     }
 }
 
-arguments! {
-    /// Move every slot to the node that the hash ring assigns to it, without waiting for a stable membership.
-    pub struct Rebalance {
-        /// Show the moves and change nothing.
-        #[arg(long)]
-        dry_run: bool,
-    }
-}
-
-impl Command for Rebalance {
-    const VERB: &'static str = "cluster.rebalance";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Rebalance {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         Ok(node.answer("order", node.order(Order::Rebalance, self.dry_run).await?))
     }
 }
 
-arguments! {
-    /// Count the work that still has to move.
-    pub struct Moves {
-        /// The drained region, cell or node. Without one, count the slots that are not in their place on the ring.
-        target: Option<String>,
-    }
-}
-
-impl Command for Moves {
-    const VERB: &'static str = "cluster.moves";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Moves {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         Ok(node.answer("left", node.moves_left(self.target.as_deref()).await?))
     }
 }
 
-arguments! {
-    /// Report the latencies between the nodes.
-    struct Latency {}
-}
-
-impl Command for Latency {
-    const VERB: &'static str = "cluster.latency";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Latency {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         Ok(node.latencies().await)
     }
 }
 
-arguments! {
-    /// Report the owner of each slot.
-    struct Slots {}
-}
-
-impl Command for Slots {
-    const VERB: &'static str = "cluster.slots";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Slots {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         Ok(node.slot_owners())
     }
 }
@@ -369,6 +276,7 @@ impl Command for Slots {
 mod tests {
     use super::*;
     use actors_admin::audit::policy::Recording;
+    use actors_admin::command::Right;
 
     fn verbs(is_wanted: impl Fn(&Description) -> bool) -> String {
         let mut verbs: Vec<_> = descriptions().filter(is_wanted).map(|command| command.verb).collect();

@@ -1,8 +1,7 @@
 //! Connects a node to its search index, and defines the operator commands for it.
 
 use super::Node;
-use actors_admin::command::{Command, Definition, Effect, Right, define};
-use actors_admin::{AdminError, arguments};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_search::control::Control;
 use actors_search::history_check::CheckedIndex;
 use actors_search::home_index::HomeIndex;
@@ -12,8 +11,13 @@ use actors_search::service::Search;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-pub(crate) const COMMANDS: &[Definition<Node>] =
-    &[define::<Status>(), define::<Pause>(), define::<Resume>(), define::<Reindex>()];
+define_commands! {
+    pub(crate) const COMMANDS for Node;
+    Status(Node) -> Value = "search.status" as "search status", Operate, Read;
+    Pause(Node) -> Value = "search.pause" as "search pause", Operate, Change;
+    Resume(Node) -> Value = "search.resume" as "search resume", Operate, Change;
+    Reindex(Node) -> Value = "search.reindex" as "search reindex", Operate, Change;
+}
 
 impl Node {
     /// Starts indexing, and notifies other nodes of this node's new events. Call it at most once. A node without an
@@ -58,71 +62,37 @@ impl Node {
 arguments! {
     /// Show how far each node's indexing has got.
     struct Status {}
-}
 
-impl Command for Status {
-    const VERB: &'static str = "search.status";
-    const WORDS: &'static str = "search status";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
-        node.operate_search("status").await
-    }
-}
-
-arguments! {
     /// Stop indexing until `resume`, or until a node restarts. Searches read newer messages from the store.
     struct Pause {}
-}
 
-impl Command for Pause {
-    const VERB: &'static str = "search.pause";
-    const WORDS: &'static str = "search pause";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
-        node.operate_search("pause").await
-    }
-}
-
-arguments! {
     /// Continue indexing.
     struct Resume {}
-}
 
-impl Command for Resume {
-    const VERB: &'static str = "search.resume";
-    const WORDS: &'static str = "search resume";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
-        node.operate_search("resume").await
-    }
-}
-
-arguments! {
     /// Empty the index and rebuild it in the background. Searches may be partial until then.
     struct Reindex {}
 }
 
-impl Command for Reindex {
-    const VERB: &'static str = "search.reindex";
-    const WORDS: &'static str = "search reindex";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Node;
-    type Output = Value;
+impl Status {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("status").await
+    }
+}
 
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Pause {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("pause").await
+    }
+}
+
+impl Resume {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+        node.operate_search("resume").await
+    }
+}
+
+impl Reindex {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         node.operate_search("reindex").await
     }
 }

@@ -1,9 +1,9 @@
 //! The commands that show an app's manifest, replace its credentials, and remove it.
 
 use super::{AppIds, BOT_TOKEN, Changed, SECRET_BYTES, find_app, guard};
-use crate::command::{Definition, Secret, define};
-use crate::manager::{Manager, managed, one_of};
-use crate::{AdminError, arguments};
+use crate::command::Secret;
+use crate::manager::{Manager, one_of};
+use crate::{AdminError, arguments, define_commands};
 use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::{manifest, oauth, uninstall, upkeep};
@@ -16,8 +16,12 @@ use serde::Serialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Show>(), define::<Rotate>(), define::<Remove>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Show(Manager) -> Shown = "app.show" as "app show", ManageWorkspace, Read, Administer;
+    Rotate(Manager) -> Changed = "app.rotate" as "app rotate", ManageWorkspace, Change, Administer;
+    Remove(Manager) -> Changed = "app.remove" as "app remove", ManageWorkspace, Change, Administer;
+}
 
 const CREDENTIALS: [&str; 3] = ["tokens", "signing-secret", "client-secret"];
 
@@ -49,9 +53,6 @@ arguments! {
         ..workspace,
     }
 }
-managed!(Show, "app.show", "app show", ManageWorkspace, Read, Administer, Shown);
-managed!(Rotate, "app.rotate", "app rotate", ManageWorkspace, Change, Administer, Changed);
-managed!(Remove, "app.remove", "app remove", ManageWorkspace, Change, Administer, Changed);
 
 #[derive(Serialize)]
 struct Shown {

@@ -3,27 +3,31 @@
 
 use super::{Mode, conversations, export, files, messages, users};
 use crate::command::{Arguments, Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments};
+use crate::{AdminError, arguments, define_commands};
 use actors_context::Context;
 use serde_json::Value;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Users>(),
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Users(Context) -> Value = "archive.users", Operate, Batch;
+    Conversation(Context) -> Value = "archive.conversation", Operate, Batch;
+    Messages(Context) -> Value = "archive.messages", Operate, Batch;
+    Reactions(Context) -> Value = "archive.reactions", Operate, Batch;
+    Settle(Context) -> Value = "archive.settle", Operate, Batch;
+    Files(Context) -> Value = "archive.files", Operate, Batch;
+    FileContent(Context) -> Value = "archive.file_content", Operate, Batch;
+    CheckFiles(Context) -> Value = "archive.check_files", Operate, FrequentRead;
+    ListUsers(Context) -> Value = "archive.list_users", Operate, FrequentRead;
+    ListConversations(Context) -> Value = "archive.list", Operate, FrequentRead;
+    ListMembers(Context) -> Value = "archive.members", Operate, FrequentRead;
+    History(Context) -> Value = "archive.history", Operate, FrequentRead;
+}
+
+pub(crate) const CHECKS: &[Definition<Context>] = &[
     define::<Check<Users>>(),
-    define::<Conversation>(),
     define::<Check<Conversation>>(),
-    define::<Messages>(),
     define::<Check<Messages>>(),
-    define::<Reactions>(),
     define::<Check<Reactions>>(),
-    define::<Settle>(),
-    define::<Files>(),
-    define::<FileContent>(),
-    define::<CheckFiles>(),
-    define::<ListUsers>(),
-    define::<ListConversations>(),
-    define::<ListMembers>(),
-    define::<History>(),
 ];
 
 /// A step of an import that a dry run can predict.
@@ -80,29 +84,7 @@ arguments! {
         #[arg(skip)]
         unchanged: Value,
     }
-}
 
-impl Command for Users {
-    const VERB: &'static str = "archive.users";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        users::import_users(context, &self, Mode::Write).await
-    }
-}
-
-impl Step for Users {
-    const CHECK_VERB: &'static str = "archive.check_users";
-
-    async fn check(self, context: &Context) -> Result<Value, AdminError> {
-        users::import_users(context, &self, Mode::Check).await
-    }
-}
-
-arguments! {
     /// A conversation, without its messages.
     pub struct Conversation {
         /// Workspace name or id.
@@ -122,29 +104,7 @@ arguments! {
         #[arg(skip)]
         pending_users: Value,
     }
-}
 
-impl Command for Conversation {
-    const VERB: &'static str = "archive.conversation";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        conversations::import_conversation(context, &self, Mode::Write).await
-    }
-}
-
-impl Step for Conversation {
-    const CHECK_VERB: &'static str = "archive.check_conversation";
-
-    async fn check(self, context: &Context) -> Result<Value, AdminError> {
-        conversations::import_conversation(context, &self, Mode::Check).await
-    }
-}
-
-arguments! {
     /// A batch of messages of one conversation.
     pub struct Messages {
         /// Workspace name or id.
@@ -158,29 +118,7 @@ arguments! {
         #[arg(skip)]
         pending_users: Value,
     }
-}
 
-impl Command for Messages {
-    const VERB: &'static str = "archive.messages";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        messages::import_messages(context, &self, Mode::Write).await
-    }
-}
-
-impl Step for Messages {
-    const CHECK_VERB: &'static str = "archive.check_messages";
-
-    async fn check(self, context: &Context) -> Result<Value, AdminError> {
-        messages::import_messages(context, &self, Mode::Check).await
-    }
-}
-
-arguments! {
     /// The reactions to a batch of messages of one conversation.
     pub struct Reactions {
         /// Workspace name or id.
@@ -194,29 +132,7 @@ arguments! {
         #[arg(skip)]
         pending_users: Value,
     }
-}
 
-impl Command for Reactions {
-    const VERB: &'static str = "archive.reactions";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        messages::import_reactions(context, &self, Mode::Write).await
-    }
-}
-
-impl Step for Reactions {
-    const CHECK_VERB: &'static str = "archive.check_reactions";
-
-    async fn check(self, context: &Context) -> Result<Value, AdminError> {
-        messages::import_reactions(context, &self, Mode::Check).await
-    }
-}
-
-arguments! {
     /// A conversation's final members and settings.
     pub struct Settle {
         /// Workspace name or id.
@@ -230,21 +146,7 @@ arguments! {
         #[arg(skip)]
         pending_users: Value,
     }
-}
 
-impl Command for Settle {
-    const VERB: &'static str = "archive.settle";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        conversations::finalize(context, &self).await
-    }
-}
-
-arguments! {
     /// The files of imported messages.
     pub struct Files {
         /// Workspace name or id.
@@ -255,21 +157,7 @@ arguments! {
         #[arg(skip)]
         files: Value,
     }
-}
 
-impl Command for Files {
-    const VERB: &'static str = "archive.files";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        files::import_files(context, &self).await
-    }
-}
-
-arguments! {
     /// A part of a file from the archive.
     pub struct FileContent {
         /// Workspace name or id.
@@ -286,59 +174,17 @@ arguments! {
         #[arg(skip)]
         content: Value,
     }
-}
 
-impl Command for FileContent {
-    const VERB: &'static str = "archive.file_content";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Batch;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        files::receive(context, &self).await
-    }
-}
-
-arguments! {
     /// Asks whether the node stores files.
     pub struct CheckFiles {}
-}
 
-impl Command for CheckFiles {
-    const VERB: &'static str = "archive.check_files";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        files::check(context)
-    }
-}
-
-arguments! {
     /// Asks for a page of users.
     pub struct ListUsers {
         /// Workspace name or id.
         workspace: String,
         ..after,
     }
-}
 
-impl Command for ListUsers {
-    const VERB: &'static str = "archive.list_users";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        export::users(context, &self).await
-    }
-}
-
-arguments! {
     /// Asks for a page of conversations.
     pub struct ListConversations {
         /// Workspace name or id.
@@ -348,21 +194,7 @@ arguments! {
         all: bool,
         ..after,
     }
-}
 
-impl Command for ListConversations {
-    const VERB: &'static str = "archive.list";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        export::conversations(context, &self, None).await
-    }
-}
-
-arguments! {
     /// Asks for a page of a conversation's members.
     pub struct ListMembers {
         /// Workspace name or id.
@@ -371,21 +203,7 @@ arguments! {
         channel: String,
         ..after,
     }
-}
 
-impl Command for ListMembers {
-    const VERB: &'static str = "archive.members";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        export::members(context, &self).await
-    }
-}
-
-arguments! {
     /// Asks for a page of messages.
     pub struct History {
         /// Workspace name or id.
@@ -407,14 +225,106 @@ arguments! {
     }
 }
 
-impl Command for History {
-    const VERB: &'static str = "archive.history";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
+impl Users {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        users::import_users(context, &self, Mode::Write).await
+    }
+}
 
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl Step for Users {
+    const CHECK_VERB: &'static str = "archive.check_users";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        users::import_users(context, &self, Mode::Check).await
+    }
+}
+
+impl Conversation {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        conversations::import_conversation(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Conversation {
+    const CHECK_VERB: &'static str = "archive.check_conversation";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        conversations::import_conversation(context, &self, Mode::Check).await
+    }
+}
+
+impl Messages {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_messages(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Messages {
+    const CHECK_VERB: &'static str = "archive.check_messages";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_messages(context, &self, Mode::Check).await
+    }
+}
+
+impl Reactions {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_reactions(context, &self, Mode::Write).await
+    }
+}
+
+impl Step for Reactions {
+    const CHECK_VERB: &'static str = "archive.check_reactions";
+
+    async fn check(self, context: &Context) -> Result<Value, AdminError> {
+        messages::import_reactions(context, &self, Mode::Check).await
+    }
+}
+
+impl Settle {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        conversations::finalize(context, &self).await
+    }
+}
+
+impl Files {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        files::import_files(context, &self).await
+    }
+}
+
+impl FileContent {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        files::receive(context, &self).await
+    }
+}
+
+impl CheckFiles {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        files::check(context)
+    }
+}
+
+impl ListUsers {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        export::users(context, &self).await
+    }
+}
+
+impl ListConversations {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        export::conversations(context, &self, None).await
+    }
+}
+
+impl ListMembers {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+        export::members(context, &self).await
+    }
+}
+
+impl History {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         export::history(context, &self).await
     }
 }

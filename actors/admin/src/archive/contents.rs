@@ -2,21 +2,25 @@
 
 use super::jobs::unavailable;
 use super::{commands, export};
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_context::Context;
 use actors_files::upload::FileUploadError;
 use actors_files::{BlobNames, access, scan};
 use actors_slack::json::{self, Viewer};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use proto::id::{ConversationId, FileId};
+use proto::id::{ConversationId, FileId, WorkspaceId};
 use proto::ts;
 use proto::v1::item_row::What;
 use proto::v1::{ItemKind, ItemRow};
 use serde_json::{Value, json};
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<ReadFile>(), define::<ListReadable>(), define::<Person>(), define::<PersonalItems>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    ReadFile(Workspace) -> Value = "archive.read_file", Operate, FrequentRead;
+    ListReadable(Context) -> Value = "archive.list_readable", Operate, FrequentRead;
+    Person(Workspace) -> Value = "archive.person", Operate, FrequentRead;
+    PersonalItems(Workspace) -> Value = "archive.personal_items", Operate, FrequentRead;
+}
 
 /// Size of the content in one response, before base64.
 const PIECE_BYTES: u64 = 512 * 1024;
@@ -40,19 +44,40 @@ arguments! {
         #[arg(skip)]
         offset: u64,
     }
+
+    /// Asks for a page of the conversations that a user may read.
+    pub struct ListReadable {
+        /// Workspace name or id.
+        workspace: String,
+        ..user,
+        /// Whether to include private and direct ones.
+        #[arg(skip)]
+        all: bool,
+        ..after,
+    }
+
+    /// Asks for one user's full profile.
+    pub struct Person {
+        /// Workspace name or id.
+        workspace: String,
+        ..user,
+    }
+
+    /// Asks for a page of one of a user's lists.
+    pub struct PersonalItems {
+        /// Workspace name or id.
+        workspace: String,
+        ..user,
+        /// The name of the list.
+        list: String,
+        ..after,
+    }
 }
 
-impl Command for ReadFile {
-    const VERB: &'static str = "archive.read_file";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl ReadFile {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         const LINK: &str = "it is only a link, or it has been deleted";
         let missing = |why: &str| Ok(json!({ "missing": why }));
-        let workspace = find::workspace(context, &self.workspace).await?;
         let off =
             || AdminError::Usage(format!("an export of files needs a gateway: {}", FileUploadError::Off));
         let store = context.files.store().ok_or_else(off)?;
@@ -80,27 +105,8 @@ impl Command for ReadFile {
     }
 }
 
-arguments! {
-    /// Asks for a page of the conversations that a user may read.
-    pub struct ListReadable {
-        /// Workspace name or id.
-        workspace: String,
-        ..user,
-        /// Whether to include private and direct ones.
-        #[arg(skip)]
-        all: bool,
-        ..after,
-    }
-}
-
-impl Command for ListReadable {
-    const VERB: &'static str = "archive.list_readable";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl ListReadable {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let Self { workspace, user, all, after } = self;
         let user = find::user(context, &find::workspace(context, &workspace).await?, &user).await?;
         export::conversations(context, &commands::ListConversations { workspace, all, after }, Some(&user))
@@ -108,39 +114,11 @@ impl Command for ListReadable {
     }
 }
 
-arguments! {
-    /// Asks for one user's full profile.
-    pub struct Person {
-        /// Workspace name or id.
-        workspace: String,
-        ..user,
-    }
-}
-
-impl Command for Person {
-    const VERB: &'static str = "archive.person";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Person {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         Ok(json!(json::user(&workspace, &user, &row, Viewer { email: true, now_us: context.host.now_us() })))
-    }
-}
-
-arguments! {
-    /// Asks for a page of one of a user's lists.
-    pub struct PersonalItems {
-        /// Workspace name or id.
-        workspace: String,
-        ..user,
-        /// The name of the list.
-        list: String,
-        ..after,
     }
 }
 
@@ -153,17 +131,8 @@ impl PersonalItems {
         ("saved items", ItemKind::Star),
         ("scheduled messages", ItemKind::Scheduled),
     ];
-}
 
-impl Command for PersonalItems {
-    const VERB: &'static str = "archive.personal_items";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         let log = Context::user(&workspace, &find::user(context, &workspace, &self.user).await?);
         let found = Self::LISTS.into_iter().find(|(name, _)| *name == self.list);
         let (_, kind) = found.ok_or(AdminError::NotFound { kind: "list", name: self.list })?;

@@ -1,25 +1,25 @@
 //! The commands that start, list and remove the exports and imports that run on a gateway.
 
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find};
+use crate::manager::Manager;
+use crate::{AdminError, arguments, define_commands};
 use actors_access::auth::Identity;
 use actors_context::Context;
 use actors_files::archives::{Job, Kind, SharedRunner};
 use actors_files::quota::format_size;
 use actors_files::{BlobNames, FileStore, upload};
-use actors_model::access::InWorkspace;
 use proto::id::FileId;
 use proto::refusal::Refusal;
 use serde_json::{Value, json};
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Export>(),
-    define::<PersonalExport>(),
-    define::<Upload>(),
-    define::<Import>(),
-    define::<List>(),
-    define::<Delete>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Export(Context, Identity) -> Value = "export.start", ManageWorkspace, Change, Administer;
+    PersonalExport(Context, Identity) -> Value = "export.personal", ManageWorkspace, Change, SignIn;
+    Upload(Context, Identity) -> Value = "import.upload", ManageWorkspace, Change, Administer;
+    Import(Context, Identity) -> Value = "import.start", ManageWorkspace, Change, Administer;
+    List(Manager) -> Value = "archives.list" as "workspace archives", ManageWorkspace, FrequentRead, SignIn;
+    Delete(Manager) -> Value = "archives.delete" as "workspace delete-archive", ManageWorkspace, Change, SignIn;
+}
 
 /// Maximum number of an administrator's exports, and of their imports.
 const USER_JOBS_MAX: usize = 5;
@@ -31,8 +31,10 @@ fn usage<T>(text: impl Into<String>) -> Result<T, AdminError> {
     Err(AdminError::Usage(text.into()))
 }
 
-fn only_in_browser(instead: &str) -> Result<Value, AdminError> {
-    usage(format!("this command acts for a signed-in user; an operator runs `waggle admin {instead}`"))
+/// Returns the signed-in user, or tells an operator which command to run instead.
+fn signed_in<'a>(caller: Option<&'a Identity>, instead: &str) -> Result<&'a Identity, AdminError> {
+    let why = || format!("this command acts for a signed-in user; an operator runs `waggle admin {instead}`");
+    caller.ok_or_else(|| AdminError::Usage(why()))
 }
 
 pub(super) fn unavailable(error: impl ToString) -> AdminError {
@@ -104,73 +106,61 @@ arguments! {
         #[arg(skip)]
         files: bool,
     }
-}
 
-impl Command for Export {
-    const VERB: &'static str = "export.start";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, _: &Context) -> Result<Value, AdminError> {
-        only_in_browser("export")
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
-        let mut job = Job::new(context, me, Kind::Export);
-        (job.status.all, job.status.files) = (self.all, self.files);
-        start(context, job).await
-    }
-}
-
-arguments! {
     /// Starts an export of the caller's own data, which replaces an earlier one.
     struct PersonalExport {}
-}
 
-impl Command for PersonalExport {
-    const VERB: &'static str = "export.personal";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, _: &Context) -> Result<Value, AdminError> {
-        only_in_browser("export --user")
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
-        let mut job = Job::new(context, me, Kind::Personal);
-        (job.status.all, job.status.files) = (true, true);
-        start(context, job).await
-    }
-}
-
-arguments! {
     /// Returns the path to which the caller uploads an archive, and the id under which to import it.
     struct Upload {
         /// The archive's size.
         #[arg(skip)]
         bytes: u64,
     }
-}
 
-impl Command for Upload {
-    const VERB: &'static str = "import.upload";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, _: &Context) -> Result<Value, AdminError> {
-        only_in_browser("import")
+    /// Imports an uploaded archive, for the first time or again.
+    struct Import {
+        /// The id of the upload.
+        id: String,
+        /// Whether to predict the result, and change nothing in the workspace.
+        #[arg(skip)]
+        dry_run: bool,
+        /// Whether to store the messages' files.
+        #[arg(skip)]
+        files: bool,
     }
 
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+    /// List the exports and imports that people have started in the browser in the last 24 hours.
+    struct List { ..workspace }
+
+    /// Stop an export or import that was started in the browser, and delete its ZIP file.
+    struct Delete {
+        /// The id from `workspace archives`.
+        id: String,
+        ..workspace,
+    }
+}
+
+impl Export {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+        let me = signed_in(caller, "export")?;
+        let mut job = Job::new(context, me, Kind::Export);
+        (job.status.all, job.status.files) = (self.all, self.files);
+        start(context, job).await
+    }
+}
+
+impl PersonalExport {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+        let me = signed_in(caller, "export --user")?;
+        let mut job = Job::new(context, me, Kind::Personal);
+        (job.status.all, job.status.files) = (true, true);
+        start(context, job).await
+    }
+}
+
+impl Upload {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+        let me = signed_in(caller, "import")?;
         let size_max = services(context)?.0.limits.size_max;
         if self.bytes == 0 {
             return usage("The file is empty. Choose the ZIP file of an export.");
@@ -188,33 +178,9 @@ impl Command for Upload {
     }
 }
 
-arguments! {
-    /// Imports an uploaded archive, for the first time or again.
-    struct Import {
-        /// The id of the upload.
-        id: String,
-        /// Whether to predict the result, and change nothing in the workspace.
-        #[arg(skip)]
-        dry_run: bool,
-        /// Whether to store the messages' files.
-        #[arg(skip)]
-        files: bool,
-    }
-}
-
-impl Command for Import {
-    const VERB: &'static str = "import.start";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, _: &Context) -> Result<Value, AdminError> {
-        only_in_browser("import")
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
+impl Import {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+        let me = signed_in(caller, "import")?;
         let id = own_id(me, &self.id)?;
         let mut job = match Job::find(context, &me.login.workspace, &id).await? {
             Some(job) if job.status.kind != Kind::Import => return Err(not_found(&self.id)),
@@ -245,38 +211,23 @@ async fn take_upload(context: &Context, me: &Identity, id: FileId) -> Result<Job
     Ok(job)
 }
 
-arguments! {
-    /// List the exports and imports that people have started in the browser in the last 24 hours.
-    struct List { ..workspace }
-}
-
-impl Command for List {
-    const VERB: &'static str = "archives.list";
-    const WORDS: &'static str = "workspace archives";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::FrequentRead;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let jobs = Job::list(context, &find::workspace(context, &self.workspace).await?).await?;
-        let row = |Job { id, user, status, .. }: Job| {
-            json!({
-                "id": id.as_str(),
-                "user": user.as_str(),
-                "kind": status.kind,
-                "state": status.state,
-                "percent": status.percent,
-                "bytes": status.bytes,
-            })
+impl List {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let jobs = Job::list(manager.context, &manager.workspace).await?;
+        let Some(me) = manager.admin else {
+            let row = |Job { id, user, status, .. }: Job| {
+                json!({
+                    "id": id.as_str(),
+                    "user": user.as_str(),
+                    "kind": status.kind,
+                    "state": status.state,
+                    "percent": status.percent,
+                    "bytes": status.bytes,
+                })
+            };
+            return Ok(json!({ "archives": jobs.into_iter().map(row).collect::<Value>() }));
         };
-        Ok(json!({ "archives": jobs.into_iter().map(row).collect::<Value>() }))
-    }
-
-    /// A job's progress names private conversations, so users see only their own jobs.
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
-        let jobs = Job::list(context, &me.login.workspace).await?;
+        // A job's progress names private conversations, so users see only their own jobs.
         let row = |job: Job| {
             let mut row = json!(job.status);
             (row["id"], row["url"]) = (job.id.as_str().into(), job.download_path().into());
@@ -288,34 +239,15 @@ impl Command for List {
     }
 }
 
-arguments! {
-    /// Stop an export or import that was started in the browser, and delete its ZIP file.
-    struct Delete {
-        /// The id from `workspace archives`.
-        id: String,
-        ..workspace,
-    }
-}
-
-impl Command for Delete {
-    const VERB: &'static str = "archives.delete";
-    const WORDS: &'static str = "workspace delete-archive";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::SignIn);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl Delete {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+        let (context, workspace) = (manager.context, &manager.workspace);
+        if let Some(me) = manager.admin {
+            own_id(me, &self.id)?;
+        }
         let id = FileId::parse(&self.id).map_err(|_| not_found(&self.id))?;
-        let job = Job::find(context, &workspace, &id).await?.ok_or_else(|| not_found(&self.id))?;
+        let job = Job::find(context, workspace, &id).await?.ok_or_else(|| not_found(&self.id))?;
         job.remove(context).await?;
         Ok(json!({ "id": self.id }))
-    }
-
-    async fn run_as(self, context: &Context, me: &Identity) -> Result<Value, AdminError> {
-        own_id(me, &self.id)?;
-        self.run(context).await
     }
 }

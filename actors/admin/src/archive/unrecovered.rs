@@ -1,8 +1,7 @@
 //! The request with which an export reads the text that a failover's recovery could not put back.
 
 use super::export;
-use crate::command::{Command, Definition, Effect, Right, define};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_retention::unrecovered::{self, Kind, Source, Text};
@@ -12,7 +11,10 @@ use proto::v1::{ConversationKind, ConversationRow, MessageRow};
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<Unrecovered>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Unrecovered(Workspace) -> Texts = "archive.unrecovered", Operate, FrequentRead;
+}
 
 /// Maximum number of texts that one request examines.
 const PAGE_TEXTS_MAX: usize = 50;
@@ -58,15 +60,9 @@ struct Shown {
     available_until: u64,
 }
 
-impl Command for Unrecovered {
-    const VERB: &'static str = "archive.unrecovered";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Texts;
-
-    async fn run(self, context: &Context) -> Result<Texts, AdminError> {
-        let (workspace, mut reader) = (&find::workspace(context, &self.workspace).await?, None);
+impl Unrecovered {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Texts, AdminError> {
+        let (workspace, mut reader) = (&workspace, None);
         if let Some(name) = &self.user {
             let user = find::user(context, workspace, name).await?;
             let row = context.store.user(workspace, &user).await?.unwrap_or_default();
@@ -91,9 +87,7 @@ impl Command for Unrecovered {
         }
         Ok(page)
     }
-}
 
-impl Unrecovered {
     /// Returns a text if it is available, and the request covers it.
     async fn show(
         &self,

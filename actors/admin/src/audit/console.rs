@@ -6,7 +6,7 @@
 
 use super::{Action, AuditLog, Caller, Outcome, log_id};
 use crate::command::{Arguments, Command, Effect, Right};
-use crate::{AdminError, arguments};
+use crate::{AdminError, arguments, define_commands};
 use actors_access::auth;
 use actors_audit::appender::Write;
 use actors_context::Context;
@@ -25,6 +25,11 @@ pub const SESSION_TTL: Duration = Duration::from_secs(12 * 3600);
 const SECRET_BYTES: usize = 32;
 /// Maximum length of an operator's name, in characters.
 const NAME_CHARS_MAX: usize = 64;
+
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Revoke(Context) -> Revoked = "console.revoke" as "console revoke", Operate, Change;
+}
 
 /// The right of one operator to sign in, or to use the console.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -191,6 +196,13 @@ arguments! {
         #[arg(long)]
         name: Option<String>,
     }
+
+    /// End the console's sessions and unused links.
+    pub(crate) struct Revoke {
+        /// End only those of this operator.
+        #[arg(long)]
+        name: Option<String>,
+    }
 }
 
 impl Command for Link {
@@ -206,24 +218,8 @@ impl Command for Link {
     }
 }
 
-arguments! {
-    /// End the console's sessions and unused links.
-    pub(crate) struct Revoke {
-        /// End only those of this operator.
-        #[arg(long)]
-        name: Option<String>,
-    }
-}
-
-impl Command for Revoke {
-    const VERB: &'static str = "console.revoke";
-    const WORDS: &'static str = "console revoke";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Revoked;
-
-    async fn run(self, context: &Context) -> Result<Revoked, AdminError> {
+impl Revoke {
+    async fn apply(self, context: &Context) -> Result<Revoked, AdminError> {
         let (access, now_us) = (ConsoleAccess::new(context.clone()), context.host.now_us());
         let (mut from_us, mut sessions_ended) = (now_us.saturating_sub(SESSION_TTL.as_micros() as Micros), 0);
         loop {

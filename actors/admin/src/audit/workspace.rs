@@ -1,20 +1,25 @@
 //! A workspace's own audit log, which its administrators read: how commands enter it, and its commands.
 
 use super::{Action, AuditLog, Caller, List, OpenEntry, Outcome};
-use crate::command::{Argument, Arguments, Command, Definition, Description, Effect, Right, define};
-use crate::{AdminError, arguments, find, settings, tokens};
+use crate::command::{Argument, Arguments, Command, Description};
+use crate::{AdminError, arguments, define_commands, find, settings, tokens};
 use actors_audit::appender::Appender;
 use actors_audit::{RETENTION_ITEM_ID, report_failure};
 use actors_context::Context;
-use actors_model::access::InWorkspace;
 use actors_retention::Period;
 use actors_store::{StoreError, audit_log};
 use proto::id::WorkspaceId;
 use serde::Serialize;
 use serde_json::Value;
 
-pub(crate) const COMMANDS: &[Definition<Context>] =
-    &[define::<Entries>(), define::<ShowRetention>(), define::<SetRetention>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Entries(Workspace) -> Value = "workspace.audit", ManageWorkspace, Read, Administer;
+    ShowRetention(Workspace) -> Retention = "audit.retention.show", ManageWorkspace, Read, Administer;
+    // An administrator must not be able to remove the record of their own actions.
+    SetRetention(Workspace) -> Retention = "audit.retention.set" as "workspace audit-retention",
+        ManageWorkspace, Change, Own with to_request;
+}
 
 /// Maximum number of names in one argument that are resolved to ids. A longer list does not fit an entry.
 const RESOLVED_NAMES_MAX: usize = 24;
@@ -104,23 +109,7 @@ arguments! {
         #[arg(long)]
         before: Option<String>,
     }
-}
 
-impl Command for Entries {
-    const VERB: &'static str = "workspace.audit";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
-        let log = audit_log::of_workspace(&find::workspace(context, &self.workspace).await?);
-        List { limit: self.limit, before: self.before }.read(context, &[log]).await
-    }
-}
-
-arguments! {
     /// Show how long a workspace's audit log is kept.
     struct ShowRetention { ..workspace }
 
@@ -129,6 +118,13 @@ arguments! {
         /// A period such as 90d or 7y, or `forever`.
         period: Option<String>,
         ..workspace,
+    }
+}
+
+impl Entries {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+        let log = audit_log::of_workspace(&workspace);
+        List { limit: self.limit, before: self.before }.read(context, &[log]).await
     }
 }
 
@@ -143,32 +139,14 @@ impl From<Period> for Retention {
     }
 }
 
-impl Command for ShowRetention {
-    const VERB: &'static str = "audit.retention.show";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Read;
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Administer);
-    type Target = Context;
-    type Output = Retention;
-
-    async fn run(self, context: &Context) -> Result<Retention, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl ShowRetention {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Retention, AdminError> {
         Ok(Period::of_audit_log(context, &workspace).await?.into())
     }
 }
 
-impl Command for SetRetention {
-    const VERB: &'static str = "audit.retention.set";
-    const WORDS: &'static str = "workspace audit-retention";
-    const RIGHT: Right = Right::ManageWorkspace;
-    const EFFECT: Effect = Effect::Change;
-    // An administrator must not be able to remove the record of their own actions.
-    const ADMINISTRATORS: Option<InWorkspace> = Some(InWorkspace::Own);
-    type Target = Context;
-    type Output = Retention;
-
-    async fn run(self, context: &Context) -> Result<Retention, AdminError> {
-        let workspace = find::workspace(context, &self.workspace).await?;
+impl SetRetention {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Retention, AdminError> {
         let period = String::read("period", &self.period.write())?.parse::<Period>();
         let retention = Retention::from(period.map_err(|error| AdminError::Usage(error.to_string()))?);
         let put = settings::put(context, &workspace, RETENTION_ITEM_ID, retention.period.as_str().into());
@@ -176,7 +154,7 @@ impl Command for SetRetention {
         Ok(retention)
     }
 
-    fn request(&self) -> (&'static str, Value) {
+    fn to_request(&self) -> (&'static str, Value) {
         (if self.period.is_some() { Self::VERB } else { ShowRetention::VERB }, self.to_json())
     }
 }

@@ -1,9 +1,8 @@
 //! The commands that rename and archive channels, make them private, and remove their members. An administrator need
 //! not be a member of a public channel to run them.
 
-use crate::command::{Definition, define};
-use crate::manager::{Changed, Manager, managed};
-use crate::{AdminError, arguments};
+use crate::manager::{Changed, Manager};
+use crate::{AdminError, arguments, define_commands};
 use actors_context::Context;
 use actors_conversations::create_conversation::run_follow_ups;
 use actors_model::access::{Actor, GENERAL, InConversation, Place};
@@ -12,13 +11,15 @@ use actors_model::{names, privacy};
 use proto::id::ConversationId;
 use proto::v1::ConversationKind;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[
-    define::<Rename>(),
-    define::<Archive>(),
-    define::<Unarchive>(),
-    define::<MakePrivate>(),
-    define::<Kick>(),
-];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    Rename(Manager) -> Changed = "channel.rename" as "channel rename", ManageWorkspace, Change, Administer;
+    Archive(Manager) -> Changed = "channel.archive" as "channel archive", ManageWorkspace, Change, Administer;
+    Unarchive(Manager) -> Changed = "channel.unarchive" as "channel unarchive", ManageWorkspace, Change, Administer;
+    MakePrivate(Manager) -> Changed = "channel.make_private" as "channel make-private",
+        ManageWorkspace, Change, Administer;
+    Kick(Manager) -> Changed = "channel.kick" as "channel kick", ManageWorkspace, Change, Administer;
+}
 
 arguments! {
     /// Rename a channel and print its id.
@@ -47,19 +48,6 @@ arguments! {
         user: String,
     }
 }
-managed!(Rename, "channel.rename", "channel rename", ManageWorkspace, Change, Administer, Changed);
-managed!(Archive, "channel.archive", "channel archive", ManageWorkspace, Change, Administer, Changed);
-managed!(Unarchive, "channel.unarchive", "channel unarchive", ManageWorkspace, Change, Administer, Changed);
-managed!(
-    MakePrivate,
-    "channel.make_private",
-    "channel make-private",
-    ManageWorkspace,
-    Change,
-    Administer,
-    Changed
-);
-managed!(Kick, "channel.kick", "channel kick", ManageWorkspace, Change, Administer, Changed);
 
 impl Rename {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {

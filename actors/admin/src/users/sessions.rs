@@ -1,9 +1,8 @@
 //! The commands that list browser sessions and end one of them.
 
-use crate::command::{Definition, define};
-use crate::manager::{Changed, Manager, managed};
+use crate::manager::{Changed, Manager};
 use crate::page::{self, Page};
-use crate::{AdminError, arguments, find};
+use crate::{AdminError, arguments, define_commands, find};
 use actors_context::Context;
 use actors_model::command::{Command, Operation};
 use actors_store::READ_ROWS_MAX;
@@ -19,7 +18,11 @@ const ID_DIGITS: usize = 13;
 /// Number of users whose sessions are in one page.
 const USERS_PER_PAGE: usize = 50;
 
-pub(crate) const COMMANDS: &[Definition<Context>] = &[define::<List>(), define::<End>()];
+define_commands! {
+    pub(crate) const COMMANDS for Context;
+    List(Manager) -> Page<Listed> = "session.list" as "user sessions", ManageWorkspace, Read, Administer;
+    End(Manager) -> Changed = "session.end" as "user end-session", ManageWorkspace, Change, Administer;
+}
 
 arguments! {
     /// List the browser sessions in a workspace.
@@ -38,8 +41,6 @@ arguments! {
         ..workspace,
     }
 }
-managed!(List, "session.list", "user sessions", ManageWorkspace, Read, Administer, Page<Listed>);
-managed!(End, "session.end", "user end-session", ManageWorkspace, Change, Administer, Changed);
 
 #[derive(Serialize)]
 struct Listed {

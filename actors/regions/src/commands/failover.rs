@@ -5,8 +5,7 @@ use crate::files;
 use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
 use crate::witness::Grants;
-use actors_admin::command::{Command, Definition, Effect, Right, define};
-use actors_admin::{AdminError, arguments};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_channel::home::Standing;
 use actors_context::Context;
 use actors_replication::{Mode, Stage};
@@ -17,7 +16,11 @@ use proto::id::WorkspaceId;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) const COMMANDS: &[Definition<Context>] = &[define::<Failover>(), define::<Override>()];
+define_commands! {
+    pub(super) const COMMANDS for Context;
+    Failover(Context) -> Value = "region.failover" as "region failover", Operate, ChangeOrDryRun;
+    Override(Context) -> Value = "region.override" as "region override", Operate, Change;
+}
 
 /// Maximum number of workspaces that a failover lists, so that it fits a response. Its counts cover all.
 const LISTED_MAX: usize = 3000;
@@ -175,17 +178,8 @@ impl Failover {
         }
         Ok(grants)
     }
-}
 
-impl Command for Failover {
-    const VERB: &'static str = "region.failover";
-    const WORDS: &'static str = "region failover";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let own = region.id();
         if self.from == own.as_str() {
@@ -267,15 +261,8 @@ async fn loss_rows(
     Ok(rows)
 }
 
-impl Command for Override {
-    const VERB: &'static str = "region.override";
-    const WORDS: &'static str = "region override";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl Override {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let lost = region.peer(&self.lost)?;
         if region.reaches(&lost).await {

@@ -1,8 +1,7 @@
 //! The command that shows a recovery's report. Entries hold only ids, so it adds the present names and plain words.
 
 use crate::recovery::{self, Entry};
-use actors_admin::command::{Command, Definition, Effect, Right, define};
-use actors_admin::{AdminError, arguments};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_context::Context;
 use actors_model::archive::days::date;
 use actors_retention::unrecovered::{self, Source};
@@ -12,7 +11,10 @@ use proto::id::{ConversationId, UserId, WorkspaceId};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-pub(super) const COMMANDS: &[Definition<Context>] = &[define::<Report>()];
+define_commands! {
+    pub(super) const COMMANDS for Context;
+    Report(Workspace) -> Page = "workspace.recovery" as "workspace recovery", Operate, Read;
+}
 
 /// Number of entries in a page.
 const PAGE_ENTRIES: usize = 250;
@@ -43,18 +45,11 @@ struct Row {
     advice: String,
 }
 
-impl Command for Report {
-    const VERB: &'static str = "workspace.recovery";
-    const WORDS: &'static str = "workspace recovery";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Context;
-    type Output = Page;
-
-    async fn run(self, context: &Context) -> Result<Page, AdminError> {
-        let workspace = &actors_admin::workspace(context, &self.workspace).await?;
-        let (stored, next) = recovery::report(context, workspace, self.after, PAGE_ENTRIES).await?;
-        let (mut reader, mut entries) = (Reader { context, workspace, names: BTreeMap::new() }, Vec::new());
+impl Report {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page, AdminError> {
+        let (stored, next) = recovery::report(context, &workspace, self.after, PAGE_ENTRIES).await?;
+        let (mut reader, mut entries) =
+            (Reader { context, workspace: &workspace, names: BTreeMap::new() }, Vec::new());
         for entry in stored {
             entries.push(Box::pin(reader.row(entry)).await?);
         }

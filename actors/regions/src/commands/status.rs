@@ -4,9 +4,8 @@ use crate::peer::LOOKUP_TIMEOUT;
 use crate::plan::Home;
 use crate::region::{PAGE_WORKSPACES, Region};
 use crate::steps::Progress;
-use actors_admin::command::{Command, Definition, Effect, Right, define};
 use actors_admin::regions::Directory;
-use actors_admin::{AdminError, arguments};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_context::Context;
 use actors_replication::{HomeRecord, Mode, Term};
 use actors_store::StoreError;
@@ -16,7 +15,12 @@ use proto::id::WorkspaceId;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-pub(super) const COMMANDS: &[Definition<Context>] = &[define::<Status>(), define::<List>(), define::<Show>()];
+define_commands! {
+    pub(super) const COMMANDS for Context;
+    Status(Context) -> Value = "region.status" as "region status", Operate, FrequentRead;
+    List(Context) -> Value = "region.workspaces" as "region workspaces", Observe, FrequentRead;
+    Show(Context) -> Value = "workspace.home" as "workspace home", Operate, FrequentRead;
+}
 
 /// `cluster health` reports a longer lag. The alert has the same threshold.
 const LAG_MS_MAX: u64 = 30_000;
@@ -166,15 +170,8 @@ pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String
     }))
 }
 
-impl Command for Status {
-    const VERB: &'static str = "region.status";
-    const WORDS: &'static str = "region status";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl Status {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let (peers, default) = (region.peers().await?, region.default_protection().await?);
         let sum = |count: fn(&Peer) -> usize| peers.iter().map(count).sum::<usize>();
@@ -186,15 +183,8 @@ impl Command for Status {
     }
 }
 
-impl Command for List {
-    const VERB: &'static str = "region.workspaces";
-    const WORDS: &'static str = "region workspaces";
-    const RIGHT: Right = Right::Observe;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl List {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let Ok(after) = self.after.as_deref().map(WorkspaceId::parse).transpose() else {
             return super::usage("after must be the `next` of the previous page");
@@ -213,15 +203,8 @@ impl Command for List {
     }
 }
 
-impl Command for Show {
-    const VERB: &'static str = "workspace.home";
-    const WORDS: &'static str = "workspace home";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::FrequentRead;
-    type Target = Context;
-    type Output = Value;
-
-    async fn run(self, context: &Context) -> Result<Value, AdminError> {
+impl Show {
+    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let (id, home) = region.find_home(&self.workspace).await?;
         Ok(region.row(&id, home).await?)

@@ -3,15 +3,20 @@
 use super::{refused, slots_of};
 use crate::node::Node;
 use crate::node::drain::order_failed;
-use actors_admin::command::{Command, Definition, Effect, Right, define};
-use actors_admin::{AdminError, arguments};
+use actors_admin::{AdminError, arguments, define_commands};
 use actors_channel::router::Router;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cluster::ownership::slots::{SLOTS, Slot};
 use serde_json::Value;
 
-pub(in crate::node) const COMMANDS: &[Definition<Node>] =
-    &[define::<Move>(), define::<Spread>(), define::<Release>(), define::<Overrides>(), define::<AutoMove>()];
+define_commands! {
+    pub(in crate::node) const COMMANDS for Node;
+    Move(Node) -> Value = "cluster.move", Operate, ChangeOrDryRun;
+    Spread(Node) -> Value = "cluster.spread", Operate, ChangeOrDryRun;
+    Release(Node) -> Value = "cluster.release", Operate, ChangeOrDryRun;
+    Overrides(Node) -> Value = "cluster.overrides", Operate, Read;
+    AutoMove(Node) -> Value = "cluster.auto_move", Operate, Change;
+}
 
 arguments! {
     /// Move a channel, with the other logs in its slot, to another node of its cell. It stays there until `release`.
@@ -28,23 +33,7 @@ arguments! {
         #[arg(long)]
         dry_run: bool,
     }
-}
 
-impl Command for Move {
-    const VERB: &'static str = "cluster.move";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
-        let (_, log) = actors_admin::log(&node.context, self.workspace.as_deref(), &self.channel).await?;
-        let changes = node.plan_move(Router::slot(&log), self.to.as_deref()).await?;
-        node.change_overrides(changes, self.dry_run).await
-    }
-}
-
-arguments! {
     /// Divide a workspace's slots evenly among the nodes of its cell. Repeat it after adding nodes.
     pub struct Spread {
         /// Workspace name or id.
@@ -53,23 +42,7 @@ arguments! {
         #[arg(long)]
         dry_run: bool,
     }
-}
 
-impl Command for Spread {
-    const VERB: &'static str = "cluster.spread";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
-        let workspace = actors_admin::workspace(&node.context, &self.workspace).await?;
-        let changes = node.plan_spread(&workspace).await?;
-        node.change_overrides(changes, self.dry_run).await
-    }
-}
-
-arguments! {
     /// Remove overrides, so that their slots return to their places on the hash ring.
     pub struct Release {
         /// Release the slot of the channel with this name or id.
@@ -88,16 +61,37 @@ arguments! {
         #[arg(long)]
         dry_run: bool,
     }
+
+    /// List the slots that `move`, `spread` or an automatic move has assigned to a node.
+    pub struct Overrides {}
+
+    /// Let the cluster move slots away from a node that writes more than twice the average of the others in its cell.
+    pub struct AutoMove {
+        /// The new setting. Slots that have moved stay until `release`.
+        #[arg(value_name = "SETTING", required = true,
+              value_parser = PossibleValuesParser::new(["on", "off"]).map(|on| on == "on"))]
+        on: Option<bool>,
+    }
 }
 
-impl Command for Release {
-    const VERB: &'static str = "cluster.release";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::ChangeOrDryRun;
-    type Target = Node;
-    type Output = Value;
+impl Move {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+        let (_, log) = actors_admin::log(&node.context, self.workspace.as_deref(), &self.channel).await?;
+        let changes = node.plan_move(Router::slot(&log), self.to.as_deref()).await?;
+        node.change_overrides(changes, self.dry_run).await
+    }
+}
 
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Spread {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+        let workspace = actors_admin::workspace(&node.context, &self.workspace).await?;
+        let changes = node.plan_spread(&workspace).await?;
+        node.change_overrides(changes, self.dry_run).await
+    }
+}
+
+impl Release {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let context = &node.context;
         let slots = match (self.channel.as_deref(), self.workspace.as_deref(), self.slot, self.all) {
             (Some(channel), workspace, None, false) => {
@@ -119,41 +113,14 @@ impl Command for Release {
     }
 }
 
-arguments! {
-    /// List the slots that `move`, `spread` or an automatic move has assigned to a node.
-    pub struct Overrides {}
-}
-
-impl Command for Overrides {
-    const VERB: &'static str = "cluster.overrides";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Read;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl Overrides {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         node.list_overrides()
     }
 }
 
-arguments! {
-    /// Let the cluster move slots away from a node that writes more than twice the average of the others in its cell.
-    pub struct AutoMove {
-        /// The new setting. Slots that have moved stay until `release`.
-        #[arg(value_name = "SETTING", required = true,
-              value_parser = PossibleValuesParser::new(["on", "off"]).map(|on| on == "on"))]
-        on: Option<bool>,
-    }
-}
-
-impl Command for AutoMove {
-    const VERB: &'static str = "cluster.auto_move";
-    const RIGHT: Right = Right::Operate;
-    const EFFECT: Effect = Effect::Change;
-    type Target = Node;
-    type Output = Value;
-
-    async fn run(self, node: &Node) -> Result<Value, AdminError> {
+impl AutoMove {
+    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let is_on = self.on.ok_or_else(|| refused("on is missing".to_owned()))?;
         if is_on {
             node.check_overrides_known().await?;

@@ -1,0 +1,86 @@
+//! The table in which a file declares its commands.
+
+/// Declares a table of commands, and implements [`Command`](crate::command::Command) for each.
+///
+/// ```text
+/// define_commands! {
+///     pub(crate) const COMMANDS for Context;
+///     Add(Manager) -> Changed = "emoji.add" as "emoji add", ManageWorkspace, Change, EditEmoji;
+/// }
+/// ```
+///
+/// An entry has the arguments' type, its result, its verb, any words on the command line, its right and its effect.
+/// An action of the access policy may follow, which opens the command to the users who are allowed that action. Last,
+/// `with METHOD` replaces [`Command::request`](crate::command::Command::request).
+///
+/// The type's method `apply` runs the command. The parentheses say what it takes after `self`:
+///
+/// | Entry | Parameters | For a command that |
+/// |---|---|---|
+/// | `(Context)`, `(Node)` | A reference to that | needs nothing else |
+/// | `(Workspace)` | `&Context, WorkspaceId` | has `..workspace`, and does the same for every caller |
+/// | `(Manager)` | `&Manager` | has `..workspace`, and limits a user or acts in their name. Only in this crate. |
+/// | `(Context, Identity)` | `&Context, Option<&Identity>` | needs its user, and finds any workspace itself |
+#[macro_export]
+macro_rules! define_commands {
+    (@run (Workspace)) => {
+        async fn run(self, context: &Self::Target) -> Result<Self::Output, $crate::AdminError> {
+            let workspace = $crate::workspace(context, &self.workspace).await?;
+            Box::pin(self.apply(context, workspace)).await
+        }
+    };
+    (@run (Manager)) => {
+        async fn run(self, context: &Self::Target) -> Result<Self::Output, $crate::AdminError> {
+            let workspace = $crate::workspace(context, &self.workspace).await?;
+            Box::pin(self.apply(&$crate::manager::Manager { context, workspace, admin: None })).await
+        }
+        async fn run_as(
+            self,
+            context: &Self::Target,
+            admin: &actors_access::auth::Identity,
+        ) -> Result<Self::Output, $crate::AdminError> {
+            Box::pin(self.apply(&$crate::manager::Manager::of(context, admin))).await
+        }
+    };
+    (@run (Context, Identity)) => {
+        async fn run(self, context: &Self::Target) -> Result<Self::Output, $crate::AdminError> {
+            Box::pin(self.apply(context, None)).await
+        }
+        async fn run_as(
+            self,
+            context: &Self::Target,
+            admin: &actors_access::auth::Identity,
+        ) -> Result<Self::Output, $crate::AdminError> {
+            Box::pin(self.apply(context, Some(admin))).await
+        }
+    };
+    (@run ($target:ty)) => {
+        fn run(self, target: &$target) -> impl Future<Output = Result<Self::Output, $crate::AdminError>> + Send {
+            self.apply(target)
+        }
+    };
+    (
+        $vis:vis const $table:ident for $target:ty;
+        $($name:ident $takes:tt -> $output:ty = $verb:literal $(as $words:literal)?,
+            $right:ident, $effect:ident $(, $action:ident)? $(with $request:ident)?;)+
+    ) => {
+        $vis const $table: &[$crate::command::Definition<$target>] = &[$($crate::command::define::<$name>()),+];
+
+        $(impl $crate::command::Command for $name {
+            const VERB: &'static str = $verb;
+            $(const WORDS: &'static str = $words;)?
+            const RIGHT: $crate::command::Right = $crate::command::Right::$right;
+            const EFFECT: $crate::command::Effect = $crate::command::Effect::$effect;
+            $(const ADMINISTRATORS: Option<actors_model::access::InWorkspace> =
+                Some(actors_model::access::InWorkspace::$action);)?
+            type Target = $target;
+            type Output = $output;
+
+            $crate::define_commands!(@run $takes);
+
+            $(fn request(&self) -> (&'static str, serde_json::Value) {
+                self.$request()
+            })?
+        })+
+    };
+}
