@@ -1,7 +1,7 @@
 //! Helps people back into their accounts, signs them out, and requires a second factor.
 
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_accounts::two_factor::{self, policy};
 use actors_accounts::{overview, recovery, sessions};
 use actors_context::Context;
@@ -84,9 +84,7 @@ impl ResetTwoFactor {
         let (context, user) = (manager.context, manager.user(&self.user).await?);
         // A stolen session must not be enough to remove the factor.
         if manager.sender() == Some(&user) {
-            return Err(AdminError::Usage(
-                "Change your own second factor in Settings, with a code.".to_owned(),
-            ));
+            return usage("Change your own second factor in Settings, with a code.");
         }
         Box::pin(two_factor::reset(context, (&manager.workspace, &user))).await.map_err(explained)?;
         Ok(json!({ "id": user.as_str() }))
@@ -106,16 +104,12 @@ impl SetPolicy {
         let required = match self.mode.as_str() {
             "required" => true,
             "optional" => false,
-            other => {
-                return Err(AdminError::Usage(format!("mode must be required or optional, not {other:?}")));
-            }
+            other => return usage(format!("mode must be required or optional, not {other:?}")),
         };
         if let Some(me) = manager.sender().filter(|_| required)
             && !two_factor::is_enrolled(context, (workspace, me)).await.map_err(explained)?
         {
-            return Err(AdminError::Usage(
-                "Set up two-factor sign-in for your own account first.".to_owned(),
-            ));
+            return usage("Set up two-factor sign-in for your own account first.");
         }
         Box::pin(policy::set(context, workspace, required)).await.map_err(explained)?;
         Ok(json!({ "required": required }))

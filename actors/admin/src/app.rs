@@ -5,7 +5,7 @@ pub(crate) mod upkeep;
 
 use crate::command::{Arguments, Command, Secret};
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::install::{Installation, command, shortcut};
@@ -245,9 +245,7 @@ fn plan(manifest: Value) -> Result<AppPlan, AdminError> {
         parsed => parsed,
     };
     let Value::Object(manifest) = manifest else {
-        return Err(AdminError::Usage(
-            "the manifest is empty, or is not an object in Slack's app manifest format".to_owned(),
-        ));
+        return usage("the manifest is empty, or is not an object in Slack's app manifest format");
     };
     Manifest::parse(manifest).and_then(Manifest::plan).map_err(AdminError::Usage)
 }

@@ -11,7 +11,7 @@ pub mod workspace;
 pub use action::{Action, Caller, Outcome};
 pub use actors_store::audit_log::log_id;
 
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_audit::appender::{Appender, InUse, Write};
 use actors_audit::shards;
 use actors_context::Context;
@@ -146,7 +146,7 @@ impl List {
     async fn read(self, context: &Context, logs: &[LogId]) -> Result<Value, AdminError> {
         let limit = self.limit.unwrap_or(PAGE_ENTRIES_MAX);
         if !(1..=PAGE_ENTRIES_MAX).contains(&limit) {
-            return Err(AdminError::Usage(format!("limit must be between 1 and {PAGE_ENTRIES_MAX}")));
+            return usage(format!("limit must be between 1 and {PAGE_ENTRIES_MAX}"));
         }
         let invalid = |_| AdminError::Usage("before must be the `next` of the previous page".to_owned());
         let before = self.before.map(|cursor| cursor.parse().map_err(invalid)).transpose()?;

@@ -2,7 +2,7 @@
 
 pub(crate) mod changes;
 
-use crate::manager::{Manager, Text, one_of};
+use crate::manager::{Created, Manager, Text, one_of};
 use crate::page::{self, PAGE_ROWS, Page};
 use crate::{AdminError, arguments, define_commands, find, users};
 use actors_api::provision::invite;
@@ -95,13 +95,6 @@ impl Create {
         }
         Ok(Created { id: id.to_string(), name: self.name, workspace: workspace.to_string() })
     }
-}
-
-#[derive(Serialize)]
-struct Created {
-    id: String,
-    name: String,
-    workspace: String,
 }
 
 impl List {

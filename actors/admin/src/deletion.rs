@@ -4,7 +4,7 @@
 
 use crate::command::Secret;
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands, find, settings};
+use crate::{AdminError, arguments, define_commands, find, settings, usage};
 use actors_access::deactivation;
 use actors_context::{Context, workspaces};
 use actors_deletion::Subject;
@@ -88,10 +88,6 @@ arguments! {
         name: String,
         ..workspace,
     }
-}
-
-fn usage<T>(why: impl Into<String>) -> Result<T, AdminError> {
-    Err(AdminError::Usage(why.into()))
 }
 
 /// A deletion that the caller may make.

@@ -3,7 +3,7 @@
 use crate::command::Secret;
 use crate::manager::{Changed, Manager};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_api::account::base_url;
 use actors_api::items::ITEMS_MAX;
 use actors_context::Context;
@@ -75,13 +75,13 @@ impl Add {
         let (context, id) = (manager.context, stored_name(&self.name)?);
         let (mut url, mut alias_for) = (String::new(), String::new());
         if manager.admin.is_some() && all(manager).await?.len() >= ITEMS_MAX {
-            return Err(AdminError::Usage(format!("the workspace has {ITEMS_MAX} emoji; remove one first")));
+            return usage(format!("the workspace has {ITEMS_MAX} emoji; remove one first"));
         }
         match (&self.url, &self.alias_for, &self.image) {
             (Some(given), None, None) => {
                 url = given.expose().to_owned();
                 if manager.admin.is_some() && !url.starts_with("https://") && !url.starts_with("http://") {
-                    return Err(AdminError::Usage("url must start with https:// or http://".to_owned()));
+                    return usage("url must start with https:// or http://");
                 }
             }
             (None, Some(other), None) => alias_for = names::compose(other.trim_matches(':')),
@@ -93,11 +93,11 @@ impl Add {
             }
             _ => {
                 let why = "an emoji requires exactly one of url and alias_for, or else an image";
-                return Err(AdminError::Usage(why.to_owned()));
+                return usage(why);
             }
         }
         if alias_for == id {
-            return Err(AdminError::Usage("an emoji cannot be an alias for itself".to_owned()));
+            return usage("an emoji cannot be an alias for itself");
         }
         let added = insert(manager, &id, Emoji { url: url.clone(), alias_for }).await;
         if self.image.is_some() && added.as_ref().is_err_and(|refusal| *refusal != Refusal::Unknown) {
@@ -204,8 +204,8 @@ fn stored_name(name: &str) -> Result<String, AdminError> {
     let name = names::compose(name.trim_matches(':'));
     match (1..=ITEM_ID_BYTES_MAX).contains(&name.chars().count()) && names::is_plain(&name, "_+-'") {
         true => Ok(name),
-        false => Err(AdminError::Usage(format!(
+        false => usage(format!(
             "an emoji name may contain only lower-case letters, digits and _+-', 1 to {ITEM_ID_BYTES_MAX} of them"
-        ))),
+        )),
     }
 }

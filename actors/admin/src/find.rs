@@ -1,6 +1,6 @@
 //! Resolves the ids and unique names that operators pass as arguments.
 
-use crate::{AdminError, regions};
+use crate::{AdminError, regions, usage};
 use actors_access::auth::{self, Identity};
 use actors_access::visibility;
 use actors_api::provision::find_channel;
@@ -87,7 +87,7 @@ pub async fn log(
         Some(within) => workspace(context, within).await?,
         None => match workspaces::only(context).await? {
             Some((only, _)) => only,
-            None => return Err(AdminError::Usage("workspace is missing".to_owned())),
+            None => return usage("workspace is missing"),
         },
     };
     if let Ok(own @ (ChannelId::User(_) | ChannelId::Workspace(_))) = ChannelId::parse(name) {

@@ -125,6 +125,11 @@ impl From<StoreError> for AdminError {
     }
 }
 
+/// Fails with [`AdminError::Usage`].
+pub fn usage<T>(why: impl Into<String>) -> Result<T, AdminError> {
+    Err(AdminError::Usage(why.into()))
+}
+
 /// Returns the commands that this crate defines.
 pub fn commands() -> impl Iterator<Item = &'static Definition<Context>> {
     TABLES.iter().copied().flatten()

@@ -2,7 +2,7 @@
 //! workspace. An administrator reaches only what the access policy allows, and acts in their own name.
 
 use crate::command::Argument;
-use crate::{AdminError, find};
+use crate::{AdminError, find, usage};
 use actors_access::auth::Identity;
 use actors_channel::channel::load;
 use actors_context::Context;
@@ -85,6 +85,14 @@ pub(crate) struct Changed {
     pub(crate) id: String,
 }
 
+/// The result of a command that creates a user or a channel.
+#[derive(Serialize)]
+pub(crate) struct Created {
+    pub(crate) id: String,
+    pub(crate) name: String,
+    pub(crate) workspace: String,
+}
+
 /// An argument with free text, which may be empty in order to clear a field. The audit log does not store it.
 #[derive(Debug, Clone)]
 pub(crate) struct Text(pub(crate) String);
@@ -111,9 +119,7 @@ impl Argument for Text {
 /// Checks that an optional argument is one of these words.
 pub(crate) fn one_of(name: &str, given: Option<&str>, words: &[&str]) -> Result<(), AdminError> {
     match given.filter(|given| !words.contains(given)) {
-        Some(other) => {
-            Err(AdminError::Usage(format!("{name} must be one of {}, not {other:?}", words.join(", "))))
-        }
+        Some(other) => usage(format!("{name} must be one of {}, not {other:?}", words.join(", "))),
         None => Ok(()),
     }
 }

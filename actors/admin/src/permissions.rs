@@ -1,7 +1,7 @@
 //! The commands for a workspace's settings: its access policy, language, calls and default channels.
 
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands, settings};
+use crate::{AdminError, arguments, define_commands, settings, usage};
 use actors_access::auth::Identity;
 use actors_accounts::first_channels;
 use actors_api::calls::room_url;
@@ -72,8 +72,8 @@ impl Set {
 
     fn checked_value(&self) -> Result<String, AdminError> {
         if self.setting == EditWindow::NAME {
-            let usage = "edit_window must be forever, never, or a time such as 30s, 15m, 12h or 7d";
-            let window = EditWindow::parse(&self.value).ok_or_else(|| AdminError::Usage(usage.to_owned()))?;
+            let why = "edit_window must be forever, never, or a time such as 30s, 15m, 12h or 7d";
+            let window = EditWindow::parse(&self.value).ok_or_else(|| AdminError::Usage(why.to_owned()))?;
             return Ok(window.to_string());
         }
         let Some(permission) = PERMISSIONS.iter().find(|permission| permission.name == self.setting) else {
@@ -82,7 +82,7 @@ impl Set {
                 .map(|permission| permission.name)
                 .chain([LANGUAGE, EditWindow::NAME, CALL_URL, DEFAULT_CHANNELS])
                 .collect();
-            return Err(AdminError::Usage(format!("setting must be one of: {}", all.join(", "))));
+            return usage(format!("setting must be one of: {}", all.join(", ")));
         };
         Ok(audience(permission.name, permission.choices, &self.value)?.name().to_owned())
     }

@@ -2,7 +2,7 @@
 
 use crate::command::{Argument, Arguments, Command};
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands, find, permissions};
+use crate::{AdminError, arguments, define_commands, find, permissions, usage};
 use actors_context::Context;
 use actors_model::access::posting;
 use actors_model::command::{Command as LogCommand, Operation};
@@ -64,12 +64,10 @@ impl Set {
         let mode = permissions::audience("mode", posting::MODES, &String::read("mode", &self.mode.write())?)?;
         let kind = context.store.conversation(workspace, channel).await?.unwrap_or_default().kind();
         if !matches!(kind, ConversationKind::Public | ConversationKind::Private) {
-            return Err(AdminError::Usage("posting cannot be limited in a direct conversation".to_owned()));
+            return usage("posting cannot be limited in a direct conversation");
         }
         if self.user.len() > USERS_MAX {
-            return Err(AdminError::Usage(format!(
-                "at most {USERS_MAX} further users can be allowed to post"
-            )));
+            return usage(format!("at most {USERS_MAX} further users can be allowed to post"));
         }
         let mut users = BTreeSet::new();
         for name in &self.user {

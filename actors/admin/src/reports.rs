@@ -8,7 +8,7 @@ use crate::command::Secret;
 use crate::manager::{Changed, Manager};
 use crate::moderation::{delete_message, message_time};
 use crate::page::Page;
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::auth::{self, Identity};
 use actors_access::visibility;
 use actors_context::Context;
@@ -134,10 +134,10 @@ arguments! {
 impl Create {
     async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
         let Some(me) = caller else {
-            return Err(AdminError::Usage("only a signed-in user can report a message".to_owned()));
+            return usage("only a signed-in user can report a message");
         };
         if !KINDS.contains(&self.kind.as_str()) {
-            return Err(AdminError::Usage(format!("kind must be one of: {}", KINDS.join(", "))));
+            return usage(format!("kind must be one of: {}", KINDS.join(", ")));
         }
         let (workspace, reporter, us) = (&me.login.workspace, &me.login.user, message_time(&self.ts)?);
         let channel = find::channel_for(context, me, &self.channel).await?;

@@ -5,7 +5,7 @@
 
 use crate::audit::console;
 use crate::command::Command;
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_audit::appender::{Appender, Write};
 use actors_context::Context;
 use actors_store::{MessageRange, READ_ROWS_MAX, StoreError, audit_log};
@@ -66,7 +66,7 @@ impl Revoke {
     async fn apply(self, context: &Context) -> Result<Revoked, AdminError> {
         let id = self.revoked;
         let Some((name, _)) = id.split_once(':') else {
-            return Err(AdminError::Usage("revoked must be a certificate's id, NAME:KEY_HASH".to_owned()));
+            return usage("revoked must be a certificate's id, NAME:KEY_HASH");
         };
         let row = Appender::shared(context, audit_log::revocations()).write(Write::new(id.clone())).await?;
         // The certificate is revoked by now, so a failure must not say that nothing was changed.

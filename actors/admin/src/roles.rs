@@ -1,7 +1,7 @@
 //! The commands that assign roles and transfer ownership.
 
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::auth;
 use actors_access::roles;
 use actors_context::Context;
@@ -63,7 +63,7 @@ impl Transfer {
         };
         let to = find::user(context, workspace, &self.to).await?;
         if to == *from {
-            return Err(AdminError::Usage("the new owner must be another person".to_owned()));
+            return usage("the new owner must be another person");
         }
         roles::assign(context, workspace, by, &to, Role::Owner).await?;
         roles::assign(context, workspace, by, from, Role::Admin).await?;
@@ -74,7 +74,7 @@ impl Transfer {
         let name = self.user.as_deref().ok_or_else(|| AdminError::Usage("user is missing".to_owned()))?;
         let user = find::user(context, workspace, name).await?;
         if auth::actor(context, workspace, &user).await?.is_none_or(|actor| actor.role() != Role::Owner) {
-            return Err(AdminError::Usage(format!("{name} is not an owner; appoint one with `user role`")));
+            return usage(format!("{name} is not an owner; appoint one with `user role`"));
         }
         Ok(user)
     }

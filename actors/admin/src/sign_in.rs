@@ -1,7 +1,7 @@
 //! Creates one-time sign-in links, for an operator's command and for the first start.
 
 use crate::bootstrap::{ADMIN, NAME};
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_accounts::{links, passwords, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
@@ -24,12 +24,10 @@ impl Create {
         let user = find::user(context, &workspace, &self.user).await?;
         let (row, name) = (context.store.user(&workspace, &user).await?.unwrap_or_default(), self.user);
         if row.bot {
-            return Err(AdminError::Usage(format!(
-                "{name:?} is a bot and cannot sign in; use `token create`"
-            )));
+            return usage(format!("{name:?} is a bot and cannot sign in; use `token create`"));
         }
         if row.deactivated {
-            return Err(AdminError::Usage(format!("{name:?} is deactivated; run `user reactivate` first")));
+            return usage(format!("{name:?} is deactivated; run `user reactivate` first"));
         }
         let (url, expires_in) = (links::create(context, &workspace, &user).await?, links::LINK_TTL.as_secs());
         Ok(Link { url, user: user.to_string(), workspace: workspace.to_string(), expires_in })

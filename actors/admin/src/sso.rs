@@ -3,7 +3,7 @@
 use crate::accounts::explained;
 use crate::command::Secret;
 use crate::page::{PAGE_ROWS, Page};
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_accounts::sessions;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
@@ -171,7 +171,7 @@ struct Ended {
 impl EndSessions {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Ended, AdminError> {
         if !settings::read(context, &workspace).await?.is_some_and(|settings| settings.required) {
-            return Err(AdminError::Usage("Require single sign-on first. No session was ended.".to_owned()));
+            return usage("Require single sign-on first. No session was ended.");
         }
         let ended = Box::pin(sessions::end_without_sso(context, &workspace)).await.map_err(explained)?;
         Ok(Ended { ended })

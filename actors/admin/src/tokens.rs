@@ -6,7 +6,7 @@ use crate::command::Secret;
 use crate::manager::Manager;
 use crate::page::{self, PAGE_ROWS, Page};
 use crate::users::sessions::is_session;
-use crate::{AdminError, arguments, define_commands, find, regions};
+use crate::{AdminError, arguments, define_commands, find, regions, usage};
 use actors_access::auth::{self, Identity};
 use actors_api::provision::{create_webhook, issue_token};
 use actors_api::webhook;
@@ -88,7 +88,6 @@ impl Create {
         let (context, workspace) = (manager.context, manager.workspace.clone());
         let user = manager.user(&self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
-        let usage = |why: String| Err(AdminError::Usage(why));
         if row.deactivated {
             return usage(format!("{:?} is deactivated; run `user reactivate` first", row.name));
         }
@@ -106,7 +105,7 @@ impl Create {
         if row.bot {
             guard::check(manager, &user, &scope, self.current_token.as_ref()).await?;
         } else if manager.sender().is_some_and(|admin| *admin != user) {
-            return usage("you can create a token only for yourself or for a bot".to_owned());
+            return usage("you can create a token only for yourself or for a bot");
         }
         let token = issue_token(context, &workspace, &user, kind, scope.clone()).await?;
         Ok(Created {
@@ -253,7 +252,7 @@ impl CreateWebhook {
         let channel = find::channel(context, workspace, &self.channel).await?;
         let bot = context.store.user(workspace, &user).await?.unwrap_or_default().bot_id;
         if bot.is_empty() {
-            return Err(AdminError::Usage(format!("a webhook {NEEDS_BOT}")));
+            return usage(format!("a webhook {NEEDS_BOT}"));
         }
         let (url, token) = create_webhook(context, workspace, &channel, (&user, &bot)).await?;
         Ok(Webhook {

@@ -2,7 +2,7 @@
 
 use crate::manager::{Changed, Manager, Text};
 use crate::page::Page;
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_api::items::ITEMS_MAX;
 use actors_api::usergroups::{USERS_MAX, conflict, is_valid_handle};
 use actors_context::Context;
@@ -135,7 +135,7 @@ impl Create {
         let group = Usergroup { name: self.name, handle, description, ..Usergroup::default() };
         let (id, others) = (manager.context.mint('S'), all(manager).await?);
         if others.len() >= ITEMS_MAX {
-            return Err(AdminError::Usage(format!("a workspace can have at most {ITEMS_MAX} user groups")));
+            return usage(format!("a workspace can have at most {ITEMS_MAX} user groups"));
         }
         check_names(&id, &group, &others)?;
         save(manager, id, group).await
@@ -207,16 +207,14 @@ fn insert(ids: &mut Vec<String>, id: String) {
 
 fn check_size(users: &[String], channels: &[String]) -> Result<(), AdminError> {
     if users.len().max(channels.len()) > USERS_MAX {
-        return Err(AdminError::Usage(format!(
-            "a user group can have at most {USERS_MAX} members or channels"
-        )));
+        return usage(format!("a user group can have at most {USERS_MAX} members or channels"));
     }
     Ok(())
 }
 
 fn check_names(id: &str, group: &Usergroup, all: &[(String, Usergroup)]) -> Result<(), AdminError> {
     if !is_valid_handle(&group.handle) {
-        return Err(AdminError::Usage("a handle may contain only letters, digits and -_.".to_owned()));
+        return usage("a handle may contain only letters, digits and -_.");
     }
     let taken = all.iter().filter(|(other, _)| other != id).find_map(|(_, other)| conflict(group, other));
     taken.map_or(Ok(()), |code| Err(Refusal::Named(code).into()))

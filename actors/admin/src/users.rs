@@ -4,9 +4,9 @@ pub(crate) mod sessions;
 
 use crate::channels::kind;
 use crate::command::Secret;
-use crate::manager::{Changed, Manager, Text, one_of};
+use crate::manager::{Changed, Created, Manager, Text, one_of};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, define_commands, find};
+use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::{deactivation, roles};
 use actors_context::Context;
 use actors_model::access::Role;
@@ -108,13 +108,11 @@ impl Create {
         if manager.admin.is_some() && !is_plain_bot {
             let why =
                 "an administrator can create only a bot, without a role or an address; invite people instead";
-            return Err(AdminError::Usage(why.to_owned()));
+            return usage(why);
         }
         let role = self.role.as_deref().and_then(Role::parse).filter(|_| !self.bot);
         if role.is_none() && self.role.is_some() {
-            return Err(AdminError::Usage(
-                "role must be owner, admin, member or guest, and a bot has none".to_owned(),
-            ));
+            return usage("role must be owner, admin, member or guest, and a bot has none");
         }
         let email = self.email.map(|email| email.expose().to_owned()).unwrap_or_default();
         let user = NewUser { name: self.name, email, bot: self.bot, admin: self.admin == Some(true) };
@@ -131,13 +129,6 @@ impl Create {
     }
 }
 
-#[derive(Serialize)]
-struct Created {
-    id: String,
-    name: String,
-    workspace: String,
-}
-
 impl Rename {
     async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let user = manager.user(&self.user).await?;
@@ -146,7 +137,7 @@ impl Rename {
         let fields: Vec<_> =
             given.into_iter().filter_map(|(name, text)| Some((name.to_owned(), text?.0))).collect();
         if fields.is_empty() {
-            return Err(AdminError::Usage("real_name, display_name or handle is missing".to_owned()));
+            return usage("real_name, display_name or handle is missing");
         }
         manager.execute(Operation::ChangeUser { user: user.clone(), fields }).await?;
         Ok(Changed { id: user.to_string() })
@@ -159,9 +150,7 @@ impl Deactivate {
         let user = manager.user(&self.user).await?;
         match manager.sender() {
             Some(me) if *me == user => {
-                return Err(AdminError::Usage(
-                    "you cannot deactivate yourself; ask another administrator".to_owned(),
-                ));
+                return usage("you cannot deactivate yourself; ask another administrator");
             }
             Some(me) => deactivation::deactivate_as(context, workspace, me, &user).await?,
             None => deactivation::deactivate_for_operator(context, workspace, &user).await?,

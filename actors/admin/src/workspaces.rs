@@ -2,7 +2,7 @@
 
 use crate::command::{Arguments, Command};
 use crate::page::{self, PAGE_ROWS, Page};
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use crate::{regions, retention, write_behind};
 use actors_channel::channel::load;
 use actors_context::Context;
@@ -86,7 +86,7 @@ impl Create {
 
     /// Returns the workspace's placement: the number of slot blocks to spread over, or one specific block.
     fn spread(&self) -> Result<Spread, AdminError> {
-        let (usage, blocks) = (|why: &str| Err(AdminError::Usage(why.to_owned())), u64::from(BLOCKS));
+        let blocks = u64::from(BLOCKS);
         match (self.spread, self.block) {
             (None, None) => Ok(Spread::Blocks(0)),
             (Some(span), None) if span.is_power_of_two() && span <= blocks => {

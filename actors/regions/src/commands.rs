@@ -9,7 +9,7 @@ use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
 use actors_admin::command::Definition;
 use actors_admin::regions::homed_elsewhere;
-use actors_admin::{AdminError, arguments, define_commands};
+use actors_admin::{AdminError, arguments, define_commands, usage};
 use actors_context::Context;
 use actors_replication::{Divergence, HomeRecord, Mode};
 use cluster::node::RegionId;
@@ -69,10 +69,6 @@ arguments! {
         #[arg(long)]
         no_wait: bool,
     }
-}
-
-fn usage<T>(why: impl Into<String>) -> Result<T, AdminError> {
-    Err(AdminError::Usage(why.into()))
 }
 
 /// The standby that an operator asks for.

@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::clustered::review_placement;
-use actors_admin::AdminError;
+use actors_admin::{AdminError, usage};
 use cluster::charm::CellViewHandle;
 use cluster::node::NodeId;
 use cluster::ownership::cluster_view::ClusterView;
@@ -79,19 +79,19 @@ impl Node {
         if gateways.is_empty() || gateways.iter().any(|gateway| !after.refuses_clients(gateway)) {
             return Ok(());
         }
-        Err(AdminError::Usage(format!(
+        usage(format!(
             "cannot drain {target}: no other running gateway could accept its clients; nothing was changed"
-        )))
+        ))
     }
 
     /// Returns the handle for storing orders, if this node may write the layout.
     pub(super) fn member_view(&self) -> Result<&CellViewHandle, AdminError> {
         let view = self.view()?;
         if !view.now().members.contains(&self.me.id) {
-            return Err(AdminError::Usage(format!(
+            return usage(format!(
                 "{} cannot store the order, because it lacks the role channels; nothing was changed. Use another node",
                 self.me.id
-            )));
+            ));
         }
         Ok(view)
     }

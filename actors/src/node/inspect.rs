@@ -2,7 +2,7 @@
 
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
-use actors_admin::AdminError;
+use actors_admin::{AdminError, usage};
 use actors_session::gateway::Gateway;
 use actors_session::write_behind::{self, WriteBehind};
 use actors_store::Store;
@@ -53,7 +53,7 @@ impl ClusterAccess {
             let why = format!(
                 "cannot forget {node}: it has not been declared dead. Stop it first; it rejoins if it is started again"
             );
-            return Err(AdminError::Usage(why));
+            return usage(why);
         }
         let change = MembershipChange { leaves: [node].into(), ..MembershipChange::default() };
         let unknown = |error: ClaimsError| {

@@ -7,7 +7,7 @@ pub use actors_channel::trace_buffer::sampler::TraceParent;
 
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
-use actors_admin::AdminError;
+use actors_admin::{AdminError, usage};
 use actors_channel::router::Router;
 use actors_channel::trace_buffer::{TraceBuffer, TraceStage};
 use actors_store::LogId;
@@ -135,7 +135,7 @@ impl Node {
     pub(super) async fn trace(&self, workspace: Option<&str>, message: &str) -> Result<Value, AdminError> {
         let Some(MessageRef { channel, us }) = parse(message) else {
             let how = "expected CHANNEL/TS (general/1767225600.000100) or the message's permalink";
-            return Err(AdminError::Usage(format!("{message:?} is not a valid message reference: {how}")));
+            return usage(format!("{message:?} is not a valid message reference: {how}"));
         };
         let (workspace, log) = actors_admin::log(&self.context, workspace, &channel).await?;
         let (collected, silent) = self.collect_traces(&log, us).await;

@@ -3,9 +3,9 @@
 //! A bot's new token, secret or URL gives its holder what the bot sees. If the bot sees more than the administrator,
 //! the administrator must therefore prove that they have this access already, with one of the bot's valid tokens.
 
-use crate::AdminError;
 use crate::command::Secret;
 use crate::manager::Manager;
+use crate::{AdminError, usage};
 use actors_access::{auth, visibility};
 use actors_apps::upkeep::other_installations;
 use actors_channel::channel::load;
@@ -55,7 +55,7 @@ pub(crate) async fn check(
         {
             me.login.scopes
         }
-        Ok(_) | Err(Refusal::Named(_)) => return Err(AdminError::Usage(NEEDS_TOKEN.to_owned())),
+        Ok(_) | Err(Refusal::Named(_)) => return usage(NEEDS_TOKEN),
         Err(refusal) => return Err(refusal.into()),
     };
     // An app-level token and a URL receive the events that the app's scopes allow.
@@ -64,8 +64,8 @@ pub(crate) async fn check(
     let app_level = Scopes::default_for(TokenKind::App);
     match of_app.iter().chain(scopes).find(|scope| !held.covers(scope) && !app_level.has(scope)) {
         None => Ok(()),
-        Some(scope) => Err(AdminError::Usage(format!(
+        Some(scope) => usage(format!(
             "this bot sees conversations that you do not, and the token lacks the scope {scope}; ask an operator"
-        ))),
+        )),
     }
 }

@@ -3,7 +3,7 @@
 use super::{AppIds, BOT_TOKEN, Changed, SECRET_BYTES, find_app, guard};
 use crate::command::Secret;
 use crate::manager::{Manager, one_of};
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth;
 use actors_api::provision::issue_token;
 use actors_apps::{manifest, oauth, uninstall, upkeep};
@@ -96,7 +96,7 @@ impl Rotate {
             }
             _ => {
                 if is_uninstalled(context, &Context::user(workspace, &bot)).await? {
-                    return Err(AdminError::Usage("the app has been removed; create it again".to_owned()));
+                    return usage("the app has been removed; create it again");
                 }
                 upkeep::revoke_tokens(context, workspace, &bot).await?;
                 let bot_token = issue_token(context, workspace, &bot, TokenKind::Bot, app.scopes).await?;

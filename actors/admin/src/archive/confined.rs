@@ -10,8 +10,8 @@ use super::commands::{
 use super::contents::{ListReadable, Person, PersonalItems, ReadFile};
 use super::unrecovered::Unrecovered;
 use super::{export, files, has_local_activity, items};
-use crate::AdminError;
 use crate::command::Command;
+use crate::{AdminError, usage};
 use actors_context::Context;
 use actors_files::archives::{Job, Kind};
 use actors_files::import;
@@ -85,7 +85,7 @@ impl Confined<'_> {
             _ => false,
         };
         if !is_allowed {
-            return Err(AdminError::Usage("you have lost access to a conversation during the export".into()));
+            return usage("you have lost access to a conversation during the export");
         }
         self.run(&args).await
     }
@@ -129,7 +129,7 @@ impl Confined<'_> {
             Some(_) => !is_private || self.job.has_created(self.context, channel.as_str()).await?,
             None => !self.exists(channel).await?,
         };
-        if is_open { Ok(is_private) } else { Err(AdminError::Usage(CLOSED.into())) }
+        if is_open { Ok(is_private) } else { usage(CLOSED) }
     }
 
     async fn users(&self, mut args: Value) -> Result<Value, AdminError> {

@@ -2,7 +2,7 @@
 
 use super::commands;
 use super::{ImportCounts, items, target, text, time};
-use crate::AdminError;
+use crate::{AdminError, usage};
 use actors_context::Context;
 use actors_files::FileStore;
 use actors_files::import;
@@ -46,7 +46,7 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
         (target(context, &args.workspace, &args.channel).await?, store(context)?);
     let mut unfinished: Vec<&Value> = items(&args.files).iter().collect();
     if unfinished.len() > FILES_MAX {
-        return Err(AdminError::Usage(format!("files must have at most {FILES_MAX} entries")));
+        return usage(format!("files must have at most {FILES_MAX} entries"));
     }
     let (mut counts, mut wanted, mut failed) = (ImportCounts::default(), Vec::new(), Vec::new());
     let deadline = context.host.monotonic() + WAIT_MAX;

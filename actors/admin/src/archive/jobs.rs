@@ -1,7 +1,7 @@
 //! The commands that start, list and remove the exports and imports that run on a gateway.
 
 use crate::manager::Manager;
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth::Identity;
 use actors_context::Context;
 use actors_files::archives::{Job, Kind, SharedRunner};
@@ -26,10 +26,6 @@ const USER_JOBS_MAX: usize = 5;
 /// A workspace gets no further job of a kind once it has this many, or once their ZIP files have this size.
 const WORKSPACE_JOBS_MAX: usize = 250;
 const WORKSPACE_BYTES_MAX: u64 = 50_000_000_000;
-
-fn usage<T>(text: impl Into<String>) -> Result<T, AdminError> {
-    Err(AdminError::Usage(text.into()))
-}
 
 /// Returns the signed-in user, or tells an operator which command to run instead.
 fn signed_in<'a>(caller: Option<&'a Identity>, instead: &str) -> Result<&'a Identity, AdminError> {

@@ -6,7 +6,7 @@
 
 use super::{Action, AuditLog, Caller, Outcome, log_id};
 use crate::command::{Arguments, Command, Effect, Right};
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth;
 use actors_audit::appender::Write;
 use actors_context::Context;
@@ -78,12 +78,10 @@ impl ConsoleAccess {
                 "a remote operator gets links only for the name in the certificate, {:?}",
                 caller.who
             );
-            return Err(AdminError::Usage(why));
+            return usage(why);
         }
         if who.trim().is_empty() || who.chars().count() > NAME_CHARS_MAX || who.contains(char::is_control) {
-            return Err(AdminError::Usage(format!(
-                "name must have 1 to {NAME_CHARS_MAX} printable characters"
-            )));
+            return usage(format!("name must have 1 to {NAME_CHARS_MAX} printable characters"));
         }
         let action = self.action(caller.clone(), Link::VERB, &json!({ "name": who }));
         let (key, _) = self.issue(&action, &who, None).await?;

@@ -2,7 +2,7 @@
 //! not be a member of a public channel to run them.
 
 use crate::manager::{Changed, Manager};
-use crate::{AdminError, arguments, define_commands};
+use crate::{AdminError, arguments, define_commands, usage};
 use actors_context::Context;
 use actors_conversations::create_conversation::run_follow_ups;
 use actors_model::access::{Actor, GENERAL, InConversation, Place};
@@ -84,11 +84,7 @@ impl MakePrivate {
                 let log = Context::conversation(&manager.workspace, &channel);
                 context.execute(log, privacy::in_channel(&channel)).await?;
             }
-            _ => {
-                return Err(AdminError::Usage(
-                    "#general and direct conversations cannot be made private".into(),
-                ));
-            }
+            _ => return usage("#general and direct conversations cannot be made private"),
         }
         Ok(Changed { id: channel.to_string() })
     }

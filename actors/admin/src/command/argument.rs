@@ -1,6 +1,6 @@
 //! Reads a command's arguments from a request. Unknown ones are ignored, because a newer client may send them.
 
-use crate::AdminError;
+use crate::{AdminError, usage};
 use serde_json::Value;
 use std::convert::Infallible;
 use std::str::FromStr;
@@ -102,18 +102,16 @@ pub trait Argument: Sized {
 }
 
 fn invalid<T>(name: &str, expected: &str, value: &Value) -> Result<T, AdminError> {
-    Err(AdminError::Usage(format!("{name} must be {expected}, not {value}")))
+    usage(format!("{name} must be {expected}, not {value}"))
 }
 
 /// A short text, which must not be empty.
 impl Argument for String {
     fn read(name: &str, value: &Value) -> Result<Self, AdminError> {
         match value {
-            _ if Self::is_absent(value) => Err(AdminError::Usage(format!("{name} is missing"))),
+            _ if Self::is_absent(value) => usage(format!("{name} is missing")),
             Value::String(text) if text.chars().count() <= TEXT_CHARS_MAX => Ok(text.clone()),
-            Value::String(_) => {
-                Err(AdminError::Usage(format!("{name} is longer than {TEXT_CHARS_MAX} characters")))
-            }
+            Value::String(_) => usage(format!("{name} is longer than {TEXT_CHARS_MAX} characters")),
             other => invalid(name, "a string", other),
         }
     }

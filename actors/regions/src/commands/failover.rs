@@ -1,11 +1,10 @@
 //! The commands for the loss of a region. They need no other region, but they ask the witness if there is one.
 
-use super::usage;
 use crate::files;
 use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
 use crate::witness::Grants;
-use actors_admin::{AdminError, arguments, define_commands};
+use actors_admin::{AdminError, arguments, define_commands, usage};
 use actors_channel::home::Standing;
 use actors_context::Context;
 use actors_replication::{Mode, Stage};

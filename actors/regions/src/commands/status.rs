@@ -5,7 +5,7 @@ use crate::plan::Home;
 use crate::region::{PAGE_WORKSPACES, Region};
 use crate::steps::Progress;
 use actors_admin::regions::Directory;
-use actors_admin::{AdminError, arguments, define_commands};
+use actors_admin::{AdminError, arguments, define_commands, usage};
 use actors_context::Context;
 use actors_replication::{HomeRecord, Mode, Term};
 use actors_store::StoreError;
@@ -187,7 +187,7 @@ impl List {
     async fn apply(self, context: &Context) -> Result<Value, AdminError> {
         let region = Region::required(context)?;
         let Ok(after) = self.after.as_deref().map(WorkspaceId::parse).transpose() else {
-            return super::usage("after must be the `next` of the previous page");
+            return usage("after must be the `next` of the previous page");
         };
         let page = context.store.workspace_page(after, PAGE_WORKSPACES).await?;
         let ids = page.rows.into_iter().map(|(id, _)| id).collect();

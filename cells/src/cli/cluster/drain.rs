@@ -14,46 +14,19 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 /// A subcommand that moves work between nodes.
 #[derive(Debug, Subcommand)]
 pub(super) enum MoveCommand {
-    Drain {
-        #[command(flatten)]
-        command: Drain,
-        #[command(flatten)]
-        options: MoveOptions,
-    },
-    Undrain {
-        #[command(flatten)]
-        command: Undrain,
-        #[command(flatten)]
-        options: MoveOptions,
-    },
-    Rebalance {
-        #[command(flatten)]
-        command: Rebalance,
-        #[command(flatten)]
-        options: MoveOptions,
-    },
-    Move {
-        #[command(flatten)]
-        command: Move,
-        #[command(flatten)]
-        options: MoveOptions,
-    },
-    Spread {
-        #[command(flatten)]
-        command: Spread,
-        #[command(flatten)]
-        options: MoveOptions,
-    },
-    Release {
-        #[command(flatten)]
-        command: Release,
-        #[command(flatten)]
-        options: MoveOptions,
-    },
+    Drain(Awaited<Drain>),
+    Undrain(Awaited<Undrain>),
+    Rebalance(Awaited<Rebalance>),
+    Move(Awaited<Move>),
+    Spread(Awaited<Spread>),
+    Release(Awaited<Release>),
 }
 
+// A doc comment here would replace the command's own help.
 #[derive(Debug, Args)]
-pub(super) struct MoveOptions {
+pub(super) struct Awaited<C: Args> {
+    #[command(flatten)]
+    command: C,
     /// How long to wait for the work to move. After that, exit with code 6; the order stays in force.
     #[arg(long, value_name = "SECONDS", default_value_t = 60, value_parser = value_parser!(u64).range(1..=86_400))]
     timeout: u64,
@@ -61,15 +34,15 @@ pub(super) struct MoveOptions {
 
 impl MoveCommand {
     pub(super) fn run(&self, node: Option<PathBuf>, is_json: bool) -> anyhow::Result<ExitCode> {
-        let (request, options, drained) = match self {
-            Self::Drain { command, options } => {
-                (Request::of(command), options, Some(command.target.as_str()))
+        let (request, timeout, drained) = match self {
+            Self::Drain(given) => {
+                (Request::of(&given.command), given.timeout, Some(given.command.target.as_str()))
             }
-            Self::Undrain { command, options } => (Request::of(command), options, None),
-            Self::Rebalance { command, options } => (Request::of(command), options, None),
-            Self::Move { command, options } => (Request::of(command), options, None),
-            Self::Spread { command, options } => (Request::of(command), options, None),
-            Self::Release { command, options } => (Request::of(command), options, None),
+            Self::Undrain(given) => (Request::of(&given.command), given.timeout, None),
+            Self::Rebalance(given) => (Request::of(&given.command), given.timeout, None),
+            Self::Move(given) => (Request::of(&given.command), given.timeout, None),
+            Self::Spread(given) => (Request::of(&given.command), given.timeout, None),
+            Self::Release(given) => (Request::of(&given.command), given.timeout, None),
         };
         let mut answer = match request_or_exit_code(node.clone(), &request, exit::UNKNOWN) {
             Ok(answer) => answer,
@@ -84,7 +57,7 @@ impl MoveCommand {
         let mut summary =
             format!("dry run: {} would move{}; nothing was changed", work(&order), destination(&order));
         if order["dry_run"] != true {
-            let wait = Wait { node, drained, order: &order, timeout: Duration::from_secs(options.timeout) };
+            let wait = Wait { node, drained, order: &order, timeout: Duration::from_secs(timeout) };
             match wait.run() {
                 Outcome::Moved { took, left } => {
                     summary = self.summary(&order, took, &left["left"]);
@@ -109,18 +82,18 @@ impl MoveCommand {
     fn summary(&self, order: &Value, took: Duration, left: &Value) -> String {
         let target = cell(&order["target"]);
         let state = match self {
-            Self::Drain { command: Drain { percent: Some(percent @ ..100), .. }, .. } => {
+            Self::Drain(Awaited { command: Drain { percent: Some(percent @ ..100), .. }, .. }) => {
                 format!("{target} is {percent} % drained")
             }
-            Self::Drain { .. } => format!("{target} is drained"),
-            Self::Undrain { .. } => format!("{target} is no longer drained"),
-            Self::Rebalance { .. } => "the ring is balanced".to_owned(),
-            Self::Move { command, .. } => format!("the override for {} is stored", command.channel),
-            Self::Spread { command, .. } => format!("{} is spread", command.workspace),
-            Self::Release { .. } => "the overrides are released".to_owned(),
+            Self::Drain(_) => format!("{target} is drained"),
+            Self::Undrain(_) => format!("{target} is no longer drained"),
+            Self::Rebalance(_) => "the ring is balanced".to_owned(),
+            Self::Move(Awaited { command, .. }) => format!("the override for {} is stored", command.channel),
+            Self::Spread(Awaited { command, .. }) => format!("{} is spread", command.workspace),
+            Self::Release(_) => "the overrides are released".to_owned(),
         };
         let mut text = match (self, order["is_region"] == true) {
-            (Self::Undrain { .. }, true) => {
+            (Self::Undrain(_), true) => {
                 format!("{state}: clients return when they reconnect at its address")
             }
             _ => {
