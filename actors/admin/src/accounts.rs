@@ -1,24 +1,26 @@
 //! Helps people back into their accounts, signs them out, and requires a second factor.
 
-use crate::manager::Manager;
+use crate::manager::{Changed, Manager};
 use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_accounts::two_factor::{self, policy};
 use actors_accounts::{overview, recovery, sessions};
 use actors_context::Context;
 use actors_slack::failure::Failure;
+use actors_slack::json::Object;
 use proto::id::WorkspaceId;
 use proto::refusal::Refusal;
-use serde_json::{Value, json};
+use serde::Serialize;
+use serde_json::Value;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Value = "user.account" as "user account", ManageWorkspace, Read, Administer;
-    SendLink(Manager) -> Value = "user.send_link" as "user send-link", ManageWorkspace, Change, Administer;
-    EndSessions(Manager) -> Value = "user.end_sessions" as "user end-sessions", ManageWorkspace, Change, Administer;
-    ResetTwoFactor(Manager) -> Value = "user.reset_two_factor" as "user reset-two-factor",
+    Show(Workspace) -> Object = "user.account" as "user account", ManageWorkspace, Read, Administer;
+    SendLink(Manager) -> Changed = "user.send_link" as "user send-link", ManageWorkspace, Change, Administer;
+    EndSessions(Manager) -> Ended = "user.end_sessions" as "user end-sessions", ManageWorkspace, Change, Administer;
+    ResetTwoFactor(Manager) -> Changed = "user.reset_two_factor" as "user reset-two-factor",
         ManageWorkspace, Change, Administer;
-    ShowPolicy(Workspace) -> Value = "two_factor.show" as "two-factor show", ManageWorkspace, Read, Administer;
-    SetPolicy(Manager) -> Value = "two_factor.set" as "two-factor set", ManageWorkspace, Change, Own;
+    ShowPolicy(Workspace) -> Policy = "two_factor.show" as "two-factor show", ManageWorkspace, Read, Administer;
+    SetPolicy(Manager) -> Policy = "two_factor.set" as "two-factor set", ManageWorkspace, Change, Own;
 }
 
 arguments! {
@@ -56,50 +58,61 @@ pub(crate) fn explained(failure: Failure) -> AdminError {
 }
 
 impl Show {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Object, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
-        Ok(Box::pin(overview::account(context, (&workspace, &user))).await.map_err(explained)?.into())
+        Box::pin(overview::account(context, (&workspace, &user))).await.map_err(explained)
     }
 }
 
 impl SendLink {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, user) = (manager.context, manager.user(&self.user).await?);
         Box::pin(recovery::send_link(context, (&manager.workspace, &user))).await.map_err(explained)?;
-        Ok(json!({ "id": user.as_str() }))
+        Ok(Changed { id: user.to_string() })
     }
 }
 
+#[derive(Serialize)]
+struct Ended {
+    id: String,
+    ended: usize,
+}
+
 impl EndSessions {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Ended, AdminError> {
         let (context, user) = (manager.context, manager.user(&self.user).await?);
         let ended =
             Box::pin(sessions::end_all(context, (&manager.workspace, &user))).await.map_err(explained)?;
-        Ok(json!({ "id": user.as_str(), "ended": ended }))
+        Ok(Ended { id: user.to_string(), ended })
     }
 }
 
 impl ResetTwoFactor {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, user) = (manager.context, manager.user(&self.user).await?);
         // A stolen session must not be enough to remove the factor.
         if manager.sender() == Some(&user) {
             return usage("Change your own second factor in Settings, with a code.");
         }
         Box::pin(two_factor::reset(context, (&manager.workspace, &user))).await.map_err(explained)?;
-        Ok(json!({ "id": user.as_str() }))
+        Ok(Changed { id: user.to_string() })
     }
 }
 
+#[derive(Serialize)]
+struct Policy {
+    required: bool,
+}
+
 impl ShowPolicy {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Policy, AdminError> {
         let required = policy::is_required(context, &workspace).await.map_err(explained)?;
-        Ok(json!({ "required": required }))
+        Ok(Policy { required })
     }
 }
 
 impl SetPolicy {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Policy, AdminError> {
         let (context, workspace) = (manager.context, &manager.workspace);
         let required = match self.mode.as_str() {
             "required" => true,
@@ -112,6 +125,6 @@ impl SetPolicy {
             return usage("Set up two-factor sign-in for your own account first.");
         }
         Box::pin(policy::set(context, workspace, required)).await.map_err(explained)?;
-        Ok(json!({ "required": required }))
+        Ok(Policy { required })
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod upkeep;
 
 use crate::command::{Arguments, Command, Secret};
 use crate::manager::Manager;
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_access::auth;
 use actors_api::provision::issue_token;
@@ -34,7 +35,7 @@ define_commands! {
     Create(Workspace) -> Changed = "app.create" as "app create", ManageWorkspace, Change, InstallApps with to_request;
     Change(Manager) -> Changed = "app.change" as "app change", ManageWorkspace, Change, Administer;
     Install(Workspace) -> Changed = "app.install" as "app install", Operate, Change;
-    List(Workspace) -> Apps = "app.list" as "app list", ManageWorkspace, Read, Administer;
+    List(Workspace) -> Page<Listed> = "app.list" as "app list", ManageWorkspace, Read, Administer;
 }
 
 arguments! {
@@ -168,7 +169,7 @@ enum AppIds {
 }
 
 impl List {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Apps, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Listed>, AdminError> {
         let mut bots: Vec<_> = edge_cache::current(context, &workspace)
             .await?
             .read(|directory| directory.bots().map(|(id, row)| (id.clone(), row.clone())).collect());
@@ -192,13 +193,8 @@ impl List {
                 installed: !is_uninstalled(context, &log).await?,
             });
         }
-        Ok(Apps { apps })
+        Ok(Page::whole("apps", apps))
     }
-}
-
-#[derive(Serialize)]
-struct Apps {
-    apps: Vec<Listed>,
 }
 
 #[derive(Serialize)]

@@ -11,6 +11,7 @@ pub mod workspace;
 pub use action::{Action, Caller, Outcome};
 pub use actors_store::audit_log::log_id;
 
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, usage};
 use actors_audit::appender::{Appender, InUse, Write};
 use actors_audit::shards;
@@ -118,11 +119,7 @@ async fn page_of(
     limit: usize,
 ) -> Result<Value, StoreError> {
     let (entries, next) = Box::pin(shards::page(store, logs, before, limit)).await?;
-    let mut page = json!({ "entries": entries });
-    if let Some(next) = next {
-        page["next"] = next.to_string().into();
-    }
-    Ok(page)
+    Ok(json!(Page::until("entries", entries, next)))
 }
 
 arguments! {

@@ -4,6 +4,7 @@
 
 use crate::command::Secret;
 use crate::manager::Manager;
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, find, settings, usage};
 use actors_access::deactivation;
 use actors_context::{Context, workspaces};
@@ -22,7 +23,7 @@ define_commands! {
         ManageWorkspace, ChangeOrDryRun, Administer;
     EraseUser(Workspace) -> Planned = "user.erase" as "user erase", ManageWorkspace, ChangeOrDryRun, Own;
     DeleteWorkspace(Context) -> Planned = "workspace.delete" as "workspace delete", Operate, ChangeOrDryRun, Own;
-    List(Context) -> Deletions = "deletion.list" as "workspace deletions", Inspect, FrequentRead, Administer;
+    List(Context) -> Page<Progress> = "deletion.list" as "workspace deletions", Inspect, FrequentRead, Administer;
     Rename(Workspace) -> Renamed = "workspace.rename" as "workspace rename", ManageWorkspace, Change, Own;
 }
 
@@ -200,19 +201,14 @@ impl DeleteWorkspace {
 }
 
 impl List {
-    async fn apply(self, context: &Context) -> Result<Deletions, AdminError> {
+    async fn apply(self, context: &Context) -> Result<Page<Progress>, AdminError> {
         let workspace = match &self.workspace {
             Some(name) => Some(find::workspace(context, name).await?),
             None => None,
         };
         let records = actors_deletion::list(context, workspace.as_ref()).await?;
-        Ok(Deletions { deletions: records.into_iter().map(Progress::of).collect() })
+        Ok(Page::whole("deletions", records.into_iter().map(Progress::of).collect()))
     }
-}
-
-#[derive(Serialize)]
-struct Deletions {
-    deletions: Vec<Progress>,
 }
 
 #[derive(Serialize)]

@@ -2,18 +2,18 @@
 
 use crate::accounts::explained;
 use crate::command::Secret;
-use crate::manager::Manager;
+use crate::manager::{Changed, Manager};
 use crate::{AdminError, arguments, define_commands};
 use actors_accounts::invitations::{self, Details};
 use actors_context::Context;
+use actors_slack::json::Object;
 use proto::id::WorkspaceId;
-use serde_json::{Value, json};
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Create(Manager) -> Value = "invitation.create" as "invitation create", ManageWorkspace, Change, Administer;
-    List(Manager) -> Value = "invitation.list" as "invitation list", ManageWorkspace, Read, Administer;
-    Revoke(Workspace) -> Value = "invitation.revoke" as "invitation revoke", ManageWorkspace, Change, Administer;
+    Create(Manager) -> Object = "invitation.create" as "invitation create", ManageWorkspace, Change, Administer;
+    List(Manager) -> Object = "invitation.list" as "invitation list", ManageWorkspace, Read, Administer;
+    Revoke(Workspace) -> Changed = "invitation.revoke" as "invitation revoke", ManageWorkspace, Change, Administer;
 }
 
 arguments! {
@@ -55,29 +55,26 @@ arguments! {
 }
 
 impl Create {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Object, AdminError> {
         let (context, workspace, inviter) = (manager.context, &manager.workspace, manager.admin);
         let text = |secret: Option<Secret>| secret.unwrap_or_default().expose().to_owned();
         let mut details = Details::default();
         (details.email, details.domains) = (text(self.email), self.domain);
         (details.reusable, details.guest, details.channels) = (self.reusable, self.guest, self.channel);
         let created = invitations::create(context, workspace, inviter, details, text(self.note), self.days);
-        Ok(Box::pin(created).await.map_err(explained)?.into())
+        Box::pin(created).await.map_err(explained)
     }
 }
 
 impl List {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
-        Ok(invitations::list(manager.context, &manager.workspace, manager.admin)
-            .await
-            .map_err(explained)?
-            .into())
+    async fn apply(self, manager: &Manager<'_>) -> Result<Object, AdminError> {
+        invitations::list(manager.context, &manager.workspace, manager.admin).await.map_err(explained)
     }
 }
 
 impl Revoke {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         Box::pin(invitations::revoke(context, &workspace, None, &self.id)).await.map_err(explained)?;
-        Ok(json!({ "id": self.id }))
+        Ok(Changed { id: self.id })
     }
 }

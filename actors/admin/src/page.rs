@@ -23,6 +23,18 @@ impl<Row> Page<Row> {
         Self { name, rows, next: read.rows.last().filter(|_| read.more).map(|(last, _)| last.to_string()) }
     }
 
+    /// Creates the page that starts `rows`, which are all the remaining ones.
+    pub(crate) fn first_of(name: &'static str, mut rows: Vec<Row>, key: impl Fn(&Row) -> String) -> Self {
+        let next = (rows.len() > PAGE_ROWS).then(|| key(&rows[PAGE_ROWS - 1]));
+        rows.truncate(PAGE_ROWS);
+        Self { name, rows, next }
+    }
+
+    /// Creates the only page of a list.
+    pub(crate) fn whole(name: &'static str, rows: Vec<Row>) -> Self {
+        Self { name, rows, next: None }
+    }
+
     /// Creates the page for the result of [`scan`].
     pub(crate) fn until(name: &'static str, rows: Vec<Row>, next: Option<impl ToString>) -> Self {
         Self { name, rows, next: next.map(|key| key.to_string()) }

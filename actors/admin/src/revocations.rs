@@ -5,6 +5,7 @@
 
 use crate::audit::console;
 use crate::command::Command;
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, usage};
 use actors_audit::appender::{Appender, Write};
 use actors_context::Context;
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 define_commands! {
     pub(crate) const COMMANDS for Context;
     Revoke(Context) -> Revoked = "operator.revoke" as "operator revoke", Operate, Change;
-    List(Context) -> Listed = "operator.revoked" as "operator revoked", Operate, Read;
+    List(Context) -> Page<Revoked> = "operator.revoked" as "operator revoked", Operate, Read;
 }
 
 /// A node's copy of the list: the time of the revocation, by the certificate's id.
@@ -76,16 +77,11 @@ impl Revoke {
     }
 }
 
-#[derive(Serialize)]
-struct Listed {
-    certificates: Vec<Revoked>,
-}
-
 impl List {
-    async fn apply(self, context: &Context) -> Result<Listed, AdminError> {
+    async fn apply(self, context: &Context) -> Result<Page<Revoked>, AdminError> {
         let all = Revocations::default();
         all.refresh(context).await?;
         let certificates = all.0.into_inner().into_iter().map(|(id, revoked_us)| Revoked { id, revoked_us });
-        Ok(Listed { certificates: certificates.collect() })
+        Ok(Page::whole("certificates", certificates.collect()))
     }
 }

@@ -2,46 +2,31 @@
 
 use crate::accounts::explained;
 use crate::command::Secret;
-use crate::page::{PAGE_ROWS, Page};
+use crate::manager::Changed;
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, find, usage};
 use actors_accounts::sessions;
 use actors_context::Context;
 use actors_model::access::{Actor, InWorkspace};
 use actors_sso::duplicates::{self, Duplicate};
-use actors_sso::settings::{self, SaveError};
+use actors_sso::settings::{self, SaveError, Settings};
 use actors_sso::{identities, scim, tickets};
 use proto::id::WorkspaceId;
 use serde::Serialize;
-use serde_json::{Value, json};
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Value = "sso.show" as "sso show", ManageWorkspace, Read, Own;
-    Set(Workspace) -> Value = "sso.set" as "sso set", ManageWorkspace, Change, Own;
-    Remove(Workspace) -> Value = "sso.remove" as "sso remove", ManageWorkspace, Change, Own;
-    People(Workspace) -> Value = "sso.people" as "sso people", ManageWorkspace, Read, Own;
+    Show(Workspace) -> Shown = "sso.show" as "sso show", ManageWorkspace, Read, Own;
+    Set(Workspace) -> Shown = "sso.set" as "sso set", ManageWorkspace, Change, Own;
+    Remove(Workspace) -> Shown = "sso.remove" as "sso remove", ManageWorkspace, Change, Own;
+    People(Workspace) -> Page<Person> = "sso.people" as "sso people", ManageWorkspace, Read, Own;
     Duplicates(Workspace) -> Page<Duplicate> = "sso.duplicates" as "sso duplicates", ManageWorkspace, Read, Own;
     EndSessions(Workspace) -> Ended = "sso.end_sessions" as "sso end-sessions", ManageWorkspace, Change, Own;
     // The URL gives access to the account, so owners do not get it.
-    Link(Workspace) -> Value = "sso.link" as "sso link", ManageWorkspace, Change;
-    Unlink(Workspace) -> Value = "sso.unlink" as "sso unlink", ManageWorkspace, Change, Own;
-    CreateToken(Workspace) -> Value = "scim.token.create" as "scim create-token", ManageWorkspace, Change, Own;
-    RevokeToken(Workspace) -> Value = "scim.token.revoke" as "scim revoke-token", ManageWorkspace, Change, Own;
-}
-
-async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Value, AdminError> {
-    let provider = settings::read(context, workspace).await?.map(|settings| {
-        json!({
-            "issuer": settings.issuer, "client_id": settings.client_id, "label": settings.label,
-            "has_secret": !settings.client_secret.is_empty(), "required": settings.required,
-            "create_accounts": settings.create_accounts, "domains": settings.domains,
-        })
-    });
-    let token_created_us = scim::token::created_us(context, workspace).await?;
-    Ok(json!({
-        "provider": provider, "redirect_url": settings::redirect_url(context, workspace),
-        "scim_url": scim::base_url(context), "scim_token_created_us": token_created_us,
-    }))
+    Link(Workspace) -> Ticket = "sso.link" as "sso link", ManageWorkspace, Change;
+    Unlink(Workspace) -> Changed = "sso.unlink" as "sso unlink", ManageWorkspace, Change, Own;
+    CreateToken(Workspace) -> Token = "scim.token.create" as "scim create-token", ManageWorkspace, Change, Own;
+    RevokeToken(Workspace) -> Changed = "scim.token.revoke" as "scim revoke-token", ManageWorkspace, Change, Own;
 }
 
 arguments! {
@@ -99,14 +84,44 @@ arguments! {
     struct RevokeToken { ..workspace }
 }
 
+#[derive(Serialize)]
+struct Shown {
+    provider: Option<Provider>,
+    redirect_url: String,
+    scim_url: String,
+    scim_token_created_us: Option<u64>,
+}
+
+#[derive(Serialize)]
+struct Provider {
+    issuer: String,
+    client_id: String,
+    label: String,
+    has_secret: bool,
+    required: bool,
+    create_accounts: bool,
+    domains: Vec<String>,
+}
+
+async fn describe(context: &Context, workspace: &WorkspaceId) -> Result<Shown, AdminError> {
+    let provider = settings::read(context, workspace).await?.map(|stored| {
+        let has_secret = !stored.client_secret.is_empty();
+        let Settings { issuer, client_id, label, required, create_accounts, domains, .. } = stored;
+        Provider { issuer, client_id, label, has_secret, required, create_accounts, domains }
+    });
+    let scim_token_created_us = scim::token::created_us(context, workspace).await?;
+    let redirect_url = settings::redirect_url(context, workspace);
+    Ok(Shown { provider, redirect_url, scim_url: scim::base_url(context), scim_token_created_us })
+}
+
 impl Show {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         describe(context, &workspace).await
     }
 }
 
 impl Set {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         let before = settings::read(context, &workspace).await?.unwrap_or_default();
         let text =
             |given: Option<Secret>, old: &str| given.as_ref().map_or(old, Secret::expose).trim().to_owned();
@@ -131,25 +146,32 @@ impl Set {
 }
 
 impl Remove {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         settings::remove(context, &workspace).await?;
         describe(context, &workspace).await
     }
 }
 
+#[derive(Serialize)]
+struct Person {
+    id: String,
+    name: String,
+    real_name: String,
+    linked: bool,
+}
+
 impl People {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Person>, AdminError> {
         let issuer = settings::read(context, &workspace).await?.unwrap_or_default().issuer;
         let mut all = identities::list(context, &workspace, &issuer).await?;
         all.retain(|(id, ..)| Some(id.as_str()) > self.after.as_deref());
-        let people = all.iter().take(PAGE_ROWS).map(|(id, row, linked)| {
-json!({ "id": id.as_str(), "name": row.name, "real_name": row.real_name, "linked": linked })
-  });
-        let mut page = json!({ "people": people.collect::<Value>() });
-        if all.len() > PAGE_ROWS {
-            page["next"] = all[PAGE_ROWS - 1].0.as_str().into();
-        }
-        Ok(page)
+        let people = all.into_iter().map(|(id, row, linked)| Person {
+            id: id.to_string(),
+            name: row.name,
+            real_name: row.real_name,
+            linked,
+        });
+        Ok(Page::first_of("people", people.collect(), |person| person.id.clone()))
     }
 }
 
@@ -157,9 +179,7 @@ impl Duplicates {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page<Duplicate>, AdminError> {
         let mut all = Box::pin(duplicates::list(context, &workspace)).await?;
         all.retain(|duplicate| Some(&duplicate.id) > self.after.as_ref());
-        let next = (all.len() > PAGE_ROWS).then(|| all[PAGE_ROWS - 1].id.clone());
-        all.truncate(PAGE_ROWS);
-        Ok(Page::until("duplicates", all, next))
+        Ok(Page::first_of("duplicates", all, |duplicate| duplicate.id.clone()))
     }
 }
 
@@ -178,34 +198,46 @@ impl EndSessions {
     }
 }
 
+#[derive(Serialize)]
+struct Ticket {
+    id: String,
+    url: String,
+}
+
 impl Link {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Ticket, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         let row = context.store.user(&workspace, &user).await?.unwrap_or_default();
         Actor::of(&row).may(InWorkspace::SignIn)?;
         let url = tickets::create(context, &workspace, &user).await?;
-        Ok(json!({ "id": user.as_str(), "url": url }))
+        Ok(Ticket { id: user.to_string(), url })
     }
 }
 
 impl Unlink {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         let user = find::user(context, &workspace, &self.user).await?;
         identities::unlink(context, &workspace, &user).await?;
-        Ok(json!({ "id": user.as_str() }))
+        Ok(Changed { id: user.to_string() })
     }
 }
 
+#[derive(Serialize)]
+struct Token {
+    token: String,
+    scim_url: String,
+}
+
 impl CreateToken {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Token, AdminError> {
         let token = scim::token::create(context, &workspace).await?;
-        Ok(json!({ "token": token, "scim_url": scim::base_url(context) }))
+        Ok(Token { token, scim_url: scim::base_url(context) })
     }
 }
 
 impl RevokeToken {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Changed, AdminError> {
         scim::token::revoke(context, &workspace).await?;
-        Ok(json!({ "id": workspace.as_str() }))
+        Ok(Changed { id: workspace.to_string() })
     }
 }

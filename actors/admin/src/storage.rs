@@ -9,13 +9,13 @@ use actors_files::usage::{self, Usage};
 use actors_model::access::InWorkspace;
 use futures::future::try_join_all;
 use proto::id::{UserId, WorkspaceId};
-use serde_json::{Value, json};
+use serde::Serialize;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Show(Workspace) -> Value = "storage.show" as "workspace storage", ManageWorkspace, Read, Administer;
-    SetQuota(Workspace) -> Value = "storage.quota" as "workspace quota", Operate, Change;
-    SetUserQuota(Manager) -> Value = "storage.user_quota" as "user quota", ManageWorkspace, Change, Administer;
+    Show(Workspace) -> Shown = "storage.show" as "workspace storage", ManageWorkspace, Read, Administer;
+    SetQuota(Workspace) -> NewQuota = "storage.quota" as "workspace quota", Operate, Change;
+    SetUserQuota(Manager) -> NewQuota = "storage.user_quota" as "user quota", ManageWorkspace, Change, Administer;
 }
 
 /// Maximum number of users in a result, and of those whose rows are read concurrently.
@@ -48,8 +48,26 @@ arguments! {
     }
 }
 
+#[derive(Serialize)]
+struct Shown {
+    bytes: u64,
+    files: u64,
+    quota: Size,
+    user_quota: Size,
+    users: Vec<OfUser>,
+}
+
+#[derive(Serialize)]
+struct OfUser {
+    user: String,
+    name: String,
+    bytes: u64,
+    files: u64,
+    quota: Size,
+}
+
 impl Show {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Shown, AdminError> {
         let mut all = usage::by_user(context, &workspace).await?;
         let bytes: u64 = all.iter().map(|(_, usage)| usage.bytes).sum();
         let files: u64 = all.iter().map(|(_, usage)| usage.files).sum();
@@ -63,9 +81,7 @@ impl Show {
         }
         let quota = shown(Quota::Workspace.read(context, &workspace).await?.or(Some(UNLIMITED)));
         let user_quota = shown(Quota::EachUser.read(context, &workspace).await?.or(Some(UNLIMITED)));
-        Ok(
-            json!({ "bytes": bytes, "files": files, "quota": quota, "user_quota": user_quota, "users": users }),
-        )
+        Ok(Shown { bytes, files, quota, user_quota, users })
     }
 }
 
@@ -74,22 +90,25 @@ async fn describe(
     workspace: &WorkspaceId,
     user: &UserId,
     usage: Usage,
-) -> Result<Value, AdminError> {
+) -> Result<OfUser, AdminError> {
     let name = context.store.user(workspace, user).await?.unwrap_or_default().name;
     let quota = shown(Quota::User(user).read(context, workspace).await?);
-    Ok(
-        json!({ "user": user.as_str(), "name": name, "bytes": usage.bytes, "files": usage.files, "quota": quota }),
-    )
+    Ok(OfUser { user: user.to_string(), name, bytes: usage.bytes, files: usage.files, quota })
+}
+
+#[derive(Serialize)]
+struct NewQuota {
+    quota: Size,
 }
 
 impl SetQuota {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<NewQuota, AdminError> {
         set(context, &workspace, Quota::Workspace, &self.bytes).await
     }
 }
 
 impl SetUserQuota {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<NewQuota, AdminError> {
         let (context, workspace) = (manager.context, &manager.workspace);
         let Some(user) = &self.user else {
             return set(context, workspace, Quota::EachUser, &self.bytes).await;
@@ -110,7 +129,7 @@ async fn set(
     workspace: &WorkspaceId,
     quota: Quota<'_>,
     size: &str,
-) -> Result<Value, AdminError> {
+) -> Result<NewQuota, AdminError> {
     let invalid = || {
         AdminError::Usage(format!(
             "{size:?} is not a size, so the quota is unchanged. Give a number and a unit, such as 500 MB or 1.5 GB."
@@ -122,7 +141,7 @@ async fn set(
         size => Some(parse_size(size).ok_or_else(invalid)?),
     };
     settings::put(context, workspace, &quota.item_id(), bytes.into()).await?;
-    Ok(json!({ "quota": shown(bytes) }))
+    Ok(NewQuota { quota: shown(bytes) })
 }
 
 /// Parses a number and a unit in lower case. The unit is required, because a bare 5 would stop all uploads.
@@ -137,10 +156,17 @@ fn parse_size(text: &str) -> Option<u64> {
     (0.0..=BYTES_MAX).contains(&bytes).then_some(bytes.round() as u64)
 }
 
-fn shown(quota: Option<u64>) -> Value {
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Size {
+    Word(&'static str),
+    Bytes(u64),
+}
+
+fn shown(quota: Option<u64>) -> Size {
     match quota {
-        None => "default".into(),
-        Some(UNLIMITED) => "unlimited".into(),
-        Some(bytes) => bytes.into(),
+        None => Size::Word("default"),
+        Some(UNLIMITED) => Size::Word("unlimited"),
+        Some(bytes) => Size::Bytes(bytes),
     }
 }

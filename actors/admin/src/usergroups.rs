@@ -115,11 +115,7 @@ impl Listed {
 impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
         if let Some(name) = &self.usergroup {
-            return Ok(Page::until(
-                "usergroups",
-                vec![Listed::of(named(manager, name).await?)],
-                None::<String>,
-            ));
+            return Ok(Page::whole("usergroups", vec![Listed::of(named(manager, name).await?)]));
         }
         let store = &manager.context.store;
         let page = store.items(&manager.log(), ItemKind::Usergroup, self.after, GROUPS_PER_PAGE).await?;

@@ -1,24 +1,25 @@
 //! The commands that start, list and remove the exports and imports that run on a gateway.
 
-use crate::manager::Manager;
+use crate::manager::{Changed, Manager};
+use crate::page::Page;
 use crate::{AdminError, arguments, define_commands, usage};
 use actors_access::auth::Identity;
 use actors_context::Context;
-use actors_files::archives::{Job, Kind, SharedRunner};
+use actors_files::archives::{Job, Kind, SharedRunner, State, Status};
 use actors_files::quota::format_size;
 use actors_files::{BlobNames, FileStore, upload};
 use proto::id::FileId;
 use proto::refusal::Refusal;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 define_commands! {
     pub(crate) const COMMANDS for Context;
-    Export(Context, Identity) -> Value = "export.start", ManageWorkspace, Change, Administer;
-    PersonalExport(Context, Identity) -> Value = "export.personal", ManageWorkspace, Change, SignIn;
-    Upload(Context, Identity) -> Value = "import.upload", ManageWorkspace, Change, Administer;
-    Import(Context, Identity) -> Value = "import.start", ManageWorkspace, Change, Administer;
-    List(Manager) -> Value = "archives.list" as "workspace archives", ManageWorkspace, FrequentRead, SignIn;
-    Delete(Manager) -> Value = "archives.delete" as "workspace delete-archive", ManageWorkspace, Change, SignIn;
+    Export(Context, Identity) -> Changed = "export.start", ManageWorkspace, Change, Administer;
+    PersonalExport(Context, Identity) -> Changed = "export.personal", ManageWorkspace, Change, SignIn;
+    Upload(Context, Identity) -> Reserved = "import.upload", ManageWorkspace, Change, Administer;
+    Import(Context, Identity) -> Changed = "import.start", ManageWorkspace, Change, Administer;
+    List(Manager) -> Page<Listed> = "archives.list" as "workspace archives", ManageWorkspace, FrequentRead, SignIn;
+    Delete(Manager) -> Changed = "archives.delete" as "workspace delete-archive", ManageWorkspace, Change, SignIn;
 }
 
 /// Maximum number of an administrator's exports, and of their imports.
@@ -67,7 +68,7 @@ async fn check_limits(context: &Context, job: &Job) -> Result<Vec<Job>, AdminErr
     Ok(others)
 }
 
-async fn start(context: &Context, mut job: Job) -> Result<Value, AdminError> {
+async fn start(context: &Context, mut job: Job) -> Result<Changed, AdminError> {
     let (_, runner) = services(context)?;
     for earlier in check_limits(context, &job).await? {
         if job.status.kind == Kind::Personal {
@@ -75,9 +76,9 @@ async fn start(context: &Context, mut job: Job) -> Result<Value, AdminError> {
         }
     }
     job.begin(context).await?;
-    let id = json!({ "id": job.id.as_str() });
+    let id = job.id.to_string();
     runner.submit(context, job);
-    Ok(id)
+    Ok(Changed { id })
 }
 
 fn not_found(id: &str) -> AdminError {
@@ -137,7 +138,7 @@ arguments! {
 }
 
 impl Export {
-    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
         let me = signed_in(caller, "export")?;
         let mut job = Job::new(context, me, Kind::Export);
         (job.status.all, job.status.files) = (self.all, self.files);
@@ -146,7 +147,7 @@ impl Export {
 }
 
 impl PersonalExport {
-    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
         let me = signed_in(caller, "export --user")?;
         let mut job = Job::new(context, me, Kind::Personal);
         (job.status.all, job.status.files) = (true, true);
@@ -154,8 +155,14 @@ impl PersonalExport {
     }
 }
 
+#[derive(Serialize)]
+struct Reserved {
+    id: String,
+    url: String,
+}
+
 impl Upload {
-    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Reserved, AdminError> {
         let me = signed_in(caller, "import")?;
         let size_max = services(context)?.0.limits.size_max;
         if self.bytes == 0 {
@@ -170,12 +177,12 @@ impl Upload {
         check_limits(context, &Job::new(context, me, Kind::Import)).await?;
         let reserved = upload::reserve_without_quota(context, me, Default::default(), self.bytes).await;
         let (id, address) = reserved.map_err(unavailable)?;
-        Ok(json!({ "id": id.as_str(), "url": format!("/upload/v1/{address}") }))
+        Ok(Reserved { id: id.to_string(), url: format!("/upload/v1/{address}") })
     }
 }
 
 impl Import {
-    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context, caller: Option<&Identity>) -> Result<Changed, AdminError> {
         let me = signed_in(caller, "import")?;
         let id = own_id(me, &self.id)?;
         let mut job = match Job::find(context, &me.login.workspace, &id).await? {
@@ -207,36 +214,46 @@ async fn take_upload(context: &Context, me: &Identity, id: FileId) -> Result<Job
     Ok(job)
 }
 
+/// A job as an operator sees it, or as its user does.
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Listed {
+    Brief {
+        id: String,
+        user: String,
+        kind: Kind,
+        state: State,
+        percent: u64,
+        bytes: u64,
+    },
+    Own {
+        id: String,
+        url: Option<String>,
+        created_us: u64,
+        expires_us: u64,
+        #[serde(flatten)]
+        status: Status,
+    },
+}
+
 impl List {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
         let jobs = Job::list(manager.context, &manager.workspace).await?;
-        let Some(me) = manager.admin else {
-            let row = |Job { id, user, status, .. }: Job| {
-                json!({
-                    "id": id.as_str(),
-                    "user": user.as_str(),
-                    "kind": status.kind,
-                    "state": status.state,
-                    "percent": status.percent,
-                    "bytes": status.bytes,
-                })
-            };
-            return Ok(json!({ "archives": jobs.into_iter().map(row).collect::<Value>() }));
-        };
-        // A job's progress names private conversations, so users see only their own jobs.
         let row = |job: Job| {
-            let mut row = json!(job.status);
-            (row["id"], row["url"]) = (job.id.as_str().into(), job.download_path().into());
-            (row["created_us"], row["expires_us"]) = (job.id.created_us().into(), job.expires_us().into());
-            row
+            let (id, &Status { kind, state, percent, bytes, .. }) = (job.id.to_string(), &job.status);
+            let Some(me) = manager.sender() else {
+                return Some(Listed::Brief { id, user: job.user.to_string(), kind, state, percent, bytes });
+            };
+            // A job's progress names private conversations, so users see only their own jobs.
+            let (url, created_us, expires_us) = (job.download_path(), job.id.created_us(), job.expires_us());
+            (job.user == *me).then_some(Listed::Own { id, url, created_us, expires_us, status: job.status })
         };
-        let own: Value = jobs.into_iter().filter(|job| job.user == me.login.user).map(row).collect();
-        Ok(json!({ "archives": own }))
+        Ok(Page::whole("archives", jobs.into_iter().filter_map(row).collect()))
     }
 }
 
 impl Delete {
-    async fn apply(self, manager: &Manager<'_>) -> Result<Value, AdminError> {
+    async fn apply(self, manager: &Manager<'_>) -> Result<Changed, AdminError> {
         let (context, workspace) = (manager.context, &manager.workspace);
         if let Some(me) = manager.admin {
             own_id(me, &self.id)?;
@@ -244,6 +261,6 @@ impl Delete {
         let id = FileId::parse(&self.id).map_err(|_| not_found(&self.id))?;
         let job = Job::find(context, workspace, &id).await?.ok_or_else(|| not_found(&self.id))?;
         job.remove(context).await?;
-        Ok(json!({ "id": self.id }))
+        Ok(Changed { id: self.id })
     }
 }

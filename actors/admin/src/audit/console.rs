@@ -14,6 +14,7 @@ use actors_store::{MessageRange, READ_ROWS_MAX, StoreError};
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Content, Event, MessageRow};
+use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -87,7 +88,7 @@ impl ConsoleAccess {
         let (key, _) = self.issue(&action, &who, None).await?;
         // Browsers do not send the fragment, so the key reaches no access log, and a link preview does not use it up.
         let url = format!("{}console/#/signin/{key}", self.context.config.public_url);
-        Ok(json!({ "url": url, "name": who, "expires_in": LINK_TTL.as_secs() }))
+        Ok(json!(Issued { url, name: who, expires_in: LINK_TTL.as_secs() }))
     }
 
     /// Uses up a link and returns a session's key. Returns `None` if the link is unknown, used, revoked or expired.
@@ -203,6 +204,13 @@ arguments! {
     }
 }
 
+#[derive(Serialize)]
+struct Issued {
+    url: String,
+    name: String,
+    expires_in: u64,
+}
+
 impl Command for Link {
     const VERB: &'static str = "console.link";
     const WORDS: &'static str = "console link";
@@ -237,7 +245,7 @@ impl Revoke {
     }
 }
 
-#[derive(serde::Serialize)]
+#[derive(Serialize)]
 pub(crate) struct Revoked {
     sessions_ended: u64,
 }

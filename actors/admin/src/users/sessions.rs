@@ -54,7 +54,7 @@ impl List {
     async fn apply(self, manager: &Manager<'_>) -> Result<Page<Listed>, AdminError> {
         if let Some(name) = &self.user {
             let user = find::user(manager.context, &manager.workspace, name).await?;
-            return Ok(Page::until("sessions", of_user(manager, &user).await?, None::<String>));
+            return Ok(Page::whole("sessions", of_user(manager, &user).await?));
         }
         let page =
             manager.context.store.users(&manager.workspace, page::after(self.after)?, USERS_PER_PAGE).await?;
