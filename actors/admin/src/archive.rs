@@ -12,6 +12,8 @@ mod files;
 pub(crate) mod jobs;
 mod message;
 mod messages;
+#[doc(hidden)]
+pub mod results;
 pub mod unrecovered;
 mod users;
 
@@ -26,7 +28,8 @@ use proto::id::{ConversationId, UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
-use serde_json::{Value, json};
+use results::ImportCounts;
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of retries of a command when a queue is full or a log has no owner.
@@ -48,17 +51,6 @@ pub fn convert_archive_message(message: &Value) -> Result<proto::v1::Posted, &'s
     message::posted(message, false, &actors_channel::config::Config::default())
 }
 
-/// The outcome counts of one batch.
-#[derive(Debug, Default)]
-struct ImportCounts {
-    /// The number of newly imported entries.
-    new: u64,
-    /// The number of entries that already existed.
-    known: u64,
-    /// The number of skipped entries, by reason. A reason that concerns a part of an entry has the form `part: reason`.
-    skipped: BTreeMap<String, u64>,
-}
-
 impl ImportCounts {
     fn skip(&mut self, why: &str) {
         *self.skipped.entry(why.to_owned()).or_default() += 1;
@@ -71,9 +63,6 @@ impl ImportCounts {
             Err(refusal) => return Err(refusal),
         }
         Ok(())
-    }
-    fn to_json(&self) -> Value {
-        json!({ "new": self.new, "known": self.known, "skipped": self.skipped })
     }
 }
 
@@ -198,6 +187,7 @@ fn seconds(value: &Value) -> Micros {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     #[test]
     fn reads_dates_as_numbers_strings_and_milliseconds() {

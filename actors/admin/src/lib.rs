@@ -36,6 +36,8 @@ mod users;
 mod workspaces;
 mod write_behind;
 
+#[doc(hidden)]
+pub use archive::results as archive_results;
 pub use archive::{
     commands as archive_commands, confined as archive_confined, contents as archive_contents,
     convert_archive_message, unrecovered as archive_unrecovered,

@@ -15,9 +15,11 @@ pub use export::{ExportOptions, export, export_with};
 pub use import::{check_import, import, import_with_files};
 pub use scan::scan;
 
+use actors_admin::archive_results::ImportCounts;
 use actors_model::archive;
 use cells_operator::client::{OperatorClientError, send_request};
 use cells_operator::{OperatorErrorKind, Request};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fmt, io, path::Path};
 
@@ -78,6 +80,14 @@ trait Node {
     fn advance(&self, _done: u64, _total: u64) {}
 }
 
+impl dyn Node + '_ {
+    /// Sends one request and parses its result.
+    fn ask<T: DeserializeOwned>(&self, verb: &str, args: Value) -> Result<T, ArchiveError> {
+        let invalid = |error| io::Error::other(format!("cannot read the node's result of {verb}: {error}"));
+        Ok(serde_json::from_value(self.request(verb, args)?).map_err(invalid)?)
+    }
+}
+
 impl Node for AdminClient<'_> {
     fn request(&self, verb: &str, mut args: Value) -> Result<Value, ArchiveError> {
         args["workspace"] = self.workspace.into();
@@ -116,17 +126,15 @@ impl ArchiveSummary {
         *self.skipped.entry(why).or_default() += count;
     }
     /// Adds the counts from a node's response to one batch.
-    fn add_response(&mut self, what: &'static str, answer: &Value) {
-        let number = |value: &Value| value.as_u64().unwrap_or_default();
-        self.add(what, (number(&answer["new"]), number(&answer["known"])));
+    fn add_response(&mut self, what: &'static str, answer: &ImportCounts) {
+        self.add(what, (answer.new, answer.known));
         self.add_skipped(what, answer);
     }
     /// Adds only the skipped objects from a node's response.
-    fn add_skipped(&mut self, what: &str, answer: &Value) {
-        let number = |value: &Value| value.as_u64().unwrap_or_default();
-        for (why, count) in answer["skipped"].as_object().into_iter().flatten() {
+    fn add_skipped(&mut self, what: &str, answer: &ImportCounts) {
+        for (why, count) in &answer.skipped {
             // The node names the kind of object if it skipped only a part of an entry.
-            self.skip(if why.contains(": ") { why.clone() } else { format!("{what}: {why}") }, number(count));
+            self.skip(if why.contains(": ") { why.clone() } else { format!("{what}: {why}") }, *count);
         }
     }
     /// Returns the summary as JSON, for scripts.

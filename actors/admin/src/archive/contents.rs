@@ -1,6 +1,7 @@
 //! The requests with which an export reads the contents of files, and one user's own data.
 
 use super::jobs::unavailable;
+use super::results::{FilePiece, FileRead, Listing};
 use super::{commands, export};
 use crate::{AdminError, arguments, define_commands, find};
 use actors_context::Context;
@@ -77,7 +78,7 @@ arguments! {
 impl ReadFile {
     async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Value, AdminError> {
         const LINK: &str = "it is only a link, or it has been deleted";
-        let missing = |why: &str| Ok(json!({ "missing": why }));
+        let missing = |why: &str| Ok(json!(FileRead { piece: None, missing: Some(why.to_owned()) }));
         let off =
             || AdminError::Usage(format!("an export of files needs a gateway: {}", FileUploadError::Off));
         let store = context.files.store().ok_or_else(off)?;
@@ -101,7 +102,8 @@ impl ReadFile {
         };
         let content = BASE64_STANDARD.encode(reader.read_to_end().await.map_err(unavailable)?);
         let next = (end < file.size).then_some(end);
-        Ok(json!({ "name": file.name, "size": file.size, "content": content, "next": next }))
+        let piece = Some(FilePiece { name: file.name, size: file.size, content, next });
+        Ok(json!(FileRead { piece, missing: None }))
     }
 }
 
@@ -138,7 +140,7 @@ impl PersonalItems {
         let (_, kind) = found.ok_or(AdminError::NotFound { kind: "list", name: self.list })?;
         let page = context.store.items(&log, kind, self.after, PAGE_ITEMS_MAX).await?;
         let next = page.rows.last().filter(|_| page.more).map(|(id, _)| id.clone());
-        Ok(json!({ "items": page.rows.into_iter().filter_map(item).collect::<Value>(), "next": next }))
+        Ok(Listing { rows: page.rows.into_iter().filter_map(item).collect(), next }.named("items"))
     }
 }
 

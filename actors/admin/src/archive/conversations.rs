@@ -5,6 +5,7 @@
 //! that belongs to another conversation of the archive, the caller sets `separate`.
 
 use super::commands;
+use super::results::LocalConversation;
 use super::{
     ImportCounts, Mode, UserLookup, execute_with_retry, has_local_activity, import_command, items,
     multiline_text, seconds, target, time, with_suffix,
@@ -93,8 +94,8 @@ pub(super) async fn import_conversation(
         let is_new = context.store.conversation(&workspace, &channel).await?.is_none();
         let is_taken = action == Action::Create && namesake.is_some();
         let name = if is_taken { with_suffix(&name, IMPORTED_SUFFIX) } else { name };
-        let namesake = namesake.as_ref().map(ConversationId::as_str);
-        return Ok(json!({ "id": channel.as_str(), "name": name, "new": is_new, "namesake": namesake }));
+        let namesake = Some(namesake.as_ref().map(ConversationId::to_string));
+        return Ok(json!(LocalConversation { id: channel.to_string(), name, new: is_new, namesake }));
     }
     if let (Action::Replace, Some(empty)) = (action, &namesake) {
         replace_empty_channel(context, &workspace, (empty, &name), &mut imported).await?;
@@ -106,7 +107,7 @@ pub(super) async fn import_conversation(
         let log = Context::conversation(&workspace, &channel);
         execute_with_retry(context, &log, import_command(None, 0, 0, Body::Archived(Archived {}))).await?;
     }
-    Ok(json!({ "id": channel.as_str(), "name": name, "new": is_new }))
+    Ok(json!(LocalConversation { id: channel.to_string(), name, new: is_new, namesake: None }))
 }
 
 /// The destination of an imported conversation's messages.
@@ -258,7 +259,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     let source = &args.conversation;
     if has_local_activity(context, &log).await? {
         // Local changes since the import take precedence. For example, a removed member stays removed.
-        return Ok(ImportCounts::default().to_json());
+        return Ok(json!(ImportCounts::default()));
     }
     let row = context.store.conversation(&workspace, &channel).await?.unwrap_or_default();
     let mut users = UserLookup::new(context, &workspace, &args.pending_users);
@@ -302,7 +303,7 @@ pub(super) async fn finalize(context: &Context, args: &commands::Settle) -> Resu
     for (by, what) in steps {
         counts.record(execute_with_retry(context, &log, import_command(by, 0, 0, what)).await)?;
     }
-    Ok(counts.to_json())
+    Ok(json!(counts))
 }
 
 /// Returns the author, text and time of an archive's topic or purpose, unless the local one is more recent. Older

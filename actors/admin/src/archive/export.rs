@@ -1,6 +1,7 @@
 //! Exports the content of an archive, in pages that each fit in one response.
 
 use super::commands;
+use super::results::{ListedConversation, Listing, MessageText};
 use super::{message, target};
 use crate::{AdminError, find};
 use actors_channel::channel::load;
@@ -32,7 +33,7 @@ pub(super) async fn users(context: &Context, args: &commands::ListUsers) -> Resu
     let viewer = Viewer { email: true, now_us: context.host.now_us() };
     let shape = |(id, row)| json::user(&workspace, id, row, viewer);
     let users: Vec<_> = page.rows.iter().map(|(id, row)| shape((id, row))).collect();
-    Ok(json!({ "users": users, "next": next }))
+    Ok(Listing { rows: users, next }.named("users"))
 }
 
 /// Returns a page of conversations, each with the archive list that it belongs to. Only public channels are included
@@ -53,13 +54,12 @@ pub(super) async fn conversations(
     let mut shown = Vec::with_capacity(rows.len());
     for (id, row) in &rows {
         if all || row.kind() == ConversationKind::Public {
-            let list = ConversationList::of(row.kind()).name();
-            shown.push(
-                json!({ "list": list, "conversation": conversation(context, &workspace, id, row).await? }),
-            );
+            let list = ConversationList::of(row.kind()).name().to_owned();
+            let conversation = conversation(context, &workspace, id, row).await?;
+            shown.push(ListedConversation { list, conversation });
         }
     }
-    Ok(json!({ "conversations": shown, "next": next }))
+    Ok(Listing { rows: shown, next }.named("conversations"))
 }
 
 /// Keeps the conversations that a user may read. A deactivated user counts as active, so that an operator can still
@@ -114,8 +114,8 @@ pub(super) async fn members(context: &Context, args: &commands::ListMembers) -> 
     let after = UserId::parse(args.after.as_deref().unwrap_or_default()).ok();
     let page = context.store.members(&log, after, READ_ROWS_MAX).await?;
     let members: Vec<&str> = page.rows.iter().map(|(user, _)| user.as_str()).collect();
-    let next = members.last().filter(|_| page.more);
-    Ok(json!({ "members": members, "next": next }))
+    let next = members.last().filter(|_| page.more).map(|user| (*user).to_owned());
+    Ok(Listing { rows: members, next }.named("members"))
 }
 
 /// Returns the messages between `from` and `to` inclusive, oldest first: the conversation's timeline, or the replies in
@@ -151,8 +151,8 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
         }
         let mut message = Value::Object(shape);
         if as_text {
-            let text = stored::to_text(&message);
-            message = json!({ "ts": ts::format(row.us), "reply_count": row.reply_count, "json": text });
+            let (ts, text) = (&ts::format(row.us), stored::to_text(&message));
+            message = json!(MessageText { ts, reply_count: Some(row.reply_count.into()), json: Some(&text) });
         }
         bytes += message.to_string().len();
         if bytes > PAGE_BYTES_MAX && !messages.is_empty() {
@@ -161,7 +161,8 @@ pub(super) async fn history(context: &Context, args: &commands::History) -> Resu
         }
         messages.push(message);
     }
-    Ok(json!({ "messages": messages, "next": next.map(|row| row.us).or(after_page).map(ts::format) }))
+    let next = next.map(|row| row.us).or(after_page).map(ts::format);
+    Ok(Listing { rows: messages, next }.named("messages"))
 }
 
 /// Completes a reaction's truncated user list. Only current members can be found.

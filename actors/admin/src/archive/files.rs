@@ -1,6 +1,7 @@
 //! Imports the contents of the files that imported messages link to.
 
 use super::commands;
+use super::results::{FailedFile, FileLimits, ImportedFiles, Received};
 use super::{ImportCounts, items, target, text, time};
 use crate::{AdminError, usage};
 use actors_context::Context;
@@ -27,7 +28,7 @@ fn store(context: &Context) -> Result<&FileStore, AdminError> {
 
 /// Fails unless this node stores files.
 pub(super) fn check(context: &Context) -> Result<Value, AdminError> {
-    Ok(json!({ "size_max": store(context)?.limits.size_max }))
+    Ok(json!(FileLimits { size_max: store(context)?.limits.size_max }))
 }
 
 pub(super) fn link(workspace: &WorkspaceId, channel: &ConversationId, file: &Value) -> Link {
@@ -39,8 +40,7 @@ fn explained(why: &str) -> &str {
     if why == actors_files::quota::EXCEEDED { "the storage is full, or a quota is reached" } else { why }
 }
 
-/// Handles `files`, each with `ts`, `id` and `in_archive`. Besides the counts, the response lists the files that are
-/// `wanted` from the archive, those that are `unfinished` and must be sent again, and those that `failed`.
+/// Handles `files`, each with `ts`, `id` and `in_archive`.
 pub(super) async fn import_files(context: &Context, args: &commands::Files) -> Result<Value, AdminError> {
     let ((workspace, channel, _), store) =
         (target(context, &args.workspace, &args.channel).await?, store(context)?);
@@ -58,8 +58,10 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
                 Progress::Attached => counts.new += 1,
                 Progress::Known => counts.known += 1,
                 Progress::Downloading => unfinished.push(file),
-                Progress::Wanted => wanted.push(file),
-                Progress::Skipped(why) => failed.push(json!({ "id": link.id, "why": explained(&why) })),
+                Progress::Wanted => wanted.push(file.clone()),
+                Progress::Skipped(why) => {
+                    failed.push(FailedFile { id: link.id, why: explained(&why).into() })
+                }
             }
         }
         if unfinished.is_empty() || !wanted.is_empty() || context.host.monotonic() >= deadline {
@@ -68,20 +70,15 @@ pub(super) async fn import_files(context: &Context, args: &commands::Files) -> R
         context.host.sleep(POLL_INTERVAL).await;
     }
     actors_retention::record_import(context, &workspace).await?;
-    let mut response = counts.to_json();
-    (response["wanted"], response["unfinished"]) = (json!(wanted), json!(unfinished));
-    response["failed"] = failed.into();
-    Ok(response)
+    Ok(json!(ImportedFiles { counts, wanted, unfinished: unfinished.into_iter().cloned().collect(), failed }))
 }
 
-/// Takes the base64 `content` of a wanted `file` at `offset`. The response has `failed` if the file is given up.
+/// Takes the base64 `content` of a wanted `file` at `offset`.
 pub(super) async fn receive(context: &Context, args: &commands::FileContent) -> Result<Value, AdminError> {
     let ((workspace, channel, _), store) =
         (target(context, &args.workspace, &args.channel).await?, store(context)?);
     let link = link(&workspace, &channel, &args.file);
     let (offset, content) = (args.offset.unwrap_or(0), args.content.as_str().unwrap_or(""));
-    Ok(match Box::pin(import::receive(context, store, &link, offset, content)).await {
-        Ok(()) => json!({}),
-        Err(failure) => json!({ "failed": explained(&failure.code) }),
-    })
+    let failure = Box::pin(import::receive(context, store, &link, offset, content)).await.err();
+    Ok(json!(Received { failed: failure.map(|failure| explained(&failure.code).into()) }))
 }

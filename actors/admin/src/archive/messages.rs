@@ -15,7 +15,7 @@ use proto::refusal::Refusal;
 use proto::ts::Micros;
 use proto::v1::event::Body;
 use proto::v1::{Posted, Reacted};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Maximum number of commands that one import has in flight.
@@ -69,7 +69,7 @@ pub(super) async fn import_messages(
         }
         Mode::Check => predict(context, &log, &pending, &mut counts).await?,
     }
-    Ok(counts.to_json())
+    Ok(json!(counts))
 }
 
 /// Counts the messages as [`post`] would, without sending them.
@@ -196,5 +196,5 @@ pub(super) async fn import_reactions(
     while let Some(answer) = answers.next().await {
         counts.record(answer)?;
     }
-    Ok(counts.to_json())
+    Ok(json!(counts))
 }

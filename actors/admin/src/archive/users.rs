@@ -4,6 +4,7 @@
 //! whose match belongs to another user of the archive.
 
 use super::commands;
+use super::results::ImportedUsers;
 use super::{ImportCounts, Mode, execute_with_retry, import_command, items, number, text};
 use crate::{AdminError, find};
 use actors_context::Context;
@@ -16,7 +17,7 @@ use proto::id::{UserId, WorkspaceId};
 use proto::refusal::Refusal;
 use proto::v1::event::Body;
 use proto::v1::{UserChanged, UserProfile};
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum length of a profile field, in characters.
@@ -85,7 +86,7 @@ pub(super) async fn import_users(
     let workspace = find::workspace(context, &args.workspace).await?;
     let (batch, separate) = (items(&args.users), items(&args.separate));
     let known = ExistingUsers::read(context, &workspace, batch).await?;
-    let (mut counts, mut ids) = (ImportCounts::default(), Map::new());
+    let (mut counts, mut ids) = (ImportCounts::default(), BTreeMap::new());
     for user in batch {
         let archive_id = user["id"].as_str().unwrap_or_default();
         let found = if separate.contains(&user["id"]) { known.ids.get(archive_id) } else { known.find(user) };
@@ -119,9 +120,7 @@ pub(super) async fn import_users(
             Err(refusal) => return Err(refusal.into()),
         }
     }
-    let mut answer = counts.to_json();
-    answer["ids"] = ids.into();
-    Ok(answer)
+    Ok(json!(ImportedUsers { counts, ids }))
 }
 
 /// Creates a user from the archive with the same id. If another user has the email address, the new one gets none.
@@ -225,7 +224,6 @@ pub(super) fn display_name(message: &Value) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use serde_json::json;
 
     #[test]
     fn matches_by_id_then_email_then_name() {

@@ -1,4 +1,4 @@
-//! The table in which a file declares its commands.
+//! The table in which a file declares its commands, and the results that their clients read.
 
 /// Declares a table of commands, and implements [`Command`](crate::command::Command) for each.
 ///
@@ -83,4 +83,18 @@ macro_rules! define_commands {
             })?
         })+
     };
+}
+
+/// Declares results that the command line reads too. All fields are public. One that an older node does not send
+/// reads as its default. An `Option<Option<_>>` is a field that some results omit and others set to null.
+#[doc(hidden)]
+#[macro_export]
+macro_rules! define_results {
+    ($($(#[$meta:meta])* struct $name:ident { $($(#[$attr:meta])* $field:ident: $type:ty,)* })+) => {$(
+        $(#[$meta])*
+        #[derive(Debug, Clone, Default, serde::Serialize, serde::Deserialize)]
+        #[serde(default)]
+        #[non_exhaustive]
+        pub struct $name { $($(#[$attr])* pub $field: $type,)* }
+    )+};
 }

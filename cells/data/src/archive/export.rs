@@ -6,11 +6,13 @@ mod files;
 use super::{AdminClient, ArchiveError, ArchiveSummary, Node};
 use actors_admin::archive_commands::{self as commands};
 use actors_admin::archive_contents::{ListReadable, Person, PersonalItems};
+use actors_admin::archive_results::{ListedConversation, Listing, MessageText};
 use actors_admin::archive_unrecovered::Unrecovered;
 use actors_admin::command::Command;
 use actors_model::archive::{ConversationList, USERS, days};
 use day::Day;
 use proto::ts;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::{
@@ -90,30 +92,29 @@ fn write(
     match export.options.user.clone() {
         Some(user) => export.person(&user)?,
         None => export.list(USERS, "users", |after| {
-            page(client, commands::ListUsers::VERB, "users", json!({ "after": after }))
+            page(client, commands::ListUsers::VERB, json!({ "after": after }))
         })?,
     }
     let (user, all) = (export.options.user.clone(), export.options.all || export.options.user.is_some());
     let verb = if user.is_some() { ListReadable::VERB } else { commands::ListConversations::VERB };
-    let listing = |all: bool, after: Value| {
-        page(client, verb, "conversations", json!({ "all": all, "user": user, "after": after }))
+    let listing = |all: bool, after: Option<String>| {
+        page::<ListedConversation>(client, verb, json!({ "all": all, "user": user, "after": after }))
     };
     for list in ConversationList::ALL.into_iter().filter(|list| all || *list == ConversationList::Channels) {
         let read = |after| with_members(client, list, listing(list != ConversationList::Channels, after)?);
         export.list(list.file(), "conversations", read)?;
     }
-    let (mut after, mut done, total) = (Value::Null, 0, export.summary.counts["conversations"].0);
+    let (mut after, mut done, total) = (None, 0, export.summary.counts["conversations"].0);
     loop {
         let (rows, next) = listing(all, after)?;
         for listed in rows {
-            let list = ConversationList::from_name(listed["list"].as_str().unwrap_or_default())
-                .unwrap_or(ConversationList::Channels);
-            export.conversation(list, &listed["conversation"])?;
+            let list = ConversationList::from_name(&listed.list).unwrap_or(ConversationList::Channels);
+            export.conversation(list, &listed.conversation)?;
             done += 1;
             client.advance(done, total);
         }
         after = next;
-        if after.is_null() {
+        if after.is_none() {
             break;
         }
     }
@@ -127,29 +128,32 @@ fn write(
 }
 
 /// One page of a listing, and the cursor for the next page.
-type Page = (Vec<Value>, Value);
+type Page<Row = Value> = (Vec<Row>, Option<String>);
 
-fn page(client: &dyn Node, verb: &str, name: &str, args: Value) -> Result<Page, ArchiveError> {
-    let mut answer = client.request(verb, args)?;
-    let rows = answer[name].as_array_mut().map(std::mem::take).unwrap_or_default();
-    Ok((rows, answer["next"].take()))
+fn page<Row: DeserializeOwned>(
+    client: &dyn Node,
+    verb: &str,
+    args: Value,
+) -> Result<Page<Row>, ArchiveError> {
+    client.ask(verb, args).map(|Listing { rows, next, .. }| (rows, next))
 }
 
 /// Keeps a page's conversations that are in `list`, and adds their members.
-fn with_members(client: &dyn Node, list: ConversationList, (all, next): Page) -> Result<Page, ArchiveError> {
+fn with_members(
+    client: &dyn Node,
+    list: ConversationList,
+    (all, next): Page<ListedConversation>,
+) -> Result<Page, ArchiveError> {
     let mut rows = Vec::new();
-    for mut listed in all {
-        if listed["list"] != list.name() {
-            continue;
-        }
-        let mut conversation = listed["conversation"].take();
-        let (mut members, mut after) = (Vec::new(), Value::Null);
+    for listed in all.into_iter().filter(|listed| listed.list == list.name()) {
+        let mut conversation = listed.conversation;
+        let (mut members, mut after) = (Vec::new(), None);
         loop {
             let args = json!({ "channel": conversation["id"], "after": after });
-            let mut answer = client.request(commands::ListMembers::VERB, args)?;
-            members.extend(answer["members"].as_array_mut().map(std::mem::take).unwrap_or_default());
-            after = answer["next"].take();
-            if after.is_null() {
+            let (ids, next) = page::<String>(client, commands::ListMembers::VERB, args)?;
+            members.extend(ids);
+            after = next;
+            if after.is_none() {
                 break;
             }
         }
@@ -184,12 +188,12 @@ impl Export<'_> {
         let profile = client.request(Person::VERB, json!({ "user": name }))?;
         let user = profile["id"].as_str().unwrap_or_default();
         self.options.user = Some(user.to_owned());
-        self.list(USERS, "users", |_| Ok((vec![profile.clone()], Value::Null)))?;
+        self.list(USERS, "users", |_| Ok((vec![profile.clone()], None)))?;
         for (list, _) in PersonalItems::LISTS {
             let has_contents = self.options.files && list == "files";
             self.list(&format!("{}.json", list.replace(' ', "_")), list, |after| {
                 let args = json!({ "user": user, "list": list, "after": after });
-                let (rows, next) = page(client, PersonalItems::VERB, "items", args)?;
+                let (rows, next) = page::<Value>(client, PersonalItems::VERB, args)?;
                 if has_contents {
                     files.extend(rows.iter().filter_map(|file| file["id"].as_str().map(str::to_owned)));
                 }
@@ -202,17 +206,17 @@ impl Export<'_> {
     /// Writes the texts that the recovery after a failover could not put back, if there are any.
     fn unrecovered(&mut self, all: bool) -> Result<(), ArchiveError> {
         let (client, user) = (self.client, self.options.user.clone());
-        let read = |after: Value| {
+        let read = |after: Option<String>| {
             let args = json!({ "user": user, "own": user.is_some(), "all": all, "after": after });
-            page(client, Unrecovered::VERB, "messages", args)
+            page(client, Unrecovered::VERB, args)
         };
-        let mut first = match read(Value::Null) {
+        let mut first = match read(None) {
             // An older node keeps no such texts.
             Err(ArchiveError::Refused(why)) if why.starts_with("there is no admin verb") => return Ok(()),
             first => first?,
         };
         while first.0.is_empty() {
-            if first.1.is_null() {
+            if first.1.is_none() {
                 return Ok(());
             }
             first = read(first.1)?;
@@ -243,10 +247,10 @@ impl Export<'_> {
         &mut self,
         name: &str,
         what: &'static str,
-        mut read: impl FnMut(Value) -> Result<Page, ArchiveError>,
+        mut read: impl FnMut(Option<String>) -> Result<Page, ArchiveError>,
     ) -> Result<(), ArchiveError> {
         self.zip.start_file(name, SimpleFileOptions::default())?;
-        let (mut after, mut count) = (Value::Null, 0);
+        let (mut after, mut count) = (None, 0);
         loop {
             let (rows, next) = read(after)?;
             for row in rows {
@@ -255,7 +259,7 @@ impl Export<'_> {
                 count += 1;
             }
             after = next;
-            if after.is_null() {
+            if after.is_none() {
                 break;
             }
         }
@@ -279,20 +283,20 @@ impl Export<'_> {
                 let (from, to) = (ts::format(from), ts::format(end));
                 let args =
                     json!({ "channel": id, "thread": thread, "from": from, "to": to, "as_text": true });
-                let answer = self.client.request(commands::History::VERB, args)?;
-                for message in answer["messages"].as_array().into_iter().flatten() {
-                    let Some(us) = message["ts"].as_str().and_then(ts::parse) else { continue };
-                    if message["reply_count"].as_u64().is_some_and(|count| count > 0) {
+                let (messages, next) = page::<Value>(self.client, commands::History::VERB, args)?;
+                for message in &messages {
+                    let text = MessageText::deserialize(message).map_err(std::io::Error::from)?;
+                    let Some(us) = ts::parse(text.ts) else { continue };
+                    if text.reply_count.is_some_and(|count| count > 0) {
                         cursors.push(Reverse((us + 1, us)));
                     }
-                    match message["json"].as_str() {
+                    match text.json {
                         Some(json) => self.message(id, us, json)?,
                         // An older node ignores `as_text`.
                         None => self.message(id, us, &message.to_string())?,
                     }
                 }
-                cursors
-                    .extend(answer["next"].as_str().and_then(ts::parse).map(|next| Reverse((next, parent))));
+                cursors.extend(next.as_deref().and_then(ts::parse).map(|next| Reverse((next, parent))));
             }
             count += self.day.count() as u64;
             if self.day.count() > 0 {

@@ -8,12 +8,14 @@ use super::layout::Layout;
 use super::reader::ArchiveReader;
 use super::{AdminClient, ArchiveError, ArchiveSummary, Node};
 use actors_admin::archive_commands::{self as commands, Step};
+use actors_admin::archive_results::LocalConversation;
 use actors_admin::command::Command;
 use actors_model::archive::days::ZONE_OFFSET_MAX_US;
 use actors_model::archive::ids::IdMap;
 use actors_model::archive::order::ReorderBuffer;
 use actors_model::archive::{ConversationList, is_change_notice, reason, time};
 use plan::PlannedConversation;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -184,14 +186,14 @@ impl<'a> Import<'a> {
     }
 
     /// Sends one step of the import. A dry run sends its check instead.
-    fn request<S: Step>(&self, mut args: Value) -> Result<Value, ArchiveError> {
+    fn request<S: Step, T: DeserializeOwned>(&self, mut args: Value) -> Result<T, ArchiveError> {
         if !self.dry_run {
-            return self.client.request(S::VERB, args);
+            return self.client.ask(S::VERB, args);
         }
         let mut pending = BTreeSet::new();
         self.collect_pending_users(&args, &mut pending);
         args["pending_users"] = json!(pending);
-        self.client.request(S::CHECK_VERB, args)
+        self.client.ask(S::CHECK_VERB, args)
     }
 
     fn report_bad_file(&mut self, name: &str, problem: Option<String>) {
@@ -244,9 +246,8 @@ impl<'a> Import<'a> {
         // The final request unarchives the conversation, unless it was archived in the source workspace.
         state.metadata["is_archived"] = (state.metadata["is_archived"] == true).into();
         for part in members.chain([state.metadata.clone()]) {
-            let answer = self
-                .client
-                .request(commands::Settle::VERB, json!({ "channel": local_id, "conversation": part }))?;
+            let args = json!({ "channel": local_id, "conversation": part });
+            let answer = self.client.ask(commands::Settle::VERB, args)?;
             self.summary.add_skipped("conversation settings", &answer);
         }
         Ok(())
@@ -333,7 +334,7 @@ impl<'a> Import<'a> {
             return Ok(());
         };
         let answer =
-            self.request::<commands::Messages>(json!({ "channel": local_id, "messages": messages }))?;
+            self.request::<commands::Messages, _>(json!({ "channel": local_id, "messages": messages }))?;
         self.summary.add_response("messages", &answer);
         let before = state.messages / PROGRESS_INTERVAL;
         state.messages += count;
@@ -357,15 +358,14 @@ impl<'a> Import<'a> {
         let args = json!({ "list": state.list.name(), "conversation": metadata, "first": first });
         let local_id = match self.create(state, args) {
             Ok(answer) => {
-                let is_new = u64::from(answer["new"] == true);
+                let is_new = u64::from(answer.new);
                 self.summary.add("conversations", (is_new, 1 - is_new));
-                let (original, name) = (&state.metadata["name"], &answer["name"]);
+                let (original, name) = (&state.metadata["name"], &Value::from(answer.name));
                 if original.is_string() && original != name && name != "" {
                     (self.progress)(format!("{original} was imported as {name}"));
                 }
-                let local_id = answer["id"].as_str().unwrap_or_default();
-                self.taken_channels.insert(local_id.to_owned());
-                Ok(local_id.to_owned())
+                self.taken_channels.insert(answer.id.clone());
+                Ok(answer.id)
             }
             Err(ArchiveError::Refused(why)) => Err(why.trim_start_matches("refused: ").to_owned()),
             Err(error) => return Err(error),
@@ -375,17 +375,18 @@ impl<'a> Import<'a> {
     }
 
     /// Finds or creates a conversation. A channel stays apart from another one of this archive that has its name.
-    fn create(&self, state: &ConversationImport, mut args: Value) -> Result<Value, ArchiveError> {
+    fn create(&self, state: &ConversationImport, mut args: Value) -> Result<LocalConversation, ArchiveError> {
         if matches!(state.list, ConversationList::Channels | ConversationList::Groups) {
-            let checked = self.client.request(commands::Conversation::CHECK_VERB, args.clone())?;
-            if checked["namesake"].as_str().is_some_and(|id| self.taken_channels.contains(id)) {
+            let checked: LocalConversation =
+                self.client.ask(commands::Conversation::CHECK_VERB, args.clone())?;
+            if checked.namesake.flatten().is_some_and(|id| self.taken_channels.contains(&id)) {
                 args["separate"] = true.into();
                 if !state.team.is_empty() {
                     args["conversation"]["name"] = format!("{}-{}", state.label, state.team).into();
                 }
             }
         }
-        self.request::<commands::Conversation>(args)
+        self.request::<commands::Conversation, _>(args)
     }
 
     fn reactions(
@@ -422,7 +423,7 @@ impl<'a> Import<'a> {
     ) -> Result<(), ArchiveError> {
         let Some(messages) = state.batch.take(all) else { return Ok(()) };
         let answer =
-            self.request::<commands::Reactions>(json!({ "channel": local_id, "messages": messages }))?;
+            self.request::<commands::Reactions, _>(json!({ "channel": local_id, "messages": messages }))?;
         self.summary.add_response("reactions", &answer);
         Ok(())
     }

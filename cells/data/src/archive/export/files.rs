@@ -3,6 +3,7 @@
 use super::Export;
 use crate::archive::{ArchiveError, layout::UPLOADS};
 use actors_admin::archive_contents::ReadFile;
+use actors_admin::archive_results::FileRead;
 use actors_admin::command::Command;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use proto::id::FileId;
@@ -31,24 +32,25 @@ impl Export<'_> {
         let mut next = Some(0);
         while let Some(offset) = next {
             let args = json!({ "file": id, "channel": channel, "user": self.options.user, "offset": offset });
-            let piece = self.client.request(ReadFile::VERB, args)?;
-            let text = |name: &str| piece[name].as_str().unwrap_or_default();
-            if let Some(why) = piece["missing"].as_str() {
+            let FileRead { piece, missing, .. } = self.client.ask(ReadFile::VERB, args)?;
+            if let Some(why) = missing {
                 if offset > 0 {
                     self.zip.abort_file()?;
                 }
                 self.summary.skip(format!("{KIND}: {why}"), 1);
                 return Ok(());
             }
+            let piece =
+                piece.ok_or_else(|| io::Error::other(format!("the node sent an invalid part of {id}")))?;
             if offset == 0 {
                 // Most files are compressed already, and an import refuses an entry that compresses very well.
                 let options = SimpleFileOptions::default()
                     .compression_method(CompressionMethod::Stored)
-                    .large_file(piece["size"].as_u64() >= Some(u32::MAX.into()));
-                self.zip.start_file(format!("{UPLOADS}/{id}/{}", entry_name(text("name"))), options)?;
+                    .large_file(piece.size >= u64::from(u32::MAX));
+                self.zip.start_file(format!("{UPLOADS}/{id}/{}", entry_name(&piece.name)), options)?;
             }
-            self.zip.write_all(&BASE64_STANDARD.decode(text("content")).map_err(io::Error::other)?)?;
-            next = piece["next"].as_u64();
+            self.zip.write_all(&BASE64_STANDARD.decode(piece.content).map_err(io::Error::other)?)?;
+            next = piece.next;
         }
         self.written_files.insert(id.to_owned());
         self.summary.add(KIND, (1, 0));

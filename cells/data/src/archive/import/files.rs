@@ -6,6 +6,7 @@ use crate::archive::ArchiveError;
 use crate::archive::layout::{DayFile, Layout};
 use crate::archive::reader::ArchiveReader;
 use actors_admin::archive_commands::{self as commands};
+use actors_admin::archive_results::{ImportedFiles, Received};
 use actors_admin::command::Command;
 use actors_model::archive::{is_change_notice, reason};
 use base64::{Engine, prelude::BASE64_STANDARD};
@@ -127,18 +128,16 @@ impl Import<'_> {
     ) -> Result<(), ArchiveError> {
         while !batch.is_empty() {
             let files: Vec<&Value> = batch.iter().map(|file| &file.request).collect();
-            let answer =
-                self.client.request(commands::Files::VERB, json!({ "channel": channel, "files": files }))?;
-            self.summary.add_response(KIND, &answer);
-            let listed = |name: &str| answer[name].as_array().map_or(&[][..], Vec::as_slice);
-            for failed in listed("failed") {
-                let text = |name: &str| failed[name].as_str().unwrap_or_default();
-                self.report_file(text("id"), text("why"));
+            let answer: ImportedFiles =
+                self.client.ask(commands::Files::VERB, json!({ "channel": channel, "files": files }))?;
+            self.summary.add_response(KIND, &answer.counts);
+            for failed in &answer.failed {
+                self.report_file(&failed.id, &failed.why);
             }
-            let ids = |name: &str| -> BTreeSet<String> {
-                listed(name).iter().filter_map(|file| file["id"].as_str().map(str::to_owned)).collect()
+            let ids = |files: &[Value]| -> BTreeSet<String> {
+                files.iter().filter_map(|file| file["id"].as_str().map(str::to_owned)).collect()
             };
-            let (wanted, mut open) = (ids("wanted"), ids("unfinished"));
+            let (wanted, mut open) = (ids(&answer.wanted), ids(&answer.unfinished));
             for file in batch.iter().filter(|file| wanted.contains(&file.id)) {
                 match self.send_content(source, channel, file)? {
                     Some(why) => self.report_file(&file.id, &why),
@@ -163,8 +162,7 @@ impl Import<'_> {
             let content = BASE64_STANDARD.encode(piece);
             let args =
                 json!({ "channel": channel, "file": file.request, "offset": offset, "content": content });
-            let answer = self.client.request(commands::FileContent::VERB, args)?;
-            Ok(answer["failed"].as_str().map(str::to_owned))
+            Ok(self.client.ask::<Received>(commands::FileContent::VERB, args)?.failed)
         };
         let problem = source.each_piece(entry, PIECE_BYTES, |piece| {
             failed = send(offset, piece)?;

@@ -5,6 +5,7 @@ use super::{BATCH_ROWS_MAX, Batch, Import};
 use crate::archive::ArchiveError;
 use crate::archive::reader::ArchiveReader;
 use actors_admin::archive_commands::{self as commands, Step};
+use actors_admin::archive_results::ImportedUsers;
 use actors_model::archive::USERS;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -55,7 +56,7 @@ impl Import<'_> {
         let ids: BTreeSet<String> = members.filter_map(|id| id.as_str().map(str::to_owned)).collect();
         let users: Vec<Value> = ids.iter().map(|id| json!({ "id": id })).collect();
         for users in users.chunks(BATCH_ROWS_MAX) {
-            if self.client.request(commands::Users::CHECK_VERB, json!({ "users": users }))?["new"] != 0 {
+            if self.check_users(users)?.counts.new != 0 {
                 return Err(ArchiveError::unusable(format!(
                     "the archive has no {USERS}, and the workspace lacks some of its users. Add the file first, \
                      because a later import cannot correct the authors of messages"
@@ -91,19 +92,24 @@ impl Import<'_> {
         batch.take(true).map_or(Ok(()), |users| self.send_users(&users))
     }
 
+    fn check_users(&self, users: &[Value]) -> Result<ImportedUsers, ArchiveError> {
+        self.client.ask(commands::Users::CHECK_VERB, json!({ "users": users }))
+    }
+
     fn send_users(&mut self, users: &[Value]) -> Result<(), ArchiveError> {
-        let matches = self.client.request(commands::Users::CHECK_VERB, json!({ "users": users }))?;
+        let matches = self.check_users(users)?;
         let mut separate = Vec::new();
         for id in users.iter().filter_map(|user| user["id"].as_str()) {
-            let local_id = matches["ids"][id].as_str().unwrap_or(id);
+            let local_id = matches.ids.get(id).map_or(id, String::as_str);
             if local_id != id && !self.taken_users.insert(local_id.to_owned()) {
                 separate.push(id);
             }
         }
-        let answer = self.request::<commands::Users>(json!({ "users": users, "separate": separate }))?;
+        let answer =
+            self.request::<commands::Users, ImportedUsers>(json!({ "users": users, "separate": separate }))?;
         for user in users {
             let id = user["id"].as_str().unwrap_or_default();
-            let Some(local_id) = answer["ids"][id].as_str() else { continue };
+            let Some(local_id) = answer.ids.get(id) else { continue };
             self.ids.insert(id, local_id);
             // In an Enterprise Grid, messages may name a user by their id in the organisation.
             if let Some(alias) =
@@ -115,7 +121,7 @@ impl Import<'_> {
                 self.pending_users.insert(local_id.to_owned());
             }
         }
-        self.summary.add_response("users", &answer);
+        self.summary.add_response("users", &answer.counts);
         Ok(())
     }
 
