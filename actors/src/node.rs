@@ -20,6 +20,8 @@ mod inspect;
 mod overrides;
 pub mod readiness;
 mod regions;
+#[doc(hidden)]
+pub mod results;
 mod search;
 mod takeover;
 pub(crate) mod timers;

@@ -13,7 +13,7 @@ use crate::ownership::fence::ClaimDenied;
 use crate::ownership::ring::Ring;
 use crate::ownership::slots::{SLOTS, Slot};
 use crate::ownership::table::SlotTable;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -37,7 +37,7 @@ pub struct Overview {
 }
 
 /// The state of a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NodeState {
     /// The node has a link to the observer, or is the observer.
@@ -59,7 +59,7 @@ pub enum NodeState {
 }
 
 /// The summary of one node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeSummary {
     /// The node's name.
     pub node: NodeId,
@@ -74,7 +74,7 @@ pub struct NodeSummary {
 }
 
 /// A node's share of the ring.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RingShare {
     /// The node's name.
     pub node: NodeId,
@@ -87,7 +87,7 @@ pub struct RingShare {
 }
 
 /// The summary of one slot, with the reasons for its placement.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotSummary {
     /// The slot's number.
     pub slot: u16,

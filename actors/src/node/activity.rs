@@ -12,7 +12,7 @@ use cluster::transport::link::Priority;
 use cluster::transport::rpc::{Rpc, Service};
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all, ready};
-use serde_json::{Value, json};
+use serde::Serialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,9 +38,21 @@ pub(super) fn register(rpc: &Rpc, router: &Router) {
     rpc.register(LATENCY_SERVICE, RECORDERS, Arc::new(LatencyService(router.trace_buffer().clone())));
 }
 
+#[derive(Serialize)]
+pub(super) struct NodeLatencies {
+    bounds_us: &'static [u64],
+    nodes: BTreeMap<String, Latencies>,
+}
+
+#[derive(Serialize)]
+pub(super) struct SlotOwners {
+    nodes: Vec<String>,
+    owners: Vec<Option<usize>>,
+}
+
 impl Node {
     /// Returns the bounds of the latency buckets, and the counts of each node that responds.
-    pub(super) async fn latencies(&self) -> Value {
+    pub(super) async fn latencies(&self) -> NodeLatencies {
         let mut nodes =
             BTreeMap::from([(self.me.id.to_string(), self.context.router.trace_buffer().latencies())]);
         if let Some(rpc) = self.cluster.as_ref().map(|access| &access.rpc) {
@@ -53,17 +65,17 @@ impl Node {
                 rpc.peers().into_keys().filter(|node| rpc.roles(node).has_any(RECORDERS)).collect();
             nodes.extend(join_all(peers.into_iter().map(query)).await.into_iter().flatten());
         }
-        json!({ "bounds_us": LATENCY_BOUNDS_US, "nodes": nodes })
+        NodeLatencies { bounds_us: &LATENCY_BOUNDS_US, nodes }
     }
 
     /// Returns the owning nodes, and for each slot its owner's position among them, or null.
-    pub(super) fn slot_owners(&self) -> Value {
+    pub(super) fn slot_owners(&self) -> SlotOwners {
         let table = self.context.router.table().now().clone();
         let owner = |slot: Slot| table.owner(slot).map(|owner| owner.node.id.as_str());
         let mut nodes: Vec<&str> = Slot::all().filter_map(owner).collect();
         nodes.sort_unstable();
         nodes.dedup();
         let owners: Vec<_> = Slot::all().map(|slot| nodes.binary_search(&owner(slot)?).ok()).collect();
-        json!({ "nodes": nodes, "owners": owners })
+        SlotOwners { nodes: nodes.into_iter().map(str::to_owned).collect(), owners }
     }
 }

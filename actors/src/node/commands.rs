@@ -1,7 +1,9 @@
 //! The operator commands that concern the whole node or its cluster. Those on one workspace are in `actors_admin`.
 
 use super::Node;
+use super::activity::{NodeLatencies, SlotOwners};
 pub use super::overrides::commands::{AutoMove, Move, Overrides, Release, Spread};
+use super::results::{Answer, Envelope, Members, Nodes, Ordered, Placed, Progress, Shares, Traced, Troubles};
 use actors_admin::audit::console;
 use actors_admin::command::{Definition, Description};
 use actors_admin::{AdminError, arguments, define_commands};
@@ -9,6 +11,7 @@ use actors_channel::router::Router;
 use actors_store::identity::StoreIdentity;
 use cluster::ownership::layout::{DrainOrigin, Order};
 use futures::future::{OptionFuture, join3};
+use serde::Serialize;
 use serde_json::{Value, json};
 
 define_commands! {
@@ -23,8 +26,8 @@ define_commands! {
     Undrain(Node) -> Value = "cluster.undrain", Drain, ChangeOrDryRun;
     Rebalance(Node) -> Value = "cluster.rebalance", Operate, ChangeOrDryRun;
     Moves(Node) -> Value = "cluster.moves", Observe, Read;
-    Latency(Node) -> Value = "cluster.latency", Observe, FrequentRead;
-    Slots(Node) -> Value = "cluster.slots", Observe, FrequentRead;
+    Latency(Node) -> NodeLatencies = "cluster.latency", Observe, FrequentRead;
+    Slots(Node) -> SlotOwners = "cluster.slots", Observe, FrequentRead;
 }
 
 fn own_commands() -> impl Iterator<Item = &'static Definition<Node>> {
@@ -61,13 +64,12 @@ impl Node {
         }
     }
 
-    /// Returns a result about the cluster: one field, beside this node's name and its view of the cells and regions.
-    pub(super) fn answer(&self, key: &str, value: Value) -> Value {
-        let overview = self.overview();
-        json!({
-            "v": 1, "asked": self.me.id.as_str(), "cell": self.me.cell.as_str(), "cells": overview.cells(),
-            "region": overview.region(), "regions": overview.regions(), key: value,
-        })
+    /// Returns a result about the cluster: the body, beside this node's name and its view of the cells and regions.
+    pub(super) fn answer(&self, body: impl Serialize) -> Value {
+        let (overview, asked, cell) = (self.overview(), self.me.id.to_string(), self.me.cell.to_string());
+        let (region, cells, regions) = (overview.region().to_string(), overview.cells(), overview.regions());
+        let envelope = Envelope { v: 1, asked, cell, region, cells, regions, hot_spots: None };
+        json!(Answer { envelope, body })
     }
 }
 
@@ -156,16 +158,14 @@ arguments! {
 
 impl Status {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        let mut answer = node.answer("nodes", node.status().await);
-        let store = node.context.router.extensions().get::<StoreIdentity>();
-        answer["store"] = store.map(|store| store.to_string()).into();
-        Ok(answer)
+        let store = node.context.router.extensions().get::<StoreIdentity>().map(|store| store.to_string());
+        Ok(node.answer(Nodes { nodes: node.status().await, store }))
     }
 }
 
 impl Ring {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        Ok(node.answer("nodes", json!(node.overview().ring())))
+        Ok(node.answer(Shares { nodes: node.overview().ring() }))
     }
 }
 
@@ -178,12 +178,7 @@ impl Health {
         node.add_obstacles(&mut troubles);
         troubles.extend(gray.iter().map(ToString::to_string));
         troubles.extend(peer_issues.into_iter().flatten());
-        let mut answer = node.answer("troubles", json!(troubles));
-        answer["gray_cells"] = json!(gray);
-        if let Some(peers) = peers {
-            answer["storing_regions"] = peers;
-        }
-        Ok(answer)
+        Ok(node.answer(Troubles { troubles, gray_cells: gray, storing_regions: peers }))
     }
 }
 
@@ -191,16 +186,14 @@ impl Placement {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let (workspace, log) =
             actors_admin::log(&node.context, self.workspace.as_deref(), &self.channel).await?;
-        let mut answer = node.answer("placement", json!(node.overview().slot(Router::slot(&log))));
-        answer["workspace"] = workspace.as_str().into();
-        answer["channel"] = log.channel.to_string().into();
-        Ok(answer)
+        let (placement, channel) = (node.overview().slot(Router::slot(&log)), log.channel.to_string());
+        Ok(node.answer(Placed { workspace: workspace.to_string(), channel, placement }))
     }
 }
 
 impl Trace {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        Ok(node.answer("trace", node.trace(self.workspace.as_deref(), &self.message.0).await?))
+        Ok(node.answer(Traced { trace: node.trace(self.workspace.as_deref(), &self.message.0).await? }))
     }
 }
 
@@ -226,7 +219,8 @@ impl actors_admin::command::Argument for LongText {
 impl Forget {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let standalone = || AdminError::Usage("cannot forget a member: this node is standalone".to_owned());
-        Ok(node.answer("members", node.cluster.as_ref().ok_or_else(standalone)?.forget(&self.member).await?))
+        let members = node.cluster.as_ref().ok_or_else(standalone)?.forget(&self.member).await?;
+        Ok(node.answer(Members { members }))
     }
 }
 
@@ -236,7 +230,7 @@ impl Drain {
         let percent = u32::try_from(self.percent.unwrap_or(100)).unwrap_or(u32::MAX);
         let order =
             Order::Drain { target, percent, origin, by: format!("an operator, through {}", node.me.id) };
-        Ok(node.answer("order", node.order(order, self.dry_run).await?))
+        Ok(node.answer(Ordered { order: node.order(order, self.dry_run).await? }))
     }
 }
 
@@ -244,30 +238,30 @@ impl Undrain {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
         let order =
             Order::Undrain { target: node.drain_target(&self.target)?, origin: DrainOrigin::Operator };
-        Ok(node.answer("order", node.order(order, self.dry_run).await?))
+        Ok(node.answer(Ordered { order: node.order(order, self.dry_run).await? }))
     }
 }
 
 impl Rebalance {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        Ok(node.answer("order", node.order(Order::Rebalance, self.dry_run).await?))
+        Ok(node.answer(Ordered { order: node.order(Order::Rebalance, self.dry_run).await? }))
     }
 }
 
 impl Moves {
     async fn apply(self, node: &Node) -> Result<Value, AdminError> {
-        Ok(node.answer("left", node.moves_left(self.target.as_deref()).await?))
+        Ok(node.answer(Progress { left: node.moves_left(self.target.as_deref()).await? }))
     }
 }
 
 impl Latency {
-    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+    async fn apply(self, node: &Node) -> Result<NodeLatencies, AdminError> {
         Ok(node.latencies().await)
     }
 }
 
 impl Slots {
-    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+    async fn apply(self, node: &Node) -> Result<SlotOwners, AdminError> {
         Ok(node.slot_owners())
     }
 }

@@ -2,6 +2,7 @@
 
 use super::Node;
 use super::clustered::review_placement;
+use super::results::{DrainState, GatewaysLeft, OrderPlan, PlannedMoves, WorkLeft};
 use actors_admin::{AdminError, usage};
 use cluster::charm::CellViewHandle;
 use cluster::node::NodeId;
@@ -9,7 +10,6 @@ use cluster::ownership::cluster_view::ClusterView;
 use cluster::ownership::layout::{DrainTarget, Order, OrderError, OrderRefused};
 use cluster::transport::link::roles::Role;
 use proto::refusal::Refusal;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ impl Node {
     }
 
     /// Stores an order, or only checks it in a dry run. Returns the moves that follow from it.
-    pub(super) async fn order(&self, order: Order, is_dry_run: bool) -> Result<Value, AdminError> {
+    pub(super) async fn order(&self, order: Order, is_dry_run: bool) -> Result<OrderPlan, AdminError> {
         let view = self.view()?;
         let preview = Arc::new(view.preview(&order).map_err(rejected)?);
         let (target, is_drain) = match &order {
@@ -58,11 +58,10 @@ impl Node {
         } else {
             self.member_view()?.order(order).await.map_err(order_failed)?
         };
-        answer["dry_run"] = is_dry_run.into();
-        answer["version"] = (!is_dry_run).then(|| cluster.layout().version()).into();
-        answer["percent"] = target.as_ref().map(|target| percent(&cluster, target)).into();
-        answer["target"] = target.as_ref().map(ToString::to_string).into();
-        Ok(answer)
+        let version = Some((!is_dry_run).then(|| cluster.layout().version()));
+        let percent = target.as_ref().map(|target| percent(&cluster, target));
+        let drain = Some(DrainState { target: target.as_ref().map(ToString::to_string), percent });
+        Ok(OrderPlan { dry_run: is_dry_run, version, drain, ..answer })
     }
 
     /// Finds the region, cell or node with this name.
@@ -97,9 +96,9 @@ impl Node {
     }
 
     /// Counts the slots that are not with their owner on the ring, by pair of nodes.
-    pub(super) fn planned_moves(&self, cluster: &ClusterView, only_drained: bool) -> Value {
+    pub(super) fn planned_moves(&self, cluster: &ClusterView, only_drained: bool) -> OrderPlan {
         let table = self.context.router.table().now().clone();
-        let mut counts = BTreeMap::<(Option<NodeId>, NodeId), usize>::new();
+        let mut counts = BTreeMap::<(Option<NodeId>, NodeId), u64>::new();
         for planned in cluster.planned_moves(&table) {
             if !only_drained
                 || planned.from.as_ref().is_some_and(|from| cluster.is_drained_for(from, planned.slot))
@@ -107,15 +106,22 @@ impl Node {
                 *counts.entry((planned.from, planned.to)).or_default() += 1;
             }
         }
-        let row = |((from, to), slots): (&(Option<NodeId>, NodeId), &usize)| {
-            let from_cell = from.as_ref().and_then(|from| cluster.cell_of(from));
-            json!({ "from": from, "from_cell": from_cell, "to": to, "to_cell": cluster.cell_of(to), "slots": slots })
+        let row = |((from, to), slots): ((Option<NodeId>, NodeId), u64)| {
+            let from_cell = from.as_ref().and_then(|from| cluster.cell_of(from)).cloned();
+            PlannedMoves {
+                from,
+                from_cell,
+                to: to.to_string(),
+                to_cell: cluster.cell_of(&to).cloned(),
+                slots,
+            }
         };
-        json!({ "slots": counts.values().sum::<usize>(), "moves": counts.iter().map(row).collect::<Vec<_>>() })
+        let slots = counts.values().sum();
+        OrderPlan { slots, moves: counts.into_iter().map(row).collect(), ..OrderPlan::default() }
     }
 
     /// Returns the work that still has to move: away from the drained `target`, or else to its place on the ring.
-    pub(super) async fn moves_left(&self, target: Option<&str>) -> Result<Value, AdminError> {
+    pub(super) async fn moves_left(&self, target: Option<&str>) -> Result<WorkLeft, AdminError> {
         let (cluster, table) = (self.view()?.cluster(), self.context.router.table().now().clone());
         let target = target.map(|name| cluster.target(name)).transpose().map_err(rejected)?;
         let slots = match &target {
@@ -124,7 +130,7 @@ impl Node {
         };
         let version = cluster.layout().version();
         let percent = target.map(|target| percent(&cluster, &target));
-        let mut answer = json!({ "version": version, "percent": percent, "slots": slots });
+        let answer = WorkLeft { version, percent, slots: slots as u64, gateways: None };
         if slots > 0 {
             return Ok(answer);
         }
@@ -137,10 +143,10 @@ impl Node {
         let is_behind = |node: &&NodeId| {
             stats.get(*node).is_none_or(|(stats, _)| (1..version).contains(&stats.layout_version))
         };
-        answer["connections"] = stats.values().map(|(stats, _)| stats.connections_moving).sum::<u64>().into();
-        answer["behind"] = json!(reachable.into_iter().filter(is_behind).collect::<Vec<_>>());
-        answer["unreachable"] = json!(unreachable);
-        Ok(answer)
+        let connections = stats.values().map(|(stats, _)| stats.connections_moving).sum();
+        let behind = reachable.into_iter().filter(is_behind).cloned().collect();
+        let unreachable = unreachable.into_iter().cloned().collect();
+        Ok(WorkLeft { gateways: Some(GatewaysLeft { connections, behind, unreachable }), ..answer })
     }
 }
 

@@ -23,7 +23,7 @@ use futures::future::{BoxFuture, join_all, join3, ready};
 use meter::NodeLoad;
 use proto::id::{ConversationId, WorkspaceId};
 use report::{Names, Report};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl Node {
     pub async fn hot_spots(&self) -> Value {
         let report = Report::merge(self.collect_loads().await);
         let names = self.context.host.timeout(RESPONSE_TIMEOUT, self.names(&report)).await;
-        report.json(&names.unwrap_or_default())
+        json!(report.named(&names.unwrap_or_default()))
     }
 
     /// Returns the load of each node that responds.

@@ -2,6 +2,7 @@
 
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
+use super::results::{JobRow, NodeStatus, Statistics};
 use actors_admin::{AdminError, usage};
 use actors_session::gateway::Gateway;
 use actors_session::write_behind::{self, WriteBehind};
@@ -24,7 +25,6 @@ use futures::future::{BoxFuture, join_all, ready};
 use prost::Message;
 use proto::refusal::Refusal;
 use proto::v1::{FactsAnswer, FactsCall, JobStatus};
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -45,7 +45,7 @@ pub(super) struct ClusterAccess {
 
 impl ClusterAccess {
     /// Removes a permanently dead node from the cluster, so that it no longer counts towards a majority.
-    pub(super) async fn forget(&self, name: &str) -> Result<Value, AdminError> {
+    pub(super) async fn forget(&self, name: &str) -> Result<Vec<NodeId>, AdminError> {
         let cell = self.view.now();
         let node = NodeId::parse(name).ok().filter(|node| cell.members.contains(node));
         let node = node.ok_or_else(|| AdminError::NotFound { kind: "member", name: name.to_owned() })?;
@@ -60,8 +60,7 @@ impl ClusterAccess {
             tracing::warn!(name, %error, "the outcome of removing the member is unknown");
             AdminError::Refused(Refusal::Unknown)
         };
-        let members = self.claims.enrol(change).await.map_err(unknown)?;
-        Ok(json!(members.iter().map(NodeId::as_str).collect::<Vec<_>>()))
+        Ok(self.claims.enrol(change).await.map_err(unknown)?.into_iter().collect())
     }
 
     /// Calls a node. Returns `None` if the call fails, times out, or its response cannot be decoded.
@@ -147,13 +146,12 @@ impl NodeStats {
 }
 
 /// Describes a background job. `now_us` is its node's time.
-fn job_row(job: &JobStatus, now_us: u64) -> Value {
-    let JobStatus { name, interval_ms, is_running, runs, failures, finished_us, error } = job;
-    json!({
-        "name": name, "interval_ms": Some(interval_ms).filter(|ms| **ms > 0), "is_running": is_running,
-        "runs": runs, "failures": failures, "error": Some(error).filter(|error| !error.is_empty()),
-        "finished_ms_ago": (*runs > 0).then(|| now_us.saturating_sub(*finished_us) / 1000),
-    })
+fn job_row(job: &JobStatus, now_us: u64) -> JobRow {
+    let JobStatus { name, interval_ms, is_running, runs, failures, finished_us, error } = job.clone();
+    let (interval_ms, error) =
+        ((interval_ms > 0).then_some(interval_ms), (!error.is_empty()).then_some(error));
+    let finished_ms_ago = (runs > 0).then(|| now_us.saturating_sub(finished_us) / 1000);
+    JobRow { name, interval_ms, is_running, runs, failures, error, finished_ms_ago }
 }
 
 /// Returns the sentence about a node whose store has a full disk.
@@ -230,22 +228,20 @@ impl Node {
     }
 
     /// Returns the nodes, each with its statistics.
-    pub(super) async fn status(&self) -> Value {
+    pub(super) async fn status(&self) -> Vec<NodeStatus> {
         let stats = self.collect_stats().await;
-        let row = |row: InCell<NodeSummary>| {
-            let stats = stats.get(&row.row.node);
-            let mut row = json!(row);
-            if let Some((stats, clock)) = stats {
-                row["clock_ahead_us"] = clock.ahead_us.into();
-                row["version"] = stats.version.as_str().into();
-                row["uptime_ms"] = stats.uptime_ms.into();
-                row["sessions"] = stats.sessions.into();
-                row["slowness"] = stats.slowness.into();
-                row["ordered"] = stats.ordered.into();
-                row["handed"] = stats.handed.into();
-                row["jobs"] = stats.jobs.iter().map(|job| job_row(job, stats.now_us)).collect();
-            }
-            row
+        let row = |summary: InCell<NodeSummary>| {
+            let stats = stats.get(&summary.row.node).map(|(stats, clock)| Statistics {
+                clock_ahead_us: clock.ahead_us,
+                version: stats.version.clone(),
+                uptime_ms: stats.uptime_ms,
+                sessions: stats.sessions,
+                slowness: stats.slowness,
+                ordered: stats.ordered,
+                handed: stats.handed,
+                jobs: stats.jobs.iter().map(|job| job_row(job, stats.now_us)).collect(),
+            });
+            NodeStatus { summary, stats }
         };
         self.overview().nodes().into_iter().map(row).collect()
     }

@@ -8,6 +8,7 @@ pub(super) mod commands;
 
 use super::Node;
 use super::drain::order_failed;
+use super::results::{OrderPlan, Ordered, OverrideList, OverrideRow};
 use actors_admin::AdminError;
 use cluster::node::{CellId, NodeId};
 use cluster::ownership::balancing::{self, NodeRates};
@@ -15,7 +16,7 @@ use cluster::ownership::cluster_view::ClusterView;
 use cluster::ownership::layout::Override;
 use cluster::ownership::slots::{BLOCKS, Slot, slot_of};
 use proto::id::{Spread, WorkspaceId};
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -102,27 +103,28 @@ impl Node {
     async fn change_overrides(&self, changes: Changes, is_dry_run: bool) -> Result<Value, AdminError> {
         let cluster = self.view()?.cluster();
         let preview = cluster.with_layout(Arc::new(cluster.layout().with_overrides(&changes)));
-        let mut order = self.planned_moves(&preview, false);
-        order["dry_run"] = is_dry_run.into();
+        let mut order = OrderPlan { dry_run: is_dry_run, ..self.planned_moves(&preview, false) };
         if !is_dry_run {
             let stored = self.member_view()?.amend(|layout| Some(layout.with_overrides(&changes))).await;
-            order["version"] = stored.map_err(order_failed)?.layout().version().into();
+            order.version = Some(Some(stored.map_err(order_failed)?.layout().version()));
         }
-        Ok(self.answer("order", order))
+        Ok(self.answer(Ordered { order }))
     }
 
     /// Lists the overrides, and whether automatic moves are on.
     fn list_overrides(&self) -> Result<Value, AdminError> {
         let (cluster, table) = (self.view()?.cluster(), self.context.router.table().now().clone());
         let row = |(slot, target): (&Slot, &Override)| {
-            json!({
-                "slot": slot.number(), "node": target.node, "owner": table.owner(*slot).map(|owner| &owner.node.id),
-                "origin": if target.is_automatic { "automatic" } else { "operator" },
-                "state": if cluster.ring().owner(*slot) == Some(&target.node) { "active" } else { "suspended" },
-            })
+            let is_active = cluster.ring().owner(*slot) == Some(&target.node);
+            OverrideRow {
+                slot: slot.number(),
+                node: target.node.to_string(),
+                owner: table.owner(*slot).map(|owner| owner.node.id.clone()),
+                origin: if target.is_automatic { "automatic" } else { "operator" }.to_owned(),
+                state: if is_active { "active" } else { "suspended" }.to_owned(),
+            }
         };
-        let mut answer = self.answer("overrides", cluster.layout().overrides().iter().map(row).collect());
-        answer["auto_move"] = cluster.layout().auto_move().into();
-        Ok(answer)
+        let overrides = cluster.layout().overrides().iter().map(row).collect();
+        Ok(self.answer(OverrideList { overrides, auto_move: cluster.layout().auto_move() }))
     }
 }

@@ -2,12 +2,12 @@
 
 use super::Node;
 use super::clock::ClockOffset;
+use super::results::OrderPlan;
 use cluster::node::{NodeId, RegionId};
 use cluster::ownership::cluster_view::ClusterView;
 use cluster::ownership::layout::DrainTarget;
 use cluster::region::RegionMap;
 use proto::v1::FactsAnswer;
-use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -26,10 +26,10 @@ impl Node {
         &self,
         target: &DrainTarget,
         after: &ClusterView,
-        answer: &mut Value,
+        answer: &mut OrderPlan,
     ) {
         let DrainTarget::Region(region) = target else { return };
-        answer["is_region"] = true.into();
+        answer.is_region = true;
         if !after.has_region_drain(region) {
             return;
         }
@@ -38,8 +38,8 @@ impl Node {
         let configured = stats.values().map(|(stats, _)| &stats.next_regions).find(|next| !next.is_empty());
         let next: Vec<RegionId> =
             configured.into_iter().flatten().filter_map(|name| RegionId::parse(name).ok()).collect();
-        answer["next"] = json!(after.next_region(region, &next));
-        answer["connections"] = stats.values().map(|(stats, _)| stats.sessions).sum::<u64>().into();
+        answer.next = Some(after.next_region(region, &next).cloned());
+        answer.connections = Some(stats.values().map(|(stats, _)| stats.sessions).sum());
     }
 
     /// Returns one sentence for each unknown region that a node names as its next.

@@ -1,6 +1,7 @@
 //! Connects a node to its search index, and defines the operator commands for it.
 
 use super::Node;
+use super::results::SearchNodes;
 use actors_admin::{AdminError, arguments, define_commands};
 use actors_search::control::Control;
 use actors_search::history_check::CheckedIndex;
@@ -8,15 +9,14 @@ use actors_search::home_index::HomeIndex;
 use actors_search::index::Index;
 use actors_search::previous_format;
 use actors_search::service::Search;
-use serde_json::{Value, json};
 use std::sync::Arc;
 
 define_commands! {
     pub(crate) const COMMANDS for Node;
-    Status(Node) -> Value = "search.status" as "search status", Operate, Read;
-    Pause(Node) -> Value = "search.pause" as "search pause", Operate, Change;
-    Resume(Node) -> Value = "search.resume" as "search resume", Operate, Change;
-    Reindex(Node) -> Value = "search.reindex" as "search reindex", Operate, Change;
+    Status(Node) -> SearchNodes = "search.status" as "search status", Operate, Read;
+    Pause(Node) -> SearchNodes = "search.pause" as "search pause", Operate, Change;
+    Resume(Node) -> SearchNodes = "search.resume" as "search resume", Operate, Change;
+    Reindex(Node) -> SearchNodes = "search.reindex" as "search reindex", Operate, Change;
 }
 
 impl Node {
@@ -52,10 +52,10 @@ impl Node {
     }
 
     /// Runs a step of the search control on all nodes.
-    async fn operate_search(&self, step: &str) -> Result<Value, AdminError> {
+    async fn operate_search(&self, step: &str) -> Result<SearchNodes, AdminError> {
         let control = self.context.router.extensions().get::<Control>();
         let control = control.ok_or_else(|| AdminError::Usage("search is off on this node".into()))?;
-        Ok(json!({ "nodes": control.run(step).await }))
+        Ok(SearchNodes { nodes: control.run(step).await })
     }
 }
 
@@ -74,25 +74,25 @@ arguments! {
 }
 
 impl Status {
-    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+    async fn apply(self, node: &Node) -> Result<SearchNodes, AdminError> {
         node.operate_search("status").await
     }
 }
 
 impl Pause {
-    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+    async fn apply(self, node: &Node) -> Result<SearchNodes, AdminError> {
         node.operate_search("pause").await
     }
 }
 
 impl Resume {
-    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+    async fn apply(self, node: &Node) -> Result<SearchNodes, AdminError> {
         node.operate_search("resume").await
     }
 }
 
 impl Reindex {
-    async fn apply(self, node: &Node) -> Result<Value, AdminError> {
+    async fn apply(self, node: &Node) -> Result<SearchNodes, AdminError> {
         node.operate_search("reindex").await
     }
 }

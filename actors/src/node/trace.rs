@@ -7,6 +7,7 @@ pub use actors_channel::trace_buffer::sampler::TraceParent;
 
 use super::Node;
 use super::clock::{ClockOffset, ClockProbe};
+use super::results::{ClockRow, HopRow, MessageTrace};
 use actors_admin::{AdminError, usage};
 use actors_channel::router::Router;
 use actors_channel::trace_buffer::{TraceBuffer, TraceStage};
@@ -21,7 +22,6 @@ use futures::future::{BoxFuture, join_all, ready};
 use prost::Message;
 use proto::ts::{self, Micros};
 use proto::v1::{HopKind, HopSpan, HopsAnswer, HopsCall};
-use serde_json::{Value, json};
 
 /// The RPC service number.
 pub(super) const TRACE_SERVICE: u32 = 6;
@@ -119,41 +119,41 @@ impl NodeTrace {
         })
     }
 
-    fn json_spans(&self) -> impl Iterator<Item = Value> + '_ {
+    fn rows(&self) -> impl Iterator<Item = HopRow> + '_ {
         self.answer.hops.iter().map(|span| {
             let at_us = i64::try_from(span.at_us).unwrap_or(i64::MAX).saturating_sub(self.clock.shift_us());
-            json!({
-                "hop": name(span.hop()), "node": self.node.as_str(), "at_us": at_us, "clock_us": span.at_us,
-                "seq": span.seq, "count": span.count,
-            })
+            let (hop, node) = (name(span.hop()).to_owned(), self.node.to_string());
+            HopRow { hop, node, at_us, clock_us: span.at_us, seq: span.seq, count: span.count }
         })
     }
 }
 
 impl Node {
     /// Returns a message's spans from all reachable nodes.
-    pub(super) async fn trace(&self, workspace: Option<&str>, message: &str) -> Result<Value, AdminError> {
+    pub(super) async fn trace(
+        &self,
+        workspace: Option<&str>,
+        message: &str,
+    ) -> Result<MessageTrace, AdminError> {
         let Some(MessageRef { channel, us }) = parse(message) else {
             let how = "expected CHANNEL/TS (general/1767225600.000100) or the message's permalink";
             return usage(format!("{message:?} is not a valid message reference: {how}"));
         };
         let (workspace, log) = actors_admin::log(&self.context, workspace, &channel).await?;
         let (collected, silent) = self.collect_traces(&log, us).await;
-        let mut hops: Vec<Value> = collected.iter().flat_map(NodeTrace::json_spans).collect();
+        let mut hops: Vec<HopRow> = collected.iter().flat_map(NodeTrace::rows).collect();
         if hops.is_empty() {
             return Err(AdminError::Forgotten(message.to_owned()));
         }
-        hops.sort_by_key(|hop| hop["at_us"].as_i64());
+        hops.sort_by_key(|hop| hop.at_us);
         let clock = |collected: &NodeTrace| {
             let ClockOffset { ahead_us, uncertainty_us: unsure_us } = collected.clock;
-            json!({ "node": collected.node.as_str(), "ahead_us": ahead_us, "unsure_us": unsure_us })
+            ClockRow { node: collected.node.to_string(), ahead_us, unsure_us }
         };
         let spans = spans::build(&collected.iter().flat_map(NodeTrace::hops).collect::<Vec<_>>());
         let others = collected.iter().filter(|collected| collected.node != self.me.id);
-        Ok(json!({
-            "workspace": workspace.as_str(), "channel": log.channel.to_string(), "ts": ts::format(us),
-            "hops": hops, "clocks": others.map(clock).collect::<Vec<_>>(), "silent": silent, "spans": spans,
-        }))
+        let (workspace, channel, ts) = (workspace.to_string(), log.channel.to_string(), ts::format(us));
+        Ok(MessageTrace { workspace, channel, ts, hops, clocks: others.map(clock).collect(), silent, spans })
     }
 
     /// Returns each node's spans, and the names of the nodes that did not respond.

@@ -6,7 +6,7 @@ use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::slots::Slot;
 use crate::ownership::table::SlotTable;
 use parking_lot::{Mutex, MutexGuard};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -23,7 +23,7 @@ const MOVES_PER_SLOT: usize = 4;
 const CORRECTION_WINDOW_US: u64 = 10_000_000;
 
 /// A change of a slot's owner.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotMove {
     /// The time at which this node learned of the move, by its own clock.
     pub at_us: u64,

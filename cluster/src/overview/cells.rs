@@ -6,7 +6,8 @@ use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::layout::{Drain, DrainOrigin, DrainTarget};
 use crate::ownership::slots::{SLOTS_PER_BLOCK, Slot};
-use serde::Serialize;
+use crate::region::RegionSettings;
+use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 /// One node's view of all cells at one moment.
@@ -16,7 +17,7 @@ pub struct ClusterOverview {
 }
 
 /// A row about a node, extended with the node's cell.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct InCell<T> {
     /// The row.
@@ -25,13 +26,20 @@ pub struct InCell<T> {
     /// The node's cell, if it is known.
     pub cell: Option<CellId>,
     /// The node's region.
+    #[serde(default = "default_region")]
     pub region: RegionId,
     /// The drained share of the node's work: 100 for a drained node, and otherwise the percentage of its cell.
+    #[serde(default)]
     pub drain_percent: u8,
 }
 
+/// Returns the region of a node whose release has no regions.
+fn default_region() -> RegionId {
+    RegionSettings::default().region
+}
+
 /// The summary of one cell.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CellSummary {
     /// The cell's name.
@@ -51,7 +59,7 @@ pub struct CellSummary {
 }
 
 /// The summary of one slot, with its cells.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SlotInCell {
     /// The summary.

@@ -3,11 +3,11 @@
 use crate::node::{CellId, NodeId, RegionId};
 use crate::ownership::cluster_view::ClusterView;
 use crate::ownership::layout::FULL;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The summary of one region.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RegionSummary {
     /// The region's name.

@@ -2,7 +2,7 @@
 
 use super::counter::KeySample;
 use super::meter::{NodeLoad, Rates};
-use serde_json::{Value, json};
+use crate::node::results::{CallRate, ChannelRate, HotSpots, WorkspaceRate};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of channels and of workspaces in a report.
@@ -124,37 +124,42 @@ impl Report {
         rows.filter_map(|row| row.key.split('/').next()).map(str::to_owned).collect()
     }
 
-    pub(super) fn json(&self, names: &Names) -> Value {
+    pub(super) fn named(&self, names: &Names) -> HotSpots {
         let per_s = |row: &Row| (row.per_s * 10.0).round() / 10.0;
         let workspace_name = |id: &str| names.workspaces.get(id).map_or(id, String::as_str).to_owned();
         let channel = |row: &Row| {
             let (workspace, id) = row.key.split_once('/').unwrap_or_default();
-            json!({
-                "id": id, "name": names.channels.get(&row.key).map_or(id, String::as_str), "node": row.node,
-                "workspace": workspace_name(workspace), "workspace_id": workspace, "per_s": per_s(row),
-            })
+            ChannelRate {
+                id: id.to_owned(),
+                name: names.channels.get(&row.key).map_or(id, String::as_str).to_owned(),
+                node: row.node.clone(),
+                workspace: workspace_name(workspace),
+                workspace_id: workspace.to_owned(),
+                per_s: per_s(row),
+            }
         };
-        let workspace =
-            |row: &Row| json!({ "id": row.key, "name": workspace_name(&row.key), "per_s": per_s(row) });
-        let call = |row: &Row| json!({ "operation": row.key, "per_s": per_s(row) });
+        let workspace = |row: &Row| WorkspaceRate {
+            id: row.key.clone(),
+            name: workspace_name(&row.key),
+            per_s: per_s(row),
+        };
+        let call = |row: &Row| CallRate { operation: row.key.clone(), per_s: per_s(row) };
         let mut warnings = self.channels.warnings("channel", CHANNEL_ADVICE, |row| {
-            let channel = channel(row);
-            let [name, id, workspace] =
-                ["name", "id", "workspace"].map(|key| channel[key].as_str().unwrap_or_default());
-            format!("{name} ({id} in {workspace}, on {})", row.node)
+            let ChannelRate { name, id, workspace, node, .. } = channel(row);
+            format!("{name} ({id} in {workspace}, on {node})")
         });
         // The only workspace of an installation has all the load by definition.
         if names.has_several_workspaces || self.workspaces.rows.len() > 1 {
             let describe = |row: &Row| format!("{} ({})", workspace_name(&row.key), row.key);
             warnings.extend(self.workspaces.warnings("workspace", WORKSPACE_ADVICE, describe));
         }
-        json!({
-            "nodes": self.nodes,
-            "channels": self.channels.listed().map(channel).collect::<Vec<_>>(),
-            "workspaces": self.workspaces.listed().map(workspace).collect::<Vec<_>>(),
-            "store_calls": self.store_calls.rows.iter().map(call).collect::<Vec<_>>(),
-            "warnings": warnings,
-        })
+        HotSpots {
+            nodes: self.nodes.clone(),
+            channels: self.channels.listed().map(channel).collect(),
+            workspaces: self.workspaces.listed().map(workspace).collect(),
+            store_calls: self.store_calls.rows.iter().map(call).collect(),
+            warnings,
+        }
     }
 }
 
@@ -175,8 +180,7 @@ mod tests {
 
     fn warnings(loads: Vec<NodeLoad>) -> Vec<String> {
         let loads = loads.into_iter().enumerate().map(|(at, load)| (format!("n{at}"), load)).collect();
-        let report = Report::merge(loads).json(&Names::default());
-        serde_json::from_value(report["warnings"].clone()).unwrap()
+        Report::merge(loads).named(&Names::default()).warnings
     }
 
     fn channels(busiest: &[(&str, f64)]) -> NodeLoad {
