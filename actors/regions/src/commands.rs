@@ -7,6 +7,7 @@ pub(crate) mod status;
 use crate::peer::Request;
 use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
+use crate::results::HomeRow;
 use actors_admin::command::Definition;
 use actors_admin::regions::homed_elsewhere;
 use actors_admin::{AdminError, arguments, define_commands, usage};
@@ -14,13 +15,13 @@ use actors_context::Context;
 use actors_replication::{Divergence, HomeRecord, Mode};
 use cluster::node::RegionId;
 use proto::id::WorkspaceId;
-use serde_json::{Value, json};
+use serde::Serialize;
 
 define_commands! {
     const COMMANDS for Context;
-    Standby(Context) -> Value = "workspace.standby" as "workspace standby", Operate, Change;
-    RegionStandby(Context) -> Value = "region.standby" as "region standby", Operate, Change;
-    Move(Context) -> Value = "workspace.move" as "workspace move", Operate, ChangeOrDryRun;
+    Standby(Context) -> HomeRow = "workspace.standby" as "workspace standby", Operate, Change;
+    RegionStandby(Context) -> NewDefault = "region.standby" as "region standby", Operate, Change;
+    Move(Context) -> HomeRow = "workspace.move" as "workspace move", Operate, ChangeOrDryRun;
 }
 
 /// Returns the commands that this crate defines.
@@ -136,7 +137,7 @@ impl Region {
 }
 
 impl Standby {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<HomeRow, AdminError> {
         let region = Region::required(context)?;
         let wish = region.wish(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
         let (id, records) = region.prepare(&self.workspace, wish.standby.as_ref()).await?;
@@ -158,14 +159,21 @@ impl Standby {
         }
         let mut row = region.row(&id, home).await?;
         if discards {
-            row["warnings"] = json!(["the standby had events that the home lacks, which are being deleted"]);
+            row.warnings.push("the standby had events that the home lacks, which are being deleted".into());
         }
         Ok(row)
     }
 }
 
+#[derive(Serialize)]
+struct NewDefault {
+    standby: Option<RegionId>,
+    mode: Option<Mode>,
+    changed: usize,
+}
+
 impl RegionStandby {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<NewDefault, AdminError> {
         let region = Region::required(context)?;
         let wish = region.wish(self.region.as_deref(), self.mode.as_deref(), self.remove)?;
         let wanted = wish.after(&region.default_protection().await?, Mode::Async);
@@ -189,12 +197,12 @@ impl RegionStandby {
             changed += region.update(region.id(), records, &order).await?.len();
         }
         let mode = wanted.standby.is_some().then_some(wanted.mode);
-        Ok(json!({ "standby": wanted.standby, "mode": mode, "changed": changed }))
+        Ok(NewDefault { standby: wanted.standby, mode, changed })
     }
 }
 
 impl Move {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<HomeRow, AdminError> {
         let region = Region::required(context)?;
         let target = (self.to != region.id().as_str()).then(|| region.peer(&self.to)).transpose()?;
         let (id, mut home) = region.find_home(&self.workspace).await?;
@@ -214,11 +222,11 @@ impl Move {
         {
             let warning =
                 format!("{standby} cannot take over during a move to {to}, and gets a new copy afterwards");
-            row["warnings"] = json!([warning]);
+            row.warnings.push(warning);
         }
         if self.dry_run {
             order(&mut home);
-            row["steps"] = home.describe_all().into();
+            row.steps = Some(home.describe_all());
         }
         Ok(row)
     }

@@ -14,6 +14,8 @@ mod plan;
 mod readiness;
 pub mod recovery;
 mod region;
+#[doc(hidden)]
+pub mod results;
 mod steps;
 mod witness;
 

@@ -3,6 +3,7 @@
 use crate::files;
 use crate::plan::{Home, Protection};
 use crate::region::{PAGE_WORKSPACES, Records, Region};
+use crate::results::{FailoverReport, LossRow};
 use crate::witness::Grants;
 use actors_admin::{AdminError, arguments, define_commands, usage};
 use actors_channel::home::Standing;
@@ -12,13 +13,13 @@ use actors_store::StoreError;
 use cluster::node::RegionId;
 use futures::future::try_join_all;
 use proto::id::WorkspaceId;
-use serde_json::{Value, json};
+use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 
 define_commands! {
     pub(super) const COMMANDS for Context;
-    Failover(Context) -> Value = "region.failover" as "region failover", Operate, ChangeOrDryRun;
-    Override(Context) -> Value = "region.override" as "region override", Operate, Change;
+    Failover(Context) -> FailoverReport = "region.failover" as "region failover", Operate, ChangeOrDryRun;
+    Override(Context) -> Overridden = "region.override" as "region override", Operate, Change;
 }
 
 /// Maximum number of workspaces that a failover lists, so that it fits a response. Its counts cover all.
@@ -178,7 +179,7 @@ impl Failover {
         Ok(grants)
     }
 
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<FailoverReport, AdminError> {
         let region = Region::required(context)?;
         let own = region.id();
         if self.from == own.as_str() {
@@ -223,17 +224,10 @@ impl Failover {
             let is_current = has_heard && (home.plan.term.is_none() || grants.covers(home));
             if is_current && home.is_lossless() { Some(0) } else { lag_ms }.filter(|_| is_proved(home))
         };
-        let mut report = json!({
-            "dry_run": self.dry_run, "promoted": promoted.len(), "not_ready": left.len(),
-            "complete_until_us": complete_until_us,
-        });
-        let not_ready = left.len();
+        let (dry_run, not_ready, count) = (self.dry_run, left.len(), promoted.len());
         let listed: Vec<_> = left.into_iter().chain(promoted).take(LISTED_MAX).collect();
-        report["workspaces"] = loss_rows(context, &listed, not_ready, &loss_ms).await?.into();
-        if !warnings.is_empty() {
-            report["warnings"] = warnings.into();
-        }
-        Ok(report)
+        let workspaces = loss_rows(context, &listed, not_ready, &loss_ms).await?;
+        Ok(FailoverReport { dry_run, promoted: count, not_ready, complete_until_us, workspaces, warnings })
     }
 }
 
@@ -243,25 +237,32 @@ async fn loss_rows(
     listed: &[(WorkspaceId, Home)],
     not_ready: usize,
     loss_ms: &(dyn Fn(&Home) -> Option<u64> + Sync),
-) -> Result<Vec<Value>, StoreError> {
+) -> Result<Vec<LossRow>, StoreError> {
     let mut rows = Vec::new();
     for page in listed.chunks(PAGE_WORKSPACES) {
         let reads: Vec<_> = page.iter().map(|(id, _)| context.store.workspace(id)).collect();
         for (row, (id, home)) in try_join_all(reads).await?.into_iter().zip(page) {
             let is_promoted = rows.len() >= not_ready;
-            rows.push(json!({
-                "workspace": id.as_str(), "name": row.map(|row| row.name), "mode": home.wanted().mode,
-                "outcome": if is_promoted { "promoted" } else { "not_ready" },
-                "generation": home.record.generation + u32::from(is_promoted),
-                "loss_ms_max": loss_ms(home).filter(|_| is_promoted),
-            }));
+            rows.push(LossRow {
+                workspace: id.to_string(),
+                name: row.map(|row| row.name),
+                mode: Some(home.wanted().mode),
+                outcome: if is_promoted { "promoted" } else { "not_ready" }.to_owned(),
+                generation: home.record.generation + u32::from(is_promoted),
+                loss_ms_max: loss_ms(home).filter(|_| is_promoted),
+            });
         }
     }
     Ok(rows)
 }
 
+#[derive(Serialize)]
+struct Overridden {
+    changed: usize,
+}
+
 impl Override {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<Overridden, AdminError> {
         let region = Region::required(context)?;
         let lost = region.peer(&self.lost)?;
         if region.reaches(&lost).await {
@@ -308,6 +309,6 @@ impl Override {
         };
         changed.extend(region.update(region.id(), records, &change).await?.into_iter().map(|(id, _)| id));
         Box::pin(region.replication.assume_heard(&lost)).await?;
-        Ok(json!({ "changed": changed.len() }))
+        Ok(Overridden { changed: changed.len() })
     }
 }

@@ -1,6 +1,7 @@
 //! The command that shows a recovery's report. Entries hold only ids, so it adds the present names and plain words.
 
 use crate::recovery::{self, Entry};
+use crate::results::{RecoveryPage, RecoveryRow};
 use actors_admin::{AdminError, arguments, define_commands};
 use actors_context::Context;
 use actors_model::archive::days::date;
@@ -8,12 +9,11 @@ use actors_retention::unrecovered::{self, Source};
 use actors_store::live::with_deleted;
 use actors_store::{LogId, StoreError};
 use proto::id::{ConversationId, UserId, WorkspaceId};
-use serde::Serialize;
 use std::collections::BTreeMap;
 
 define_commands! {
     pub(super) const COMMANDS for Context;
-    Report(Workspace) -> Page = "workspace.recovery" as "workspace recovery", Operate, Read;
+    Report(Workspace) -> RecoveryPage = "workspace.recovery" as "workspace recovery", Operate, Read;
 }
 
 /// Number of entries in a page.
@@ -26,34 +26,15 @@ arguments! {
     struct Report { ..workspace, ..after }
 }
 
-#[derive(Serialize)]
-struct Page {
-    entries: Vec<Row>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    next: Option<String>,
-}
-
-#[derive(Serialize)]
-struct Row {
-    #[serde(flatten)]
-    entry: Entry,
-    log_name: String,
-    sender_name: String,
-    target_name: String,
-    needs_action: bool,
-    /// Why the event is missing, and what to do. Empty if it needs no action.
-    advice: String,
-}
-
 impl Report {
-    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<Page, AdminError> {
+    async fn apply(self, context: &Context, workspace: WorkspaceId) -> Result<RecoveryPage, AdminError> {
         let (stored, next) = recovery::report(context, &workspace, self.after, PAGE_ENTRIES).await?;
         let (mut reader, mut entries) =
             (Reader { context, workspace: &workspace, names: BTreeMap::new() }, Vec::new());
         for entry in stored {
             entries.push(Box::pin(reader.row(entry)).await?);
         }
-        Ok(Page { entries, next })
+        Ok(RecoveryPage { entries, next })
     }
 }
 
@@ -119,7 +100,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    async fn row(&mut self, mut entry: Entry) -> Result<Row, StoreError> {
+    async fn row(&mut self, mut entry: Entry) -> Result<RecoveryRow, StoreError> {
         let log = match entry.log.split_once(':') {
             Some(("ws", _)) => Name { text: "the workspace".to_owned(), is_deleted: false },
             None if entry.log == "audit" => Name { text: "the audit log".to_owned(), is_deleted: false },
@@ -141,12 +122,12 @@ impl Reader<'_> {
         if entry.what.is_empty() {
             entry.what = in_words(&entry);
         }
-        Ok(Row {
+        Ok(RecoveryRow {
             entry,
             log_name: log.text,
             sender_name: sender.text,
             target_name: target.text,
-            needs_action: advice.is_some(),
+            needs_action: Some(advice.is_some()),
             advice: advice.unwrap_or_default(),
         })
     }

@@ -3,11 +3,12 @@
 use crate::peer::LOOKUP_TIMEOUT;
 use crate::plan::Home;
 use crate::region::{PAGE_WORKSPACES, Region};
+use crate::results::{HomeRow, Peer, RegionStatus, Witness};
 use crate::steps::Progress;
 use actors_admin::regions::Directory;
 use actors_admin::{AdminError, arguments, define_commands, usage};
 use actors_context::Context;
-use actors_replication::{HomeRecord, Mode, Term};
+use actors_replication::{HomeRecord, Mode};
 use actors_store::StoreError;
 use cluster::node::RegionId;
 use futures::future::{BoxFuture, join_all, join3, try_join_all};
@@ -17,9 +18,9 @@ use serde_json::{Value, json};
 
 define_commands! {
     pub(super) const COMMANDS for Context;
-    Status(Context) -> Value = "region.status" as "region status", Operate, FrequentRead;
-    List(Context) -> Value = "region.workspaces" as "region workspaces", Observe, FrequentRead;
-    Show(Context) -> Value = "workspace.home" as "workspace home", Operate, FrequentRead;
+    Status(Context) -> RegionStatus = "region.status" as "region status", Operate, FrequentRead;
+    List(Context) -> Homes = "region.workspaces" as "region workspaces", Observe, FrequentRead;
+    Show(Context) -> HomeRow = "workspace.home" as "workspace home", Operate, FrequentRead;
 }
 
 /// `cluster health` reports a longer lag. The alert has the same threshold.
@@ -34,36 +35,6 @@ arguments! {
 
     /// Show a workspace's home and standby, and the progress of a copy or move.
     struct Show { ..workspace }
-}
-
-/// Another region, as this one sees it.
-#[derive(Default, Serialize)]
-struct Peer {
-    region: String,
-    reachable: bool,
-    lag_ms: Option<u64>,
-    /// The workspaces homed here whose standby it is, and those of them in `sync`.
-    standby_for: usize,
-    sync: usize,
-    /// The workspaces homed here that have steps left with it.
-    unfinished: usize,
-    /// Its workspaces whose standby is this region.
-    copies_here: usize,
-    /// An upper bound of the lag of those copies. It compares the two regions' clocks.
-    copies_lag_ms: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    witness: Option<Witness>,
-}
-
-/// The witness between this region and a peer.
-#[derive(Serialize)]
-struct Witness {
-    name: RegionId,
-    reachable: bool,
-    /// The workspaces homed here that survive the loss of either region without a command.
-    protected: usize,
-    #[serde(skip)]
-    open: Option<Term>,
 }
 
 impl Peer {
@@ -105,7 +76,7 @@ impl Region {
         let lag = self.context.host.timeout(LOOKUP_TIMEOUT, Box::pin(self.replication.lag(peer)));
         let (reachable, lag, open) =
             join3(self.reaches(peer), lag, Box::pin(self.replication.open_term(peer))).await;
-        let (name, open) = (self.replication.witness_of(peer).cloned(), open.ok());
+        let (name, open) = (self.replication.witness_of(peer).map(RegionId::to_string), open.ok());
         let witness = name.map(|name| Witness { name, reachable: open.is_some(), protected: 0, open });
         let lag_ms = lag.ok().and_then(Result::ok).flatten().map(|lag| lag.as_millis() as u64);
         Peer { region: peer.to_string(), reachable, lag_ms, witness, ..Peer::default() }
@@ -138,7 +109,7 @@ impl Region {
         Ok((id, Home::of(record)))
     }
 
-    pub(super) async fn row(&self, id: &WorkspaceId, home: Home) -> Result<Value, StoreError> {
+    pub(super) async fn row(&self, id: &WorkspaceId, home: Home) -> Result<HomeRow, StoreError> {
         let (record, step) = (&home.record, home.describe());
         let name = self.context.store.workspace(id).await?.map(|row| row.name);
         let logs_done = match step {
@@ -150,11 +121,19 @@ impl Region {
             && record.standby.is_some()
             && !record.is_for_store(self.id(), self.replication.store_id().await?);
         let state = if is_unproved { "copying" } else { home.state() };
-        Ok(json!({
-            "workspace": id.as_str(), "name": name, "home": record.home, "standby": record.standby,
-            "mode": record.standby.is_some().then_some(record.mode), "generation": record.generation,
-            "state": state, "moving_to": home.plan.moving_to, "step": step, "logs_done": logs_done,
-        }))
+        Ok(HomeRow {
+            workspace: id.to_string(),
+            name,
+            home: record.home.to_string(),
+            standby: record.standby.clone(),
+            mode: record.standby.is_some().then_some(record.mode),
+            generation: record.generation,
+            state: state.to_owned(),
+            moving_to: home.plan.moving_to,
+            step,
+            logs_done,
+            ..HomeRow::default()
+        })
     }
 }
 
@@ -171,20 +150,31 @@ pub fn health(context: &Context) -> Option<BoxFuture<'static, (Value, Vec<String
 }
 
 impl Status {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<RegionStatus, AdminError> {
         let region = Region::required(context)?;
         let (peers, default) = (region.peers().await?, region.default_protection().await?);
         let sum = |count: fn(&Peer) -> usize| peers.iter().map(count).sum::<usize>();
-        Ok(json!({
-            "region": region.id(), "homed": sum(|peer| peer.standby_for), "unfinished": sum(|peer| peer.unfinished),
-            "standby_copies": sum(|peer| peer.copies_here), "default_standby": default.standby,
-            "default_mode": default.standby.is_some().then_some(default.mode), "peers": peers,
-        }))
+        Ok(RegionStatus {
+            region: region.id().to_string(),
+            homed: sum(|peer| peer.standby_for),
+            unfinished: sum(|peer| peer.unfinished),
+            standby_copies: sum(|peer| peer.copies_here),
+            default_mode: default.standby.is_some().then_some(default.mode),
+            default_standby: default.standby,
+            peers,
+        })
     }
 }
 
+#[derive(Serialize)]
+struct Homes {
+    workspaces: Vec<HomeRow>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next: Option<String>,
+}
+
 impl List {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<Homes, AdminError> {
         let region = Region::required(context)?;
         let Ok(after) = self.after.as_deref().map(WorkspaceId::parse).transpose() else {
             return usage("after must be the `next` of the previous page");
@@ -194,17 +184,13 @@ impl List {
         let records = region.records_of(ids).await?;
         let rows: Vec<_> =
             records.iter().map(|(id, record)| region.row(id, region.decode(record.clone()))).collect();
-        let rows = try_join_all(rows).await?;
-        let mut result = json!({ "workspaces": rows });
-        if let Some((last, _)) = records.last().filter(|_| page.more) {
-            result["next"] = last.as_str().into();
-        }
-        Ok(result)
+        let next = records.last().filter(|_| page.more).map(|(last, _)| last.to_string());
+        Ok(Homes { workspaces: try_join_all(rows).await?, next })
     }
 }
 
 impl Show {
-    async fn apply(self, context: &Context) -> Result<Value, AdminError> {
+    async fn apply(self, context: &Context) -> Result<HomeRow, AdminError> {
         let region = Region::required(context)?;
         let (id, home) = region.find_home(&self.workspace).await?;
         Ok(region.row(&id, home).await?)
